@@ -1,6 +1,6 @@
-//! How the mesh fares with many nodes: a whole cluster in this process, real QUIC on loopback. It measures how long it takes until
+//! Benchmarks the mesh with many nodes: a whole cluster in this process, with real QUIC on loopback. It measures how long it takes until
 //! everybody sees everybody ready, and what a node costs in processor time and memory when nothing happens, with control connections
-//! alone and with every data connection open. `scripts/bench mesh` runs it and holds the figures against our limits.
+//! alone and with every data connection open. `scripts/bench mesh` runs it and checks the results against our limits.
 //!
 //!     cargo bench -p rookery-gossip --bench mesh -- --nodes 100 --profile default --idle 30
 //!
@@ -22,7 +22,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const CHANNEL: Channel = Channel::new(0);
 
-/// How long anything may take before the run is given up.
+/// The timeout for each phase of the benchmark.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// How long nothing may change before a cluster counts as settled.
@@ -72,7 +72,7 @@ impl Options {
     }
 }
 
-/// Keeps who was heard, and to whom something may have been lost.
+/// Records the nodes from which a message arrived, and those to which one may have been lost.
 #[derive(Default)]
 struct Inbox {
     heard: Mutex<BTreeSet<NodeId>>,
@@ -120,7 +120,7 @@ struct Node {
     inbox: Arc<Inbox>,
 }
 
-/// Starts all nodes at once, the first few of them being everybody's seeds.
+/// Starts all nodes at once, with the first few as everybody's seeds.
 async fn start(options: &Options, shutdown: &CancellationToken) -> Vec<Node> {
     let sockets: Vec<UdpSocket> = (0..options.nodes)
         .map(|_| UdpSocket::bind("127.0.0.1:0").expect("loopback has ports"))
@@ -178,7 +178,7 @@ fn control_connections(nodes: &[Node]) -> u64 {
     nodes.iter().map(|node| node.cluster.stats().control_connections).sum()
 }
 
-/// Waits until a figure has not changed for a while, and returns it.
+/// Waits until a measured value has not changed for `SETTLED_AFTER`, and returns it.
 async fn settle(mut figure: impl FnMut() -> u64) -> u64 {
     let began = Instant::now();
     let (mut last, mut since) = (figure(), Instant::now());
@@ -220,7 +220,7 @@ fn resident_bytes() -> u64 {
     kib * 1024
 }
 
-/// Percent of a core and MB that a node takes while nothing happens.
+/// Measures a node's idle cost: percent of a core, and MB of memory.
 async fn idle(options: &Options) -> (f64, f64) {
     let (began, before) = (Instant::now(), cpu());
     tokio::time::sleep(options.idle).await;
@@ -234,8 +234,8 @@ fn dials(nodes: &[Node]) -> u64 {
     nodes.iter().map(|node| node.cluster.stats().dials_under_way).sum()
 }
 
-/// Lets every node say something to every other one, and again to those of whom it hears that it may be lost: a dial that its own end
-/// gives up may have been taken by the other one. Returns how long it took until all were heard, and how often something was said again.
+/// Makes every node send a message to every other, and resend it when it is reported as possibly lost. That happens when the dialler gives
+/// up on a connection that the other end has accepted. Returns the time until all messages arrived, and the number of resends.
 async fn open_every_data_connection(nodes: &[Node]) -> (Duration, u64) {
     let (began, mut again) = (Instant::now(), 0);
     let say = |node: &Node, to: &NodeId| {

@@ -16,25 +16,25 @@ use crate::identity::{Life, NodeId};
 use crate::quic::greeting::Sight;
 use crate::suspicion::Time;
 
-/// How long a life that did not answer is left alone: 0.2 s after the first time, doubling up to 5 s.
+/// The initial backoff after a failed dial to a peer. It doubles with each failure, up to 5 s.
 pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// The most addresses that are kept of what a life states, and of where it was found.
+/// The most addresses kept per peer in each list: those it publishes, and those at which it was found.
 const ADDRESSES_MAX: usize = 8;
 
 #[derive(Debug)]
 struct Entry {
     gossip_addr: SocketAddr,
     stated: Vec<SocketAddr>,
-    /// The stated addresses that lead to the node from any socket, unlike a NAT's mapping for one flow.
+    /// The peer's published addresses that reach it from any socket, unlike a NAT mapping for a single flow.
     open: Vec<SocketAddr>,
-    /// Where dials of this node have met it, the latest first.
+    /// The addresses at which this node's dials have reached the peer, most recent first.
     found: Vec<SocketAddr>,
     answered: Option<SocketAddr>,
-    /// The addresses that are known to be its own while it is connected.
+    /// The addresses known to belong to the peer, while it is connected.
     holds: Vec<SocketAddr>,
-    /// The owner has let it in, and has not been told to look again.
+    /// Whether the application has admitted this peer (`Inbound::admit`), and no recheck was requested since.
     is_admitted: bool,
     failures: u32,
     not_before: Time,
@@ -47,7 +47,7 @@ pub(crate) struct AddressBook {
 }
 
 impl AddressBook {
-    /// Enters a life that gossip has brought, with the addresses that it states, separated by spaces.
+    /// Records a peer learned from gossip. `stated` has the addresses that it publishes, separated by spaces.
     pub(crate) fn hear(&mut self, life: &Life, gossip_addr: SocketAddr, stated: Option<&str>) {
         let entry = self.enter(life, gossip_addr);
         let Some(stated) = stated else { return };
@@ -57,20 +57,20 @@ impl AddressBook {
         }
     }
 
-    /// Takes the addresses of which a life states that they lead to it from any socket.
+    /// Records the addresses that a peer publishes as reachable from any socket.
     pub(crate) fn hear_open(&mut self, life: &Life, open: &str) {
         if let Some(entry) = self.entries.get_mut(life) {
             entry.open = list(open);
         }
     }
 
-    /// The best address of a life, if it leads there from any socket.
+    /// Returns a peer's best address, if that address is reachable from any socket.
     pub(crate) fn open_address(&self, life: &Life) -> Option<SocketAddr> {
         let (entry, best) = (self.entries.get(life)?, *self.ways(life).first()?);
         entry.open.contains(&best).then_some(best)
     }
 
-    /// Notes a life's new control connection, whose other end is at `addr`.
+    /// Records a new control connection to a peer, whose remote end is `addr`.
     pub(crate) fn connected(
         &mut self,
         life: &Life,
@@ -91,7 +91,7 @@ impl AddressBook {
         }
     }
 
-    /// Notes another address at which a connected life has answered.
+    /// Records another address at which a connected peer has answered.
     pub(crate) fn also_at(&mut self, life: &Life, addr: SocketAddr) {
         if let Some(entry) = self.entries.get_mut(life) {
             put_first(&mut entry.found, addr);
@@ -99,13 +99,13 @@ impl AddressBook {
         }
     }
 
-    /// Notes that a life has no control connection any more, and returns the addresses that it held.
+    /// Records that a peer has lost its control connection, and returns the addresses that belonged to it.
     pub(crate) fn disconnected(&mut self, life: &Life) -> Vec<SocketAddr> {
         let entry = self.entries.get_mut(life);
         entry.map(|entry| std::mem::take(&mut entry.holds)).unwrap_or_default()
     }
 
-    /// Notes a dial that came to nothing. `jitter` is around 1.
+    /// Records a failed dial, and starts the backoff. `jitter` is a factor around 1.
     pub(crate) fn failed(&mut self, now: Time, life: &Life, why: String, jitter: f64) {
         if let Some(entry) = self.entries.get_mut(life) {
             let wait = BACKOFF_MIN.saturating_mul(1 << entry.failures.min(10)).min(BACKOFF_MAX);
@@ -114,14 +114,14 @@ impl AddressBook {
         }
     }
 
-    /// Makes the owner be asked again before the node is let in.
+    /// Clears a node's cached admission, so that `Inbound::admit` is called again before it is let in.
     pub(crate) fn ask_again(&mut self, node: &NodeId) {
         for (_, entry) in self.entries.iter_mut().filter(|(life, _)| life.node == *node) {
             entry.is_admitted = false;
         }
     }
 
-    /// Forgets the lives that are neither connected nor wanted.
+    /// Drops the entries of peers that are neither connected nor selected by `is_wanted`.
     pub(crate) fn retain(&mut self, is_wanted: impl Fn(&Life) -> bool) {
         self.entries
             .retain(|life, entry| !entry.holds.is_empty() || is_wanted(life));
@@ -131,12 +131,12 @@ impl AddressBook {
         self.entries.contains_key(life)
     }
 
-    /// Whether the owner need not be asked about the life.
+    /// Whether the peer is already admitted, so that `Inbound::admit` need not be called.
     pub(crate) fn is_admitted(&self, life: &Life) -> bool {
         self.entries.get(life).is_some_and(|entry| entry.is_admitted)
     }
 
-    /// Whether the life is being left alone after failures.
+    /// Whether dials to this peer are in backoff after failures.
     pub(crate) fn is_backed_off(&self, now: Time, life: &Life) -> bool {
         self.entries.get(life).is_some_and(|entry| now < entry.not_before)
     }
@@ -146,7 +146,7 @@ impl AddressBook {
         self.entries.get(life)?.last_error.as_deref()
     }
 
-    /// Every address that leads to a connected life.
+    /// Returns every address known to belong to a connected peer, with that peer.
     pub(crate) fn held(&self) -> impl Iterator<Item = (SocketAddr, &Life)> {
         let entries = self.entries.iter();
         entries.flat_map(|(life, entry)| entry.holds.iter().map(move |addr| (*addr, life)))
@@ -156,7 +156,8 @@ impl AddressBook {
         self.held().find_map(|(held, life)| (held == addr).then_some(life))
     }
 
-    /// Where to dial a life now. Addresses are reused, as among containers, so those of other connected nodes are left out.
+    /// Returns the addresses at which to dial a peer, best first. Those of other connected nodes are left out, since addresses get reused,
+    /// as among containers.
     pub(crate) fn ways(&self, life: &Life) -> Vec<SocketAddr> {
         let Some(entry) = self.entries.get(life) else {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Broadcasts to groups: which other nodes have members in a group, and how a broadcast is written on a link. Pure;
+//! Supports broadcasts to groups: tracks which other nodes have members in each group, and defines a broadcast's wire format. Does no I/O;
 //! [`Cluster::broadcast`](crate::Cluster::broadcast) sends.
 #![deny(clippy::disallowed_methods)]
 
@@ -8,18 +8,18 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::identity::NodeId;
 
-/// Says how far a broadcast got.
+/// The result of a broadcast: for how many nodes it was queued or dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Broadcast {
-    /// Nodes that a copy was queued for.
+    /// The number of nodes for which a copy was queued.
     pub copies: usize,
-    /// Nodes whose queue was full; they will not get it.
+    /// The number of nodes whose queue was full. They will not get the broadcast.
     pub refused: usize,
-    /// Always false: no broadcast waits until its group's nodes are known, since gossip states every group.
+    /// Always false. A broadcast never has to wait to learn its group's nodes, because gossip publishes every group.
     pub waiting: bool,
 }
 
-/// The other nodes with members in each group, as gossip states them.
+/// The other nodes that have members in each group, according to gossip.
 #[derive(Debug, Default)]
 pub(crate) struct GroupNodes {
     pub(crate) by_group: BTreeMap<String, Vec<NodeId>>,
@@ -32,7 +32,7 @@ impl GroupNodes {
     }
 }
 
-/// Two bytes of length, the group's name, the message.
+/// Encodes a broadcast: the length of the group's name in two bytes, the name, then the message.
 pub(crate) fn write_broadcast(group: &str, message: &[u8]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(2 + group.len() + message.len());
     bytes.put_u16_le(u16::try_from(group.len()).expect("only groups with a valid name have recipients"));

@@ -1,6 +1,6 @@
-//! A token bucket: how much may come in the long run, and how much at once. Pure; it is given the time. Kept as the moment at which the
-//! bucket is full again (the generic cell rate algorithm of ATM Forum's traffic management specification 4.0), so that a bucket is one
-//! number and nothing has to refill it.
+//! A token bucket, which limits both the sustained rate and the burst size. It is given the time, and does no I/O. It stores only the
+//! moment at which the bucket is full again (the generic cell rate algorithm of ATM Forum's traffic management specification 4.0), so
+//! nothing has to refill it.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::suspicion::Time;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Bucket {
-    /// How long one unit takes to come back.
+    /// The time to refill one token.
     interval: Duration,
     burst: u32,
     full_at: Time,
@@ -24,7 +24,7 @@ impl Bucket {
         }
     }
 
-    /// Takes units out, if there are as many.
+    /// Takes `units` tokens if that many are available. Returns whether it did.
     pub(crate) fn take(&mut self, now: Time, units: u32) -> bool {
         let full_at = self.full_at.max(now) + self.interval * units;
         let there_are = full_at - now <= self.interval * self.burst;

@@ -1,6 +1,6 @@
-//! What one node may have under way here: requests, bytes of requests and of answers, and gossip. A node that takes more than its share
-//! is refused more, and counted; nobody else waits for it. The shares belong to the node, not to a connection, so that closing one and
-//! beginning another gives nothing back before its work is done.
+//! Limits what each peer may have in progress on this node: requests, bytes of requests and answers, and gossip. Anything beyond a peer's
+//! quota is refused and counted, and delays no other peer. Quotas are per node and not per connection, so reconnecting frees nothing until
+//! the work is done.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -14,18 +14,19 @@ use tokio::time::Instant;
 use crate::bucket::Bucket;
 use crate::identity::NodeId;
 
-/// Requests of one node that are being answered. One connection cannot have as many, so this is only for who begins several.
+/// The most requests of one peer that may be handled at once. A single connection cannot reach this, so it only limits a peer that opens
+/// several.
 const REQUESTS_MAX: usize = 256;
 
-/// Bytes of requests that came and of answers that wait to be fetched, of one node, in messages of the longest length. Without this
-/// bound 192 streams of 4 MiB could be pinned by a node that writes slowly and reads nothing.
+/// The most memory that one peer's received requests and unread answers may use, in multiples of the maximum message size. Without this
+/// bound, a peer that writes slowly and reads nothing could pin 192 streams of 4 MiB.
 const MESSAGES_MAX: usize = 8;
 
-/// Gossip of one node that waits for the library, of the 256 messages that may wait in all.
+/// The most gossip messages of one peer that may be queued for the gossip library. The whole queue holds 256.
 const WAITING_MAX: usize = 64;
 
-/// How much gossip one node may send: 8 MiB a second and 16 at once, where each message counts for 2 KiB more than it is long, since
-/// it has to be answered. A node of a busy cluster of 100 sends a peer some 20 messages and 100 kB in a second.
+/// The bytes per token of a peer's gossip rate limit, which is 8 MiB a second with bursts of 16 MiB. Each message costs 2 KiB extra, since
+/// it has to be answered. A node in a busy cluster of 100 sends a peer about 20 messages and 100 kB a second.
 const GOSSIP_UNIT: usize = 1 << 10;
 const GOSSIP_UNIT_INTERVAL: Duration = Duration::from_micros(122);
 const GOSSIP_UNITS_BURST: u32 = 16 << 10;
@@ -46,7 +47,7 @@ pub(crate) struct Budget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NotRead {
     TooLong,
-    /// Its node has as much under way as it may.
+    /// The sending node has used up its quota of buffered bytes.
     NoRoom,
     /// The stream or its connection broke.
     Broken,
@@ -65,18 +66,18 @@ impl Budget {
         }
     }
 
-    /// A place among the requests that are being answered.
+    /// Reserves a slot for handling one of this peer's requests. `None` if its quota is used up.
     pub(crate) fn request(&self) -> Option<OwnedSemaphorePermit> {
         self.requests.clone().try_acquire_owned().ok()
     }
 
-    /// Room for this many bytes. More than all of it is never there.
+    /// Reserves `len` bytes of this peer's quota. `None` if that much is not free, as is always the case above the whole quota.
     pub(crate) fn bytes(&self, len: usize) -> Option<OwnedSemaphorePermit> {
         let len = u32::try_from(len).ok()?;
         self.bytes.clone().try_acquire_many_owned(len).ok()
     }
 
-    /// Admits a gossip message of this length, and gives it a place among those that wait.
+    /// Charges a gossip message of this length to the peer's rate limit, and reserves a queue slot for it. `None` if either is exhausted.
     pub(crate) fn gossip(&self, len: usize) -> Option<OwnedSemaphorePermit> {
         let units = u32::try_from((len + GOSSIP_MESSAGE_COST) / GOSSIP_UNIT).ok()?;
         {
@@ -89,7 +90,7 @@ impl Budget {
         self.waiting.clone().try_acquire_owned().ok()
     }
 
-    /// Reads a stream to its end, holding room for what has come. The caller bounds the time.
+    /// Reads a stream to its end, reserving the peer's byte quota as data arrives. The caller must apply a timeout.
     pub(crate) async fn read(
         &self,
         stream: &mut RecvStream,
@@ -112,7 +113,7 @@ impl Budget {
     }
 }
 
-/// The budgets of all nodes that have a connection, or work under way.
+/// The quotas of all peers that have a connection or work in progress.
 #[derive(Debug)]
 pub(crate) struct Budgets {
     by_node: Mutex<BTreeMap<NodeId, Weak<Budget>>>,

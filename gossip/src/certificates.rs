@@ -1,8 +1,8 @@
-//! Certificates of an operator's own authority, as the alternative to those that nodes make from the cluster secret: read from three
-//! files, and checked as peers will check them before they are used. Not how a connection uses them (`quic/tls.rs`), nor when the files
-//! are looked at again (`cluster/certificates.rs`).
+//! Loads and validates certificates from an operator's own certificate authority, the alternative to certificates derived from the cluster
+//! secret. They are read from three files, and checked as peers will check them. `quic/tls.rs` uses them in connections, and
+//! `cluster/certificates.rs` reloads them.
 //!
-//! The invariant: what is made here would be let in by a node with the same files.
+//! Invariant: a node with the same files would accept the certificates loaded here.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,23 +21,23 @@ use crate::identity::NodeId;
 use crate::quic::name;
 use crate::secret::FINGERPRINT_LEN;
 
-/// Names the files, in PEM, by which a node shows that it belongs to a cluster with an authority of its own.
+/// The PEM files with which a node proves that it belongs to a cluster that has its own certificate authority.
 ///
-/// A node is who its certificate says: its name must be among the certificate's DNS names, or be its common name. The certificate
-/// must be good for servers and for clients, because either end may dial. There are no revocation lists: what takes a node's right
-/// away is the end of its certificate, or another authority in `ca`.
+/// The certificate identifies the node: the node's name must be one of its DNS names, or its common name. It must be valid for both server
+/// and client authentication, because either end may dial. There are no revocation lists: a node loses access when its certificate expires,
+/// or when the authority in `ca` is replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateFiles {
-    /// The authorities that are believed, one or several: with two of them, the authority changes node by node.
+    /// The trusted certificate authorities, one or several. Listing two allows changing the authority node by node.
     pub ca: PathBuf,
-    /// This node's certificate, followed by those between it and the authority.
+    /// This node's certificate, followed by any intermediate certificates.
     pub cert: PathBuf,
     /// The private key of the certificate.
     pub key: PathBuf,
 }
 
 impl CertificateFiles {
-    /// Reads the files and says what keeps this node from using them. Nothing is kept.
+    /// Reads the files and checks that this node can use them. Nothing is kept.
     pub fn check(&self, node: &NodeId) -> Result<(), CertificateError> {
         Certificates::new(self, &self.read()?, node, UnixTime::now()).map(|_| ())
     }
@@ -64,7 +64,7 @@ fn as_pem(bytes: &[u8]) -> Vec<u8> {
     text.lines().map(str::trim).collect::<Vec<_>>().join("\n").into()
 }
 
-/// What stands in the files. Has no `Debug`: one of them is a private key.
+/// The raw contents of the certificate files. It has no `Debug`, because it includes a private key.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Contents {
     ca: Vec<u8>,
@@ -72,16 +72,16 @@ pub(crate) struct Contents {
     key: Vec<u8>,
 }
 
-/// The files' meaning, checked.
+/// The parsed and validated contents of the certificate files.
 pub(crate) struct Certificates {
     pub(crate) roots: RootCertStore,
-    /// The fingerprints of all authorities that are believed; the one of our own certificate stands first.
+    /// The fingerprints of all trusted authorities. The issuer of our own certificate comes first.
     pub(crate) authorities: Vec<String>,
     pub(crate) shown: Arc<CertifiedKey>,
-    /// The same with the authority behind it. Shown to who names another authority, so that it can say which one this is; to all
-    /// others it would only be bytes.
+    /// This node's certificate chain, including the authority's certificate. It is sent only to a peer that names a different authority, so
+    /// that the peer can report which one this node uses.
     pub(crate) whole: Arc<CertifiedKey>,
-    /// Until when the node's certificate counts, in Unix seconds.
+    /// When the node's certificate expires, in Unix seconds.
     pub(crate) not_after_s: u64,
 }
 
@@ -173,12 +173,12 @@ fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     Ok(found)
 }
 
-/// Returns until when a certificate in DER counts, in Unix seconds; none when that cannot be read.
+/// Returns when a DER certificate expires, in Unix seconds, or `None` if that cannot be read.
 pub fn certificate_ends_s(certificate: &[u8]) -> Option<u64> {
     name::read(certificate)?.not_after_s
 }
 
-/// Checks a chain as both an acceptor's and a dialler's.
+/// Verifies a certificate chain for use as both a TLS server and a TLS client.
 fn verify(
     provider: &Arc<CryptoProvider>,
     roots: RootCertStore,
@@ -200,7 +200,7 @@ fn verify(
     Ok(())
 }
 
-/// What an operator reads instead of an error of TLS.
+/// Translates a TLS certificate error into a message for operators.
 pub(crate) fn in_words(unfit: &Unfit) -> String {
     match unfit {
         Unfit::Expired | Unfit::ExpiredContext { .. } => "it has expired".to_owned(),
@@ -213,8 +213,8 @@ pub(crate) fn in_words(unfit: &Unfit) -> String {
     }
 }
 
-/// Whether a certificate that has been verified names this node. A DNS name counts as TLS counts it, wildcards included; what cannot be
-/// a DNS name can only be the common name.
+/// Whether an already verified certificate names this node. DNS names match as in TLS, wildcards included. A node name that is not a valid
+/// DNS name can match only the common name.
 pub(crate) fn names(certificate: &CertificateDer<'_>, node: &NodeId) -> bool {
     let by_dns_name = || {
         let parsed = ParsedCertificate::try_from(certificate).ok()?;
@@ -228,7 +228,7 @@ pub(crate) fn names(certificate: &CertificateDer<'_>, node: &NodeId) -> bool {
     by_dns_name().or_else(by_common_name).is_some()
 }
 
-/// What may be shown of an authority: the beginning of the digest that `openssl x509 -fingerprint -sha256` prints.
+/// Returns an authority's short fingerprint for display: the start of the digest that `openssl x509 -fingerprint -sha256` prints.
 pub(crate) fn fingerprint(certificate: &[u8]) -> String {
     let digest = digest::digest(&digest::SHA256, certificate);
     let short = &digest.as_ref()[..FINGERPRINT_LEN];

@@ -1,11 +1,12 @@
-//! What became of the members, one transition after the other. Pure; the queues to subscribers are in `changes/feed.rs`.
+//! Computes the membership events: the transitions of each life (one run of a node process). Does no I/O; the queues to subscribers are in
+//! `changes/feed.rs`.
 //!
 //! A change is found by comparing two views of the members, never by listening to the rules that led from one to the other. So the
 //! stream cannot disagree with [`Members`]: folding it ([`Members::apply`]) gives the later view exactly, and a subscriber that was
 //! too slow is served by one more comparison.
 //!
-//! The invariant, for each node: a life arrives before anything else is said of it, it departs before it or a newer life arrives,
-//! and nothing is said twice. As a machine, of which `tests.rs` checks every step:
+//! The invariant, for each node: a life arrives before any other event about it, it departs before it or a newer life arrives,
+//! and no event is repeated. As a state machine, of which `tests.rs` checks every step:
 //!
 //! ```text
 //! absent --Arrived--> present --Departed{Died, Left}--> departed --Forgotten--> absent
@@ -27,71 +28,71 @@ use std::sync::Arc;
 use crate::identity::Peer;
 use crate::member::{Member, MemberState, Members};
 
-/// Says what happened to one member.
+/// A membership event: what happened to one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// The life that it happened to, with its present address.
+    /// The node process that the event is about, with its current address.
     pub peer: Peer,
     /// What happened.
     pub kind: ChangeKind,
 }
 
-/// Is one transition of one life of a node.
+/// A membership transition of one life (one run of a node process).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChangeKind {
-    /// The life is a member from now on. After `Departed { why: Died }` it is a member *again*: the same process was out of reach, or
-    /// stood still, and nothing that it held has been lost on its side. A restarted process has a higher generation.
+    /// The node process is now a member. After `Departed { why: Died }` it is a member *again*: the same process was unreachable or paused,
+    /// and has lost none of its state. A restarted process has a higher generation.
     Arrived {
-        /// What it does.
+        /// The member's current state.
         state: MemberState,
-        /// What it says about itself.
+        /// The key-value facts that the member publishes about itself.
         facts: Arc<BTreeMap<String, String>>,
-        /// See [`Member::mesh_version`].
+        /// The version of the mesh protocol that the member speaks. See [`Member::mesh_version`].
         mesh_version: u32,
     },
-    /// What a member does has changed, or a suspicion began or ended.
+    /// A member's state has changed, which includes becoming suspect or ceasing to be.
     State {
-        /// What it did before.
+        /// The previous state.
         from: MemberState,
-        /// What it does now; `Dead` never, which is a departure.
+        /// The new state. Never `Dead`, which is reported as a departure.
         to: MemberState,
     },
-    /// What a member says about itself has changed: its facts, its address, or what it understands. One that has departed and is
-    /// still listed may be heard of in this way through others, and that does not make it a member again.
+    /// A member's facts, address or protocol version have changed. This can also be reported for a departed node that is still listed,
+    /// through other nodes' gossip. That does not make it a member again.
     Facts {
-        /// All of them, as they are now.
+        /// All of the member's current facts.
         facts: Arc<BTreeMap<String, String>>,
-        /// See [`Member::mesh_version`].
+        /// The version of the mesh protocol that the member speaks. See [`Member::mesh_version`].
         mesh_version: u32,
     },
-    /// The life is over as far as this node can see.
+    /// The node process is gone, as far as this node can tell.
     Departed {
-        /// How that is known.
+        /// The reason for the departure.
         why: Departure,
     },
-    /// The life had departed before the subscriber looked. It is listed among the members, and that is all.
+    /// Reports a node that departed before the subscriber saw it. It is still listed, but is not an active member.
     Remembered {
-        /// `Dead`, or `Leaving`.
+        /// The departed node's state: `Dead` or `Leaving`.
         state: MemberState,
-        /// What it said about itself.
+        /// The facts that the departed node had published.
         facts: Arc<BTreeMap<String, String>>,
-        /// See [`Member::mesh_version`].
+        /// The version of the mesh protocol that the node spoke. See [`Member::mesh_version`].
         mesh_version: u32,
     },
-    /// A life that had departed is listed no longer.
+    /// A departed node was removed from the member list.
     Forgotten,
 }
 
-/// Says how it is known that a life is over.
+/// The reason why a node process counts as departed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Departure {
-    /// It said goodbye. It will not come back; it stays listed for some seconds.
+    /// The node said goodbye. That process will not come back, and stays listed for a few seconds.
     Left,
-    /// No probe was answered: a verdict, and no proof. It stays listed for a quarter of an hour, and may arrive again.
+    /// The node answered no probe, so it is presumed dead. It stays listed for 15 minutes, and may arrive again.
     Died,
-    /// A newer life of the node is here, and arrives next.
+    /// A newer process of the same node has replaced this one. Its arrival is the next event.
     Superseded,
-    /// It is not listed any more, and this subscriber was too slow to see how it went.
+    /// The node is no longer listed, and this subscriber lagged too far behind to learn why.
     Missed,
 }
 
@@ -108,8 +109,7 @@ impl Departure {
 }
 
 impl Members {
-    /// Brings this view of the members up to date with a change. Changes that do not follow from each other are applied as far as
-    /// they make sense.
+    /// Applies a change to this view of the members. A change that is out of sequence is applied as far as it makes sense.
     pub fn apply(&mut self, change: &Change) {
         let node = &change.peer.node;
         match &change.kind {
@@ -164,8 +164,8 @@ impl Members {
     }
 }
 
-/// The changes that lead from one view to another, node by node. Facts come before states, so that who hears that a node is ready
-/// knows already what it offers.
+/// Returns the changes between two views of the members, node by node. Facts come before states, so a subscriber has a node's facts by the
+/// time it sees that node ready.
 pub(crate) fn between(before: &Members, after: &Members) -> Vec<Change> {
     let mut changes = Vec::new();
     for (node, old) in &before.by_node {
@@ -231,7 +231,7 @@ fn same_life(old: &Member, new: &Member, changes: &mut Vec<Change>) {
     }
 }
 
-/// The last word about a life that is listed no longer.
+/// Appends the final event for a member that is no longer listed: `Departed`, or `Forgotten` if it had already departed.
 fn ended(old: &Member, why: Departure, changes: &mut Vec<Change>) {
     let kind = if old.departed {
         ChangeKind::Forgotten
@@ -244,7 +244,7 @@ fn ended(old: &Member, why: Departure, changes: &mut Vec<Change>) {
     });
 }
 
-/// The first word about a life.
+/// Appends the first event for a newly listed member: `Arrived`, or `Remembered` if it has already departed.
 fn began(new: &Member, changes: &mut Vec<Change>) {
     let (state, facts, mesh_version) = (new.state, Arc::clone(&new.facts), new.mesh_version);
     let kind = if new.departed {

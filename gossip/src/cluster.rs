@@ -1,4 +1,4 @@
-//! The handle on the mesh: start it, ask it who is here, and send. What runs behind it is in `cluster/task.rs`.
+//! The public handle to the mesh: starts it, lists its members, and sends to them. The task behind it is in `cluster/task.rs`.
 
 mod certificates;
 mod gossip;
@@ -45,27 +45,27 @@ use crate::stats::{Counters, Stats};
 use crate::suspicion::Time;
 use crate::transport;
 
-/// Events and commands on their way to the membership task. Their senders wait when it is full, which no message path does.
+/// The capacity of the event and command queues to the membership task. Senders wait when one is full; none of them is on a message path.
 const EVENTS_LEN_MAX: usize = 1_024;
 
 /// How long leaving waits for queued messages to arrive, and for the goodbyes to be sent.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// For how long seeds that are silent or unknown may just be starting.
+/// For how long after startup no warning is logged about seeds that do not answer or resolve, since they may still be starting.
 const SEEDS_START_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long joining through a peer waits for a dial that is already under way.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Is one node's handle on the mesh. Cloning is cheap; the mesh runs until `leave`, or until the token that it was started
-/// with is cancelled, whatever becomes of the handles.
+/// A node's handle to the mesh. Cloning is cheap. Dropping the handles does not stop the mesh: it runs until `leave` is called or its
+/// cancellation token is cancelled.
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,
 }
 
-/// What the handles and the tasks share.
+/// The state shared by all `Cluster` handles and the mesh's tasks.
 struct Shared {
     local: Identity,
     started_at: Instant,
@@ -93,19 +93,19 @@ struct Shared {
     stop: CancellationToken,
 }
 
-/// Says why the mesh ended by itself. A node without its mesh should stop.
+/// The reason why the mesh stopped by itself. The node should then stop too.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The gossip library's task ended.
     #[error("gossip ended: {why}")]
     Gossip {
-        /// Its error.
+        /// The error with which the gossip library's task ended.
         why: String,
     },
-    /// One of our own tasks ended.
+    /// One of the mesh's own essential tasks ended.
     #[error("the mesh's {task} task ended")]
     Task {
-        /// Which.
+        /// The name of the task that ended.
         task: &'static str,
     },
     /// A newer process has the name of this node, and replaces it.
@@ -113,7 +113,7 @@ pub enum Fault {
     Superseded,
 }
 
-/// Keeps this node in a group; dropping it leaves.
+/// A guard that keeps this node in a group. Dropping it leaves the group.
 pub struct Membership {
     shared: Arc<Shared>,
     group: String,
@@ -138,7 +138,7 @@ impl Shared {
         self.own.lock().expect("nothing panics under this lock")
     }
 
-    /// Changes what this node states, and wakes the task that tells gossip.
+    /// Modifies what this node publishes in gossip, and wakes the membership task if anything changed.
     fn with_own<R>(&self, change: impl FnOnce(&mut Own) -> R) -> R {
         let mut own = self.own();
         let result = change(&mut own);
@@ -154,7 +154,7 @@ impl Shared {
         self.started_at.elapsed()
     }
 
-    /// Notes the first fault and stops everything.
+    /// Records the fault, unless one is already recorded, and stops the mesh.
     fn fail(&self, fault: Fault) {
         if self.stop.is_cancelled() {
             return;
@@ -169,8 +169,8 @@ impl Shared {
 }
 
 impl Cluster {
-    /// Starts the mesh on a bound socket. It looks for other nodes from now on; that nobody is found is no error. Cancelling `shutdown`
-    /// stops it at once; `leave` does so with a goodbye.
+    /// Starts the mesh on a bound socket, and begins looking for other nodes. Finding none is not an error. Cancelling `shutdown` stops the
+    /// mesh at once; `leave` stops it gracefully.
     pub async fn start(
         config: Config,
         inbound: Arc<dyn Inbound>,
@@ -321,18 +321,19 @@ impl Cluster {
         &self.shared.local.peer
     }
 
-    /// Returns whether the other members can reach this node, and every later change of it until the node is ready.
+    /// Returns a watch on whether the other members can reach this node. It is updated until the node is ready.
     pub fn reach(&self) -> watch::Receiver<Reach> {
         self.shared.reach.subscribe()
     }
 
-    /// Returns the address at which a peer is reached, if it leads there from any socket. Only such a one tells whether its port is closed.
+    /// Returns a peer's address, if it is reachable there from any socket. Only such an address can be used to test whether the peer's port
+    /// is closed.
     pub fn open_address(&self, peer: &Peer) -> Option<SocketAddr> {
         self.shared.dialler.book().open_address(&peer.life())
     }
 
-    /// Calls [`Inbound::admit`] again for a connected peer, and closes its connections if it is refused now. Such a peer, and one that is
-    /// not connected, is asked about at its next dial.
+    /// Calls [`Inbound::admit`] again for a connected peer, and closes its connections if it is now refused. A refused or unconnected peer
+    /// is checked again at its next dial.
     pub fn recheck(&self, node: &NodeId) {
         let (shared, node) = (self.shared.clone(), node.clone());
         let recheck = async move {
@@ -345,15 +346,15 @@ impl Cluster {
             .spawn(self.shared.stop.clone().run_until_cancelled_owned(recheck));
     }
 
-    /// Returns the members and every later change of them. Round trips are refreshed without being announced as a change.
+    /// Returns a watch on the members. Round-trip times are refreshed without notifying the watchers.
     pub fn members(&self) -> watch::Receiver<Arc<Members>> {
         self.shared.members.subscribe()
     }
 
     /// Returns a stream of the changes of members, this node included. It begins with the present members (`Arrived` for each member,
-    /// `Remembered` for each life that has departed and is still listed), so that no second look at `members` is needed; then every
-    /// transition comes once, in order for each node, and what `members` shows is in the stream already. Folding it gives the members
-    /// as they are shown, round trips aside.
+    /// `Remembered` for each node that has departed and is still listed), so that no second look at `members` is needed; then every
+    /// transition comes once, in order for each node, and what `members` shows is in the stream already. Folding it gives the current
+    /// members, apart from round-trip times.
     ///
     /// A subscriber that is more than 512 changes behind gets the difference between the last change that it got and the present members
     /// instead: the result is the same, but members that came and went meanwhile are left out. Nothing waits for a subscriber.
@@ -361,8 +362,9 @@ impl Cluster {
         self.shared.changes.subscribe()
     }
 
-    /// Returns whether this node trusts its own view less at the moment. When it then finds others dead (`Dead`, `LinkEvent::Gone`), the
-    /// fault is probably its own: a caller that would take something over waits until this is false and looks again. It is true
+    /// Returns whether this node may itself be cut off, and so distrusts its view of the members. When it then finds others dead (`Dead`,
+    /// `LinkEvent::Gone`), the fault is probably its own: a caller that would take something over waits until this is false and looks
+    /// again. It is true
     /// - after this node was late (its timer ran more than a second late: it was stopped, starved, or its clock jumped), until every
     ///   member has given a sign of life since, or has been judged by probes that began since;
     /// - while, of two members or more, more than half are suspect or died within the last five seconds;
@@ -374,31 +376,33 @@ impl Cluster {
         *self.shared.isolated.borrow()
     }
 
-    /// Returns [`is_isolated`](Self::is_isolated) and every later change of it.
+    /// Returns a watch on [`is_isolated`](Self::is_isolated).
     pub fn isolation(&self) -> watch::Receiver<bool> {
         self.shared.isolated.subscribe()
     }
 
-    /// States what this node does. `Suspect` and `Dead` are what others find out, and are ignored here.
+    /// Publishes this node's state to the cluster. `Suspect` and `Dead` are ignored, since only other nodes can conclude them.
     pub fn set_state(&self, state: MemberState) {
         if MemberState::stated(state.as_str()).is_some() {
             self.shared.with_own(|own| own.set_state(state));
         }
     }
 
-    /// States a fact about this node, which all others learn. Keys are at most 126 printable ASCII characters, values at most 1,000 bytes.
+    /// Publishes a key-value fact about this node to all others. Keys are at most 126 printable ASCII characters, values at most 1,000
+    /// bytes.
     pub fn set_fact(&self, key: &str, value: &str) -> Result<(), FactError> {
         let now = self.shared.now();
         self.shared.with_own(|own| own.set_fact(now, key, value))
     }
 
-    /// Takes a fact back.
+    /// Removes a fact that this node has published.
     pub fn remove_fact(&self, key: &str) {
         let now = self.shared.now();
         self.shared.with_own(|own| own.remove_fact(now, key));
     }
 
-    /// Joins through the peer at `addr` (`host:port`) and returns who answered. The address is kept as a seed, whatever happens now.
+    /// Joins the cluster through the peer at `addr` (`host:port`), and returns that peer. The address is kept as a seed even if this
+    /// attempt fails.
     pub async fn join_peer(&self, addr: &str) -> Result<Peer, JoinPeerError> {
         let malformed = || JoinPeerError::Malformed { addr: addr.to_owned() };
         let target = match Target::parse(addr).ok_or_else(malformed)? {
@@ -444,7 +448,7 @@ impl Cluster {
         }
     }
 
-    /// Joins a group, once more if this node is in it already.
+    /// Joins a broadcast group. Each call adds one membership, even if this node is already in the group.
     ///
     /// Every node learns it by gossip, within one to three gossip intervals, and forgets it when this node leaves or dies.
     /// `Limits::groups_max` says how many groups a node may be in.
@@ -478,8 +482,8 @@ impl Cluster {
         nodes
     }
 
-    /// Sends one copy to each other node with members in the group; each gets it by `Inbound::broadcast`. Members on this node are the
-    /// caller's business: nothing comes back here.
+    /// Sends one copy to each other node with members in the group; each gets it by `Inbound::broadcast`. The caller must deliver to
+    /// members on this node itself.
     ///
     /// Never waits. Broadcasts of one group from one node to another keep their order; after a break of the connection, or when a queue
     /// is full, some are missing. None comes twice.
@@ -510,7 +514,7 @@ impl Cluster {
         self.shared.links.send(to, channel, bytes)
     }
 
-    /// Asks another node and waits for its answer, at most until the deadline. Requests are not ordered.
+    /// Sends a request to another node, and waits for its answer until the deadline. Requests are not ordered.
     pub async fn request(&self, to: &NodeId, bytes: Bytes, deadline: Duration) -> Result<Bytes, RequestError> {
         if self.shared.stop.is_cancelled() {
             return Err(RequestError::Closed);
@@ -520,7 +524,7 @@ impl Cluster {
         self.shared.control.request(&life, bytes, deadline).await
     }
 
-    /// Returns the figures for metrics.
+    /// Returns the mesh's counters and gauges, for metrics.
     pub fn stats(&self) -> Stats {
         let stats = self.shared.counters.snapshot(self.shared.control.round_trips());
         let own = self.shared.own();
@@ -533,20 +537,20 @@ impl Cluster {
         }
     }
 
-    /// Returns what an operator would ask this node about its mesh; none when the mesh has stopped.
+    /// Returns a diagnostic report on the mesh for operators, or `None` if the mesh has stopped.
     pub async fn report(&self) -> Option<ClusterReport> {
         let (answer, report) = oneshot::channel();
         self.shared.commands.send(Command::Report { answer }).await.ok()?;
         report.await.ok()
     }
 
-    /// Probes a peer whose messages have stopped, and suspects it if it does not answer. Its death is then known at the early end of what
-    /// the profile promises, however slowly heartbeats came. A peer that answers is not suspected.
+    /// Probes a peer whose messages have stopped, and marks it suspect if it does not answer. A dead peer is then detected at the early end
+    /// of the profile's range, however slow its heartbeats were.
     pub fn check(&self, peer: &Peer) {
         drop(self.begin_check(peer));
     }
 
-    /// The same. What it returns ends when the peer has answered or is suspected.
+    /// Probes a peer, as `check` does. The returned future completes when the peer has answered or is marked suspect.
     pub fn begin_check(&self, peer: &Peer) -> impl Future<Output = ()> + use<> {
         let (under_way, over) = oneshot::channel();
         // With a full queue it is left to gossip.
@@ -554,14 +558,14 @@ impl Cluster {
         async { over.await.unwrap_or_default() }
     }
 
-    /// Checks a peer whose host says that its port is closed. It is dead after half a second, in either profile, if other members
-    /// confirm that it does not answer.
+    /// Probes a peer whose host reports that its port is closed. In either profile, it is declared dead after half a second if other
+    /// members confirm that it does not answer.
     pub fn check_closed(&self, peer: &Peer) {
         let _ = self.shared.commands.try_send(Command::CheckClosed(peer.life()));
     }
 
-    /// Takes a life of the node that has departed off the list of members, here and on all connected nodes that see it departed as
-    /// well. It is listed again if it comes back. Returns whether there was one on this node's list.
+    /// Removes a departed node from the member list, here and on all connected nodes that also see it as departed. It is listed again if it
+    /// comes back. Returns whether this node listed it as departed.
     pub async fn forget(&self, node: &NodeId) -> bool {
         let (answer, forgotten) = oneshot::channel();
         let node = node.clone();
@@ -592,7 +596,7 @@ impl Cluster {
         status
     }
 
-    /// Waits until the mesh ends by itself, and says why; for ever, when it is stopped on purpose.
+    /// Waits until the mesh stops by itself, and returns the reason. Never returns if the mesh is stopped on purpose.
     pub async fn closed(&self) -> Fault {
         let mut fault = self.shared.fault.subscribe();
         loop {
@@ -605,7 +609,8 @@ impl Cluster {
         }
     }
 
-    /// Says goodbye and stops: what is queued is sent, for at most a second, then all peers see this node leave at once.
+    /// Leaves the cluster gracefully and stops. Queued messages are flushed for up to a second, and then all peers see this node leave at
+    /// once.
     pub async fn leave(&self) {
         self.set_state(MemberState::Leaving);
         // What does not arrive in time is lost; whoever needs more waits for its own confirmation before it leaves.
@@ -618,15 +623,15 @@ impl Cluster {
         let _ = timeout(GOODBYE_TIMEOUT, self.shared.tracker.wait()).await;
     }
 
-    /// Cuts every data connection of this node, as a fault of the network would. For tests and for operators who try what happens;
-    /// the connections come back when there is something to send.
+    /// Cuts all of this node's data connections, simulating a network fault, for tests and operators' drills. They reconnect when there is
+    /// something to send.
     #[doc(hidden)]
     pub fn cut_data_links(&self) {
         self.shared.links.cut();
     }
 }
 
-/// A handshake that was admitted; dropping it makes room for another one.
+/// A guard for an admitted incoming handshake. Dropping it frees its slot in the limiter.
 struct OpenHandshake {
     limiter: Arc<Mutex<HandshakeLimiter>>,
     addr: IpAddr,
@@ -641,7 +646,7 @@ impl Drop for OpenHandshake {
     }
 }
 
-/// Accepts the connections that other hosts begin.
+/// Accepts incoming connections from other hosts.
 async fn accept(shared: Arc<Shared>) {
     let _vital = task::Vital::new(shared.clone(), "accept");
     let limiter = Arc::new(Mutex::new(HandshakeLimiter::default()));

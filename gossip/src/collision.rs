@@ -1,16 +1,16 @@
-//! The rule for two connections between the same two nodes. Pure. Both ends apply it to what they see and come to the same
-//! connection: the one begun by the node with the lower name, unless a dial shows that the other end has lost that one.
+//! Decides which of two simultaneous connections between the same two nodes is kept. Does no I/O. Both ends apply the rule and pick the
+//! same one: the connection dialled by the node with the lower name, unless a new dial shows that the other end has lost it.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
 use crate::identity::{Life, NodeId};
 
-/// How old a connection must be before a further dial by the peer proves that the peer has lost it. A dial that was under way when
-/// the connection came up is over after the dial timeout (2 s), and half a second is left for the two ends' clocks of it.
+/// The age after which a new dial from the peer proves that the peer has lost the existing connection. Any dial in progress when the
+/// connection came up has ended after the dial timeout (2 s). The extra half second allows for the two ends' timing.
 pub(crate) const SETTLED_AFTER: Duration = Duration::from_millis(2_500);
 
-/// Which end began a connection.
+/// Which end initiated a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Begun {
     /// We dialled.
@@ -19,7 +19,7 @@ pub(crate) enum Begun {
     ByThem,
 }
 
-/// The connection that is in use.
+/// Describes the existing connection to a peer, for deciding whether a new one replaces it.
 #[derive(Debug, Clone)]
 pub(crate) struct Present {
     pub(crate) generation: u64,
@@ -27,14 +27,14 @@ pub(crate) struct Present {
     pub(crate) age: Duration,
 }
 
-/// What becomes of a new connection.
+/// The decision about a new connection to a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ruling {
-    /// It is used; the present one, if any, is closed.
+    /// Use the new connection, and close the existing one, if any.
     Use,
-    /// It is a duplicate and is closed.
+    /// Close the new connection, because it is a duplicate.
     Duplicate,
-    /// It belongs to a life that is over.
+    /// Close the new connection, because it is from an older process of that node.
     Superseded,
 }
 

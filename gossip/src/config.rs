@@ -1,4 +1,4 @@
-//! How a mesh is started. Every figure that an operator never sees is a constant beside the code that uses it.
+//! The mesh's configuration. Values that operators never set are constants next to the code that uses them.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,24 +16,25 @@ pub(crate) const CLUSTER_NAME_LEN_MAX: usize = 64;
 pub struct Config {
     /// This node's name, unique in the cluster.
     pub node: NodeId,
-    /// Which life of the node this is; must be higher than at every start before.
+    /// The number of this run of the node process. It must be higher than at every earlier start.
     pub generation: u64,
-    /// Nodes of another cluster name are refused, even with the same secret.
+    /// The cluster's name. Nodes with a different name are refused, even if they have the same secret.
     pub cluster_name: String,
     /// The secret that all nodes of the cluster share.
     pub secret: Secret,
-    /// A second secret that is accepted too, so that a rotation is a rolling change: node by node the new secret becomes the next one,
-    /// then the first one with the old one as the next, then the only one.
+    /// A second secret that is also accepted, for rolling rotation. Node by node, first add the new secret here, then swap the two, then
+    /// remove the old one.
     pub secret_next: Option<Secret>,
-    /// An operator's certificates, by which nodes know each other instead of by those that they make from the secret. All nodes have
-    /// them or none. The files are looked at every few seconds, and what is new in them is used from the next handshake on. The secret
-    /// is still what everything else is derived from, so two nodes that share none refuse each other all the same.
+    /// An operator's certificates, which authenticate nodes instead of the certificates derived from the secret. Either all nodes have them
+    /// or none. The files are polled every few seconds, and changes apply from the next handshake. Everything else is still derived from
+    /// the secret, so two nodes without a common secret refuse each other anyway.
     pub certificates: Option<CertificateFiles>,
     /// The bound socket. All traffic between nodes goes through this one port.
     pub listen: Listen,
     /// Where peers reach us, `host:port`. A peer resolves a host name, and checks that the address leads here.
     pub advertise: String,
-    /// Nobody set `advertise`, so peers use the addresses at which they found this node, and that one last.
+    /// Whether `advertise` was guessed and not configured. Peers then prefer the addresses at which they found this node, and try
+    /// `advertise` last.
     pub is_advertise_guessed: bool,
     /// Nodes to join through, `host:port`.
     pub seeds: Vec<String>,
@@ -41,36 +42,36 @@ pub struct Config {
     pub dns: Vec<String>,
     /// How often seeds and names are looked up again; every 2 s while this node is alone.
     pub poll_interval: Duration,
-    /// How fast gossip runs and how soon silence is a suspicion.
+    /// The timing profile: how fast gossip runs, and how soon a silent node becomes suspect.
     pub profile: Profile,
-    /// Asks this DNS server instead of the system's.
+    /// A DNS server to use instead of the system's.
     pub dns_server: Option<SocketAddr>,
-    /// Sizes.
+    /// The limits on queues, message sizes, gossip keys and peers.
     pub limits: Limits,
 }
 
 /// Chooses between noticing a crash early and tolerating long pauses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Profile {
-    /// A crash is noticed within 8 s; a pause of 2 s is never taken for one.
+    /// Detects a crash within 8 s, and never mistakes a pause of 2 s for one.
     #[default]
     Default,
-    /// A crash is noticed within 4 s; a pause of 1 s is never taken for one. For networks without long pauses.
+    /// Detects a crash within 4 s, and never mistakes a pause of 1 s for one. For networks without long pauses.
     Lan,
 }
 
-/// The figures behind a profile; where they come from is said beside each.
+/// The timing values of a `Profile`. The reason for each is noted where it is set.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
     /// The time between two rounds of gossip, and between two pings of a neighbour.
     pub(crate) gossip_interval: Duration,
-    /// How long a ping may stay unanswered before its peer is doubted.
+    /// How long a ping may go unanswered before the failure detector starts to doubt the peer.
     pub(crate) unanswered: Duration,
     /// How long a direct probe may take before others are asked to probe.
     pub(crate) direct_probe: Duration,
-    /// How long a suspicion lasts before it is a verdict.
+    /// How long a peer stays suspect before it is declared dead.
     pub(crate) confirm: Duration,
-    /// How long a node that is checked may take to answer: about as long as a ping.
+    /// How long a node has to answer a `Cluster::check` probe: about as long as for a ping.
     pub(crate) check: Duration,
 }
 
@@ -97,23 +98,23 @@ impl Profile {
     }
 }
 
-/// Bounds what is queued and what one node may say.
+/// Limits on queue sizes, and on what one node may send or publish.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// How many bytes wait for one peer on one channel before `send` says `Full`.
+    /// How many bytes may be queued for one peer on one channel before `send` returns `Full`.
     pub queue_bytes: usize,
-    /// The longest message, request and answer.
+    /// The maximum size in bytes of a message, a request or an answer.
     pub message_bytes: usize,
-    /// How many facts and groups this node may state before it warns: gossip copies all of them to every node.
+    /// How many facts and groups this node may publish before it logs a warning. Gossip copies all of them to every node.
     pub keys_soft: usize,
-    /// How many facts and groups this node may state. Those that were taken back or left within the last quarter of an hour count,
-    /// because gossip keeps their deleted keys for as long.
+    /// The most facts and groups that this node may publish. Those removed or left in the last 15 minutes count too, because gossip keeps
+    /// deleted keys that long.
     pub keys_hard: usize,
-    /// How many of them may be groups; the rest is left for facts. What a node has more of than this belongs into a
+    /// How many of this node's gossip keys may be groups; the rest are left for facts. Anything more numerous belongs in a
     /// [`Directory`](crate::Directory).
     pub groups_max: usize,
-    /// How many other nodes there may be. Those beyond are refused and not shown. Gossip has room for the lives of 400 nodes that are
-    /// restarted within half an hour, and for some 900 that are not.
+    /// The maximum number of other nodes. Further ones are refused and not listed. Gossip has room for 400 nodes that all restart within
+    /// half an hour, or about 900 that do not.
     pub peers: usize,
 }
 

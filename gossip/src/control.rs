@@ -1,7 +1,7 @@
-//! Control connections: one to each peer, for gossip, pings, probes and requests. Dials, has the owner admit a peer, keeps one connection of two that cross
-//! (`collision.rs` rules), and tells the membership who is connected.
+//! Manages control connections: one to each peer, for gossip, pings, probes and requests. It dials, asks the application to admit peers,
+//! keeps one of two simultaneous connections (`collision.rs`), and tells the membership task who is connected.
 //!
-//! It does not know who is a member, and nothing here is ordered: what must be ordered goes through `data_link.rs`.
+//! It does not know who is a member, and guarantees no ordering: ordered messages go through `data_link.rs`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -35,79 +35,81 @@ use crate::stats::Counters;
 use crate::suspicion::Time;
 use crate::view::Parting;
 
-/// Gossip that waits for one peer; when it is full the oldest goes, because old gossip only delays new gossip.
+/// The capacity of each peer's outgoing gossip queue. When it is full the oldest message is dropped, because old gossip only delays new
+/// gossip.
 const GOSSIP_QUEUE_LEN: usize = 16;
 
-/// The longest gossip message. The library keeps to 64 KiB but for its digest, which grows by 55 bytes a node.
+/// The maximum size of a gossip message. The library stays within 64 KiB except for its digest, which grows by 55 bytes per node.
 const GOSSIP_LEN_MAX: usize = 1 << 20;
 
 /// How long a stream with a gossip message or a probe may take.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection that another one replaces stays open for what is under way on it.
+/// How long a replaced connection stays open, so that its work in progress can finish.
 const REPLACED_GRACE: Duration = Duration::from_secs(1);
 
-/// Handshakes of ours that may be under way at once, and how long one that gets no answer counts among them. A newcomer dials all
-/// members; discovery may come with hundreds of addresses, of which all may swallow what is sent to them. Four of those hold the others up
-/// for 250 ms, so sixteen begin a second, and the permits go to waiting dials at random. With sixteen at once a hundred nodes on half a
-/// processor ran into each other's timeouts and never became one cluster.
+/// The most outgoing control handshakes in progress at once. An unanswered one frees its slot after `DIAL_PATIENCE`. A new node dials all
+/// members, and discovery may add hundreds of addresses that all drop packets. Four such dials block the others for 250 ms, so sixteen
+/// start per second, picked at random. With sixteen at once, a hundred nodes on half a processor kept timing out and never formed one
+/// cluster.
 const DIALS_AT_ONCE: usize = 4;
 const DIAL_PATIENCE: Duration = Duration::from_millis(250);
 
-/// When a helper says that the node which it probes on behalf of another one is silent so far, and how long it goes on probing: to the
-/// end of the asker's round, with either profile.
+/// How long a node that probes on another's behalf waits before reporting that the target is silent so far. It keeps probing until
+/// `HELPER_TIMEOUT`, the end of the requester's round in either profile.
 const NACK_AFTER: Duration = Duration::from_millis(400);
 const HELPER_TIMEOUT: Duration = Duration::from_millis(1000);
 
-/// Between two tries of one probe, when the first fails at once.
+/// The pause between two attempts of a probe, when an attempt fails immediately.
 pub(crate) const PROBE_PAUSE: Duration = Duration::from_millis(100);
 
-/// The first byte of a stream or datagram.
+/// The first byte of a stream or datagram that carries gossip. The other `TAG_` constants mark the other kinds.
 const TAG_GOSSIP: u8 = 2;
 const TAG_REQUEST: u8 = 3;
 const TAG_PROBE: u8 = 4;
 const TAG_PROBE_FOR: u8 = 5;
 const TAG_FORGET: u8 = 6;
-/// A datagram whose answer is QUIC's acknowledgement. Its second byte says for how many tenths of a second the receiver is to be alert.
+/// The first byte of a ping datagram, whose only answer is QUIC's acknowledgement. The second byte says for how many tenths of a second the
+/// receiver should be alert (ping all members at a high rate).
 const TAG_PING: u8 = 7;
 
-/// The answers to a probe, also through a helper. A helper that has answered `SILENT` may still answer `ALIVE` after it.
+/// The positive answer to a direct or indirect probe. A node probing on another's behalf may send `SILENT` first and `ALIVE` later.
 const ALIVE: u8 = 1;
 const SILENT: u8 = 0;
 
-/// How long a request may take to arrive, and an answer to be fetched: 4 MiB in that time are a tenth of what the slowest link between
-/// two nodes should carry. Askers give up much sooner.
+/// The timeout for receiving a request; `ANSWER_TIMEOUT` is for delivering its answer. 4 MiB in that time is a tenth of what the slowest
+/// link between two nodes should carry. Requesters give up much sooner.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Tells an asker that its request was too long, or that it has too much under way, so that it does not take it for a broken connection.
+/// The stream error code for a request that is too long. Such codes let the requester tell a refusal from a broken connection.
 const STOP_TOO_LONG: VarInt = VarInt::from_u32(1);
 const STOP_NO_ROOM: VarInt = VarInt::from_u32(2);
 const STOP_TOO_SLOW: VarInt = VarInt::from_u32(3);
-/// Tells an asker that this node does not know what it is asked, or failed over it.
+/// The stream error code for a request of a kind that this node does not know. `STOP_FAILED` means that handling it failed.
 const STOP_UNKNOWN: VarInt = VarInt::from_u32(4);
 const STOP_FAILED: VarInt = VarInt::from_u32(5);
 
-/// A gossip message as it came: its sender's [`handle`], its bytes, and its share of what its sender may have waiting.
+/// A received gossip message: its sender's [`handle`], its bytes, and the permit that counts it against the sender's queue quota.
 pub(crate) type ReceivedGossip = (SocketAddr, Bytes, OwnedSemaphorePermit);
 
-/// What the membership task is told.
+/// An event that the control connections report to the membership task.
 #[derive(Debug)]
 pub(crate) enum Event {
     Connected(Established),
     Disconnected {
         life: Life,
         parting: Parting,
-        /// The addresses that led to it.
+        /// The addresses known to belong to the disconnected peer.
         addrs: Vec<SocketAddr>,
     },
-    /// A dial for a life has come to nothing.
+    /// A dial to a known peer has failed.
     DialFailed,
-    /// A peer is alert, and this node is to be so for a while.
+    /// A peer is alert (pinging all members at a high rate), and asks this node to be so for this long.
     Alert(Life, Duration),
-    /// The life was seen on a data connection.
+    /// The peer was seen on a data connection.
     Seen(Life),
-    /// An operator asked another node to remove the life from all lists.
+    /// An operator asked, through another node, to remove this departed peer from all member lists.
     Forget(Life),
     /// A newer process has the name of this node.
     Superseded {
@@ -115,7 +117,7 @@ pub(crate) enum Event {
     },
 }
 
-/// What control connections use of the rest of the mesh.
+/// The parts of the mesh that control connections depend on.
 pub(crate) struct ControlContext {
     pub(crate) quic: Arc<Quic>,
     pub(crate) dialler: Arc<Dialler>,
@@ -141,7 +143,7 @@ pub(crate) struct Control {
     dial_limiter: Arc<DialLimiter>,
 }
 
-/// The target of a dial: an address, or one life of a node at any of its addresses.
+/// The target of a dial: an address, or a specific node process at any of its addresses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Aim {
     /// Any node that answers at this address, as for a seed.
@@ -149,13 +151,14 @@ enum Aim {
     Life(Life),
 }
 
-/// Its lock is taken before that of the address book.
+/// The table of active control connections and dials in progress. Lock it before the address book.
 #[derive(Default)]
 struct Table {
     active: BTreeMap<NodeId, Active>,
     by_handle: BTreeMap<SocketAddr, NodeId>,
     dialling: BTreeSet<Aim>,
-    /// The lives that are being greeted. Of two connections at once, each end might keep another.
+    /// The peers with which a greeting (the step after the TLS handshake) is in progress. Only one per peer is allowed, or each end might
+    /// keep a different connection.
     greeting: BTreeSet<Aim>,
     latest_lives: LatestLives,
 }
@@ -174,15 +177,15 @@ struct GossipQueue {
     ready: Notify,
 }
 
-/// One control connection at this moment.
+/// A snapshot of one control connection's id and traffic counters.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Connected {
     pub(crate) number: usize,
     pub(crate) traffic: Traffic,
 }
 
-/// The address by which the gossip library knows a connected node here. The library addresses nodes by what they advertise, which may be
-/// the same for all. A handle has port 0, so no node advertises it.
+/// Returns the synthetic address by which the gossip library knows a connected node. The library identifies nodes by their advertised
+/// address, which may be the same for all. A handle has port 0, so it never clashes with an advertised address.
 pub(crate) fn handle(node: &NodeId) -> SocketAddr {
     let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(node);
     (Ipv6Addr::from_bits(hash.into()), 0).into()
@@ -203,7 +206,7 @@ impl Control {
         self.table.lock().expect("nothing panics under this lock")
     }
 
-    /// The control connection to each life that has one.
+    /// Returns a snapshot of each connected peer's control connection.
     pub(crate) fn connected(&self) -> BTreeMap<Life, Connected> {
         let table = self.table();
         let connected = table.active.values().map(|active| {
@@ -224,7 +227,7 @@ impl Control {
         self.table().dialling.contains(&Aim::Life(life.clone()))
     }
 
-    /// The handles of so many connected peers, chosen at random.
+    /// Returns the gossip addresses (`handle`) of up to `count` connected peers, chosen at random.
     pub(crate) fn partners(&self, count: usize) -> Vec<SocketAddr> {
         self.table().by_handle.keys().copied().sample(&mut rand::rng(), count)
     }
@@ -251,7 +254,7 @@ impl Control {
         self.context.counters.gossip_dropped.add(dropped);
     }
 
-    /// Sends a ping, which makes its receiver alert for so long.
+    /// Sends a ping, which also asks the receiver to be alert (ping all members at a high rate) for `alert_for`.
     pub(crate) fn ping(&self, node: &NodeId, alert_for: Duration) {
         if let Some(active) = self.table().active.get(node) {
             let tenths = u8::try_from(alert_for.as_millis() / 100).unwrap_or(u8::MAX);
@@ -260,14 +263,14 @@ impl Control {
         }
     }
 
-    /// Closes a connection that is broken.
+    /// Closes the control connection to a node because it has gone silent.
     pub(crate) fn close_silent(&self, node: &NodeId) {
         if let Some(active) = self.table().active.get(node) {
             CloseCode::Silent.close(&active.connection);
         }
     }
 
-    /// Has a life dialled, unless it is connected or is being left alone after failures.
+    /// Starts dialling a peer, unless it is connected or in backoff after failures.
     pub(crate) fn seek(self: &Arc<Self>, life: &Life) {
         let mut table = self.table();
         if table.active(life).is_none() && !self.context.dialler.book().is_backed_off(self.now(), life) {
@@ -292,7 +295,7 @@ impl Control {
         );
     }
 
-    /// Connects to whoever is at `addr` and says who that is.
+    /// Connects to whichever node is at `addr`, and returns its identity.
     pub(crate) async fn dial(self: &Arc<Self>, addr: SocketAddr) -> Result<Identity, DialError> {
         {
             let mut table = self.table();
@@ -312,7 +315,7 @@ impl Control {
         self.finish_dial(Aim::Address(addr)).await
     }
 
-    /// Makes a dial that has been entered as being under way.
+    /// Performs a dial that the caller has already registered as in progress.
     async fn finish_dial(self: &Arc<Self>, aim: Aim) -> Result<Identity, DialError> {
         let _guard = DialGuard::new(self, aim.clone());
         let permit = self.dial_limiter.acquire().await;
@@ -344,7 +347,7 @@ impl Control {
         result
     }
 
-    /// Makes a contact the connection to its node, unless there is one.
+    /// Turns a completed handshake into the control connection to its node, unless that node already has one.
     async fn join(self: &Arc<Self>, contact: Contact) -> Result<Identity, DialError> {
         let (life, addr) = (contact.identity.peer.life(), quic::remote(&contact.connection));
         let _claim = Claim::take(self, |table| &mut table.greeting, Aim::Life(life.clone()))?;
@@ -388,7 +391,7 @@ impl Control {
         }
     }
 
-    /// Asks the owner whether a peer may become a member, unless it has said so before.
+    /// Asks the application (`Inbound::admit`) whether a peer may become a member, unless it was admitted before.
     async fn admit(&self, peer: &Peer) -> Result<(), String> {
         if self.context.dialler.book().is_admitted(&peer.life()) {
             return Ok(());
@@ -404,7 +407,7 @@ impl Control {
         asked.await.unwrap_or(undecided)
     }
 
-    /// Whether the owner admits a peer that has dialled this node. If not, the connection is closed.
+    /// Returns whether the application admits a peer that has dialled this node. If not, closes the connection.
     pub(crate) async fn admits(&self, established: &Established) -> bool {
         let peer = &established.identity.peer;
         if let Err(why) = self.admit(peer).await {
@@ -414,7 +417,7 @@ impl Control {
         true
     }
 
-    /// Asks the owner about a connected peer again. Returns whether that has ended the connection.
+    /// Asks the application again whether a connected peer is admitted. Returns whether the connection was closed as a result.
     pub(crate) async fn recheck(&self, node: &NodeId) -> bool {
         let active = self.table().active.get(node).map(|active| active.identity.peer.clone());
         let Some(peer) = active else {
@@ -432,8 +435,8 @@ impl Control {
             .is_some()
     }
 
-    /// Gives up a connection that this node dialled for the one that the peer dialled. The peer has accepted the first one and uses it until
-    /// its own dial has ended, so it is served for a while: when it was closed at once, the peer took this node for gone.
+    /// Gives up the connection that this node dialled in favour of the one that the peer dialled. The peer uses the first until its own
+    /// dial completes, so it is served for a grace period. If it were closed at once, the peer would consider this node gone.
     fn yield_to_the_other(self: &Arc<Self>, established: Established) {
         self.close_later(established.connection.clone());
         let control = self.clone();
@@ -443,7 +446,7 @@ impl Control {
         self.context.tracker.spawn_on(reader, &self.context.runtime);
     }
 
-    /// Takes a control connection that a peer began.
+    /// Accepts a control connection that a peer initiated.
     pub(crate) async fn accept(self: &Arc<Self>, established: Established) {
         let Some(welcome) = Welcome::prepare(&established.connection).await else {
             return;
@@ -473,7 +476,7 @@ impl Control {
         }
     }
 
-    /// Whether this life of a node is over because a newer one is known, or is a namesake of ours.
+    /// Returns the close code for refusing this node process, if a newer process of that node is known or it has this node's own name.
     pub(crate) fn turn_away(&self, life: &Life) -> Option<CloseCode> {
         let local = &self.context.quic.local().peer;
         if life.node == local.node {
@@ -492,7 +495,7 @@ impl Control {
         self.context.started_at.elapsed()
     }
 
-    /// Makes a connection the one that is used, or says with which code to close it.
+    /// Makes this the active control connection to its peer, or returns the code with which to close it.
     fn adopt(&self, established: &Established) -> Result<Arc<GossipQueue>, CloseCode> {
         let Established {
             connection,
@@ -578,7 +581,7 @@ impl Control {
         let _ = self.context.events.send(event).await;
     }
 
-    /// Reports that a life was seen on a data connection.
+    /// Tells the membership task that a peer was seen on a data connection.
     pub(crate) async fn seen(&self, life: Life) {
         self.tell(Event::Seen(life)).await;
     }
@@ -620,7 +623,7 @@ impl Control {
         }
     }
 
-    /// Runs until the connection closes; how many of these there are is bounded by the streams that a peer may open.
+    /// Spawns a task that is cancelled when the connection closes. The number of such tasks is bounded by the streams that a peer may open.
     fn spawn_on_connection(&self, connection: &Connection, task: impl Future<Output = ()> + Send + 'static) {
         let connection = connection.clone();
         let task = async move {
@@ -658,7 +661,7 @@ impl Control {
         }
     }
 
-    /// Takes a life's connection out of use, and returns the addresses that led to it.
+    /// Removes a peer's connection from the table, and returns the addresses that belonged to that peer.
     fn remove(&self, table: &mut Table, life: &Life) -> Vec<SocketAddr> {
         table.active.remove(&life.node);
         table.by_handle.remove(&handle(&life.node));
@@ -666,12 +669,12 @@ impl Control {
         self.context.dialler.book().disconnected(life)
     }
 
-    /// Lets earlier lives use the name of one that an operator has declared dead.
+    /// Lets processes with a lower generation use this node name again, after an operator has declared this one dead.
     pub(crate) fn free_name(&self, life: &Life) {
         self.table().latest_lives.free_name(life);
     }
 
-    /// Closes the connection to a life that is over.
+    /// Closes the connection to a node process that has departed.
     pub(crate) fn retire(&self, life: &Life) {
         let mut table = self.table();
         table.latest_lives.departed(self.now(), life);
@@ -681,7 +684,7 @@ impl Control {
         }
     }
 
-    /// Notes that a life is a member.
+    /// Records that a node process is a member, so that it supersedes older ones of the same name.
     pub(crate) fn note_arrival(&self, life: &Life) {
         self.table().latest_lives.arrived(life);
     }
@@ -701,7 +704,7 @@ impl Control {
         }
     }
 
-    /// Tells every connected peer to remove a life from its list. Other nodes list it until its time is over.
+    /// Tells every connected peer to remove a departed node from its member list. Unconnected nodes list it until it expires.
     pub(crate) fn forget_everywhere(&self, life: &Life, addr: SocketAddr) {
         let mut framed = vec![TAG_FORGET];
         framed.extend(encode_suspect(life, addr));
@@ -822,7 +825,8 @@ impl Control {
         self.help(&life, send).await;
     }
 
-    /// Probes, and reports an answer at once. Without one it soon reports that too, so that the asker knows that this helper is alive.
+    /// Probes a peer on another node's behalf, and reports an answer at once. If there is none soon, it reports that too, so that the
+    /// requester knows that this node is alive.
     async fn help(self: &Arc<Self>, life: &Life, mut send: SendStream) {
         let probing = async {
             while !self.probe(life).await {
@@ -843,7 +847,7 @@ impl Control {
         }
     }
 
-    /// Asks a life whether it is there. The caller bounds the time.
+    /// Probes a peer directly, and returns whether it answered. The caller must apply a timeout.
     pub(crate) async fn probe(self: &Arc<Self>, life: &Life) -> bool {
         self.ask(life, &[&[TAG_PROBE]], 1)
             .await
@@ -895,7 +899,7 @@ impl Control {
         })
     }
 
-    /// Writes a question and returns where the answer will come.
+    /// Opens a stream to a peer, writes a request to it, and returns the stream on which the answer will arrive.
     async fn put(self: &Arc<Self>, life: &Life, question: &[&[u8]]) -> Result<RecvStream, RequestError> {
         let connection = self.connection(life).await.ok_or_else(|| RequestError::UnknownNode {
             node: life.node.clone(),
@@ -908,8 +912,8 @@ impl Control {
         Ok(receive)
     }
 
-    /// The control connection to a life, dialling until there is one; none when another life of the node is connected, or other nodes
-    /// at all its addresses. The caller bounds the time.
+    /// Returns the control connection to a peer, dialling until there is one. Returns `None` if a different process of that node is
+    /// connected, or if other nodes hold all its addresses. The caller must apply a timeout.
     async fn connection(self: &Arc<Self>, life: &Life) -> Option<Connection> {
         loop {
             let changed = self.changed.notified();
@@ -934,11 +938,11 @@ impl Control {
     }
 }
 
-/// The replies of a helper, as they come.
+/// The stream of replies from a node that is probing a suspect on our behalf.
 pub(crate) struct HelperReplies(RecvStream);
 
 impl HelperReplies {
-    /// Whether the suspect has answered the helper; none when the helper says nothing more.
+    /// Waits for the helper's next report, and returns whether the suspect has answered it. `None` when there are no more reports.
     pub(crate) async fn next(&mut self) -> Option<bool> {
         let mut word = [SILENT];
         self.0.read_exact(&mut word).await.ok()?;
@@ -947,14 +951,14 @@ impl HelperReplies {
 }
 
 impl Table {
-    /// The connection to this very life.
+    /// Returns the connection to this node, only if it is to the same generation.
     fn active(&self, life: &Life) -> Option<&Active> {
         let active = self.active.get(&life.node);
         active.filter(|active| active.identity.peer.generation == life.generation)
     }
 }
 
-/// An entry in one of the table's sets of dials. It is taken out when this is dropped, also half-way.
+/// A guard for an entry in the table's `dialling` or `greeting` set. Dropping it removes the entry, also if the dial is cancelled.
 struct Claim<'a> {
     control: &'a Control,
     set: fn(&mut Table) -> &mut BTreeSet<Aim>,
@@ -977,7 +981,7 @@ impl Drop for Claim<'_> {
     }
 }
 
-/// Counts a dial as under way, which has been entered in the table.
+/// A guard that counts a dial, already registered in the table, as in progress.
 struct DialGuard<'a>(Claim<'a>);
 
 impl<'a> DialGuard<'a> {
@@ -998,7 +1002,7 @@ impl Drop for DialGuard<'_> {
 }
 
 impl GossipQueue {
-    /// Returns how many messages were dropped to make room.
+    /// Queues a gossip message, and returns how many older ones were dropped to make room.
     fn push(&self, message: Bytes) -> u64 {
         let dropped = enqueue(
             &mut self.messages.lock().expect("nothing panics under this lock"),
@@ -1051,15 +1055,15 @@ async fn write_stream(connection: &Connection, bytes: Bytes) -> Result<(), quinn
     Ok(())
 }
 
-/// Tells the asker that there will be no answer.
+/// Resets the stream with the code `why`, to tell the requester that there will be no answer.
 fn no_answer(mut send: SendStream, why: VarInt) {
     // An error says that the asker has gone.
     let _ = send.reset(why);
 }
 
-/// Reads what is left of a stream of which the first byte has been read. Not by `RecvStream::read_to_end`, which reads out of order: when
-/// the same data had come in two packets before the first byte was taken out of one, quinn 0.11 reads that byte again out of the other,
-/// so that a request began with the tag, and with overflow checks the stream panicked when it was dropped.
+/// Reads the rest of a stream whose first byte was already read. It avoids `RecvStream::read_to_end`, which reads out of order. If the same
+/// data arrived in two packets, quinn 0.11 then returns the first byte again, which corrupts the request and, with overflow checks, panics
+/// when the stream is dropped.
 async fn read_rest(stream: &mut RecvStream, len_max: usize) -> Result<Vec<u8>, ReadToEndError> {
     let mut bytes = Vec::new();
     while let Some(chunk) = stream

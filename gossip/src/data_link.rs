@@ -1,9 +1,9 @@
-//! Data links: the ordered messages between this node and one life of another node. A link has a bounded queue for each channel, and at most
-//! one data connection, which is dialled when there is something to send and has one long-lived stream for each channel and direction. One
-//! task writes them all (`together.rs`).
+//! Implements data links, which carry ordered messages between this node and one life (process run) of another node. A link has a bounded
+//! queue for each channel, and at most one data connection, which is dialled when there is something to send and has one long-lived stream
+//! for each channel and direction. One task writes them all (`together.rs`).
 //!
 //! The invariants:
-//! - A message is written to one connection only, so it is never doubled. What was written when a connection broke may be lost, and
+//! - A message is written to one connection only, so it is never duplicated. What was written when a connection broke may be lost, and
 //!   `Lost` says so for each channel that had been written to; what was still queued goes out on the next connection.
 //! - A new connection is taken into use under the same lock that delivery holds, so nothing from an older connection is delivered
 //!   after anything from a newer one.
@@ -11,8 +11,8 @@
 //! - What a connection in use has acknowledged before its peer's goodbye is delivered before `Gone`, unless that takes longer than
 //!   `READ_TO_END_TIMEOUT` or a newer life of the peer arrives meanwhile.
 //!
-//! Locks are taken in the order telling, delivering, state, outbox; the owner is called under the first two only, and may send
-//! from there.
+//! Locks are taken in the order `telling`, `delivering`, `state`, outbox. The application (`Inbound`) is called under the first two only,
+//! and may send from there.
 
 mod choice;
 mod together;
@@ -47,43 +47,43 @@ use crate::quic::{self, CloseCode, DIAL_TIMEOUT, DialError, Established, Kind, Q
 use crate::silence::Silence;
 use crate::stats::Counters;
 
-/// The channels of the owner, and our own one for broadcasts.
+/// The number of channels: the application's, plus the mesh's own for broadcasts.
 const CHANNELS: usize = Channel::COUNT as usize + 1;
 
 /// How much a writer takes out of the queue at once. Larger batches gain nothing and are lost together when the connection breaks.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// What a queued message costs beside its bytes, so that empty messages do not make an endless queue.
+/// The overhead in bytes charged for each queued message, so that empty messages cannot grow a queue without bound.
 const MESSAGE_COST: usize = 32;
 
 /// How much a reader takes from a stream at once.
 const READ_BYTES: usize = 256 << 10;
 
-/// How long a goodbye waits for the delivery of what came before it. The data is already here, so only a starved node reaches this.
+/// How long the handling of a peer's goodbye waits for its earlier messages to be delivered. The data has already arrived, so only a
+/// starved node hits this timeout.
 const READ_TO_END_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How soon a broken connection is dialled again: after 50 ms, doubling up to 2 s, with jitter.
+/// The initial backoff before a broken connection is redialled. It doubles up to 2 s, with jitter.
 const REDIAL_MIN: Duration = Duration::from_millis(50);
 const REDIAL_MAX: Duration = Duration::from_secs(2);
 
-/// Handshakes of ours that may be under way at once, and how long one that gets no answer counts among them. More of them gain nothing on
-/// one processor, and what comes from the other end while a dial waits need not be dialled at all: a hundred nodes that all had
-/// something for all others at the same moment, in one process on two cores, were not through after two minutes without this. A peer
-/// that is a member is there, so one that does not answer is rare.
+/// The most outgoing data handshakes in progress at once. More gain nothing on one processor, and a waiting dial becomes unnecessary if the
+/// peer connects first. Without this limit, a hundred nodes that all sent to each other at once, in one process on two cores, had not
+/// finished after two minutes. An unanswered dial frees its slot after a while, but that is rare, since the peers are members.
 const DIALS_AT_ONCE: usize = 3;
 const DIAL_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The first byte of a channel's stream, before the channel's number.
 const TAG_CHANNEL: u8 = 6;
 
-/// What links use of the rest of the mesh.
+/// The parts of the mesh that data links depend on.
 pub(crate) struct LinkContext {
     pub(crate) quic: Arc<Quic>,
     pub(crate) control: Arc<Control>,
     pub(crate) dialler: Arc<Dialler>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) inbound: Arc<dyn Inbound>,
-    /// What this node states, its groups among it.
+    /// What this node publishes in gossip, including its groups.
     pub(crate) own: Arc<Mutex<Own>>,
     pub(crate) queue_bytes_max: usize,
     pub(crate) message_bytes_max: usize,
@@ -98,7 +98,7 @@ pub(crate) struct LinkContext {
 /// The links to all members.
 pub(crate) struct DataLinks {
     context: Arc<LinkContext>,
-    /// Read on every send, changed when members come and go.
+    /// The links by node name. Read on every send, and replaced only when members arrive or depart.
     by_node: ArcSwap<HashMap<NodeId, Arc<DataLink>>>,
     changing: Mutex<()>,
     dial_limiter: Arc<DialLimiter>,
@@ -114,7 +114,7 @@ impl DataLinks {
         }
     }
 
-    /// Who is linked under this name.
+    /// Returns the node process that is linked under this name, if any.
     pub(crate) fn life(&self, node: &NodeId) -> Option<Life> {
         self.by_node.load().get(node).map(|link| link.life.clone())
     }
@@ -134,7 +134,8 @@ impl DataLinks {
         }
     }
 
-    /// Makes sure that there is a link to this life, ending the link to an older one; none when a newer one is linked.
+    /// Returns the link to this node process, creating it if needed and ending any link to an older process. `None` if a newer one is
+    /// linked.
     pub(crate) fn ensure(&self, identity: &Identity) -> Option<Arc<DataLink>> {
         let changing = self.changing.lock().expect("nothing panics under this lock");
         let life = identity.peer.life();
@@ -161,8 +162,8 @@ impl DataLinks {
         Some(link)
     }
 
-    /// Closes the connection to a life that said goodbye, and waits until all that has come is delivered. A node leaves once QUIC has
-    /// acknowledged its messages, which may be before they are read here.
+    /// Closes the connection to a peer that said goodbye, and waits until everything received from it is delivered. A node leaves once QUIC
+    /// has acknowledged its messages, which may be before they are read here.
     pub(crate) async fn read_to_end(&self, life: &Life) {
         let link = self.by_node.load().get(&life.node).cloned();
         let Some(link) = link.filter(|link| link.life == *life) else {
@@ -178,7 +179,7 @@ impl DataLinks {
         }
     }
 
-    /// Ends the link to a life that is over.
+    /// Ends the link to a node process that has departed.
     pub(crate) fn retire(&self, life: &Life) {
         let _changing = self.changing.lock().expect("nothing panics under this lock");
         let links = self.by_node.load_full();
@@ -191,7 +192,7 @@ impl DataLinks {
         link.end();
     }
 
-    /// Takes a data connection that a peer began.
+    /// Accepts a data connection that a peer initiated.
     pub(crate) async fn accept(&self, established: Established) {
         let Some(welcome) = Welcome::prepare(&established.connection).await else {
             return;
@@ -219,7 +220,8 @@ impl DataLinks {
         Ok(link)
     }
 
-    /// Closes the connection to a node if it is broken, and returns whether it owes an acknowledgement. `ran` is as for [`Silence::look`].
+    /// Closes the data connection to a node if it has been silent for too long. Returns whether an acknowledgement is outstanding on it.
+    /// `ran` is as for [`Silence::look`].
     pub(crate) fn look(&self, node: &NodeId, ran: Duration) -> bool {
         let links = self.by_node.load();
         let Some(link) = links.get(node) else { return false };
@@ -239,7 +241,7 @@ impl DataLinks {
         }
     }
 
-    /// Cuts every data connection, as a fault of the network would; they come back when there is something to send.
+    /// Cuts all data connections, simulating a network fault. They reconnect when there is something to send.
     pub(crate) fn cut(&self) {
         for link in self.by_node.load().values() {
             link.close(CloseCode::Cut);
@@ -258,13 +260,13 @@ impl DataLinks {
     }
 }
 
-/// The link to one life of a node.
+/// The ordered message link to one run of a peer's process.
 pub(crate) struct DataLink {
     context: Arc<LinkContext>,
     dial_limiter: Arc<DialLimiter>,
     identity: Identity,
     life: Life,
-    /// Held while the owner is told of events, so that they come one after the other.
+    /// Held while link events are reported to the application, so that they are delivered one at a time.
     telling: Mutex<()>,
     state: Mutex<State>,
     channels: [ChannelState; CHANNELS],
@@ -276,9 +278,9 @@ pub(crate) struct DataLink {
 struct State {
     choice: Choice,
     current: Option<Connection>,
-    /// For how long the current connection has owed an acknowledgement.
+    /// Tracks how long an acknowledgement has been outstanding on the current connection.
     silence: Silence,
-    /// A task dials until there is a connection.
+    /// Whether a task is dialling the peer. It continues until there is a connection.
     dialling: bool,
     over: bool,
 }
@@ -288,7 +290,7 @@ struct ChannelState {
     out: Mutex<Outbox>,
     /// Notified when an empty queue gets a message.
     ready: Notify,
-    /// Which connection's messages may be delivered; held while they are.
+    /// The number of the connection whose messages may be delivered. The lock is held during delivery.
     delivering: Mutex<u64>,
 }
 
@@ -297,16 +299,16 @@ struct Outbox {
     queue: VecDeque<Bytes>,
     bytes: usize,
     full: bool,
-    /// The connection whose writer serves this queue.
+    /// The number of the connection whose writer drains this queue.
     writer: Option<u64>,
-    /// A message was written to the current connection.
+    /// Whether any message of this channel was written to the current connection.
     written: bool,
     finishing: bool,
     finished: bool,
     over: bool,
 }
 
-/// The number of a connection from which nothing may be delivered any more.
+/// A sentinel connection number, which means that no connection's messages may be delivered.
 const NONE_MAY_DELIVER: u64 = u64::MAX;
 
 impl DataLink {
@@ -354,7 +356,7 @@ impl DataLink {
         self.context.inbound.link(&self.identity.peer, event);
     }
 
-    /// Tells the owner which of its channels may have lost messages.
+    /// Tells the application which of its channels may have lost messages.
     fn tell_lost(&self, lost: Vec<Channel>) {
         for channel in lost.into_iter().filter(|channel| channel.is_owners()) {
             self.tell(LinkEvent::Lost { channel });
@@ -410,7 +412,7 @@ impl DataLink {
         Ok(())
     }
 
-    /// Has a connection dialled, unless one is just being taken into use: its writers will find what is queued.
+    /// Starts dialling, unless a connection is just being adopted, whose writers will pick up the queued messages.
     fn connect(self: &Arc<Self>) {
         let mut state = self.state();
         if !state.choice.is_connected() {
@@ -454,7 +456,7 @@ impl DataLink {
         self.context.tracker.spawn_on(dial, &self.context.runtime);
     }
 
-    /// Dials until there is a connection, whoever began it.
+    /// Dials until there is a connection, whichever end initiates it.
     async fn dial(self: &Arc<Self>) {
         let mut wait = REDIAL_MIN;
         loop {
@@ -503,7 +505,7 @@ impl DataLink {
         self.context.quic.join(contact).await
     }
 
-    /// Takes a connection into use, or says with which code to close it.
+    /// Makes this the link's active connection, or returns the code with which to close it.
     fn adopt(self: &Arc<Self>, established: &Established) -> Result<(), CloseCode> {
         // The peer may be writing already, so its goodbye waits from here on.
         let _adopting = self.readers.token();
@@ -551,7 +553,7 @@ impl DataLink {
         Ok(())
     }
 
-    /// From now on only this connection's messages are delivered. The caller tells, so no two do this at once.
+    /// Restricts delivery to messages from the connection with this number. The caller holds the `telling` lock, so calls never overlap.
     fn only_deliver(&self, number: u64) {
         for channel in &self.channels {
             *channel
@@ -561,13 +563,13 @@ impl DataLink {
         }
     }
 
-    /// The channels that were written to on the connection that is over.
+    /// Returns the channels that were written to on the connection that has ended, and clears their `written` flags.
     fn take_lost(&self) -> Vec<Channel> {
         let lost = |channel: &Channel| std::mem::take(&mut self.out(*channel).written);
         Self::every_channel().filter(lost).collect()
     }
 
-    /// The connection with this number broke.
+    /// Handles the loss of the connection with this number.
     fn lost(self: &Arc<Self>, number: u64) {
         let _telling = self
             .telling
@@ -591,7 +593,7 @@ impl DataLink {
         self.tell_lost(lost);
     }
 
-    /// This life is over: nothing more is delivered from it, and what is queued for it is dropped.
+    /// Ends the link because the peer has departed. Nothing more is delivered from it, and its queued messages are dropped.
     fn end(&self) {
         let _telling = self
             .telling
@@ -637,7 +639,7 @@ impl DataLink {
         }
     }
 
-    /// Waits until `finish` has had its effect. The caller bounds the time.
+    /// Waits until all channels are flushed after `finish`. The caller must apply a timeout.
     async fn finished(&self) {
         while !Self::every_channel().all(|channel| self.out(channel).finished) {
             sleep(Duration::from_millis(5)).await;
@@ -766,7 +768,7 @@ impl DataLink {
         Ok(())
     }
 
-    /// Hands on what is complete; false when this connection's messages are not wanted any more.
+    /// Delivers the decoder's complete messages. Returns false if this connection's messages may no longer be delivered.
     fn deliver(&self, channel: Channel, number: u64, decoder: &mut Decoder) -> Result<bool, String> {
         let delivering = self
             .channel(channel)
@@ -805,8 +807,8 @@ enum Batch {
         has_room_again: bool,
     },
     None,
-    /// The queue is empty and will stay so.
+    /// The queue is empty, and will get no more messages.
     Finished,
-    /// Another writer serves the queue.
+    /// Another connection's writer has taken over the queue.
     NotOurs,
 }

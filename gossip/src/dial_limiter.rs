@@ -11,26 +11,26 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-/// When a timeout fires this much later than set, as a multiple of it, this process gets too little processor time.
+/// A timeout that takes this multiple of its set duration to fire shows that the process is starved of CPU.
 const STARVED_AFTER: f64 = 1.5;
 
-/// Lets a number of dials begin, and one more whenever one has ended or has had no answer for long enough.
+/// Limits concurrent dials. A slot is freed when its dial ends, or has gone unanswered for long enough.
 #[derive(Debug)]
 pub(crate) struct DialLimiter {
     state: Mutex<State>,
-    /// A dial that takes longer than this waits for a peer and not for a processor: it goes on, and another one may begin. But if this
-    /// process is starved of processor time, every dial takes longer, and more of them would only run into their timeouts.
+    /// How long a dial holds its slot. A slower dial is waiting for the peer and not for the CPU, so it continues while another starts. The
+    /// exception is a CPU-starved process, where every dial is slow and more dials would only time out.
     patience: Duration,
 }
 
 #[derive(Debug)]
 struct State {
     free: usize,
-    /// As many as there are peers or addresses being dialled, which are bounded where they are kept.
+    /// The dials that wait for a permit. There is one per peer or address being dialled, and those are bounded elsewhere.
     waiting: Vec<oneshot::Sender<DialPermit>>,
 }
 
-/// The right to dial. When it is dropped it goes to another waiting dial; also when the one that it was given to has stopped waiting.
+/// A permit to dial. Dropping it passes it to another waiting dial, also if its recipient has stopped waiting.
 #[derive(Debug)]
 pub(crate) struct DialPermit {
     limiter: Arc<DialLimiter>,
@@ -71,7 +71,7 @@ impl DialLimiter {
 }
 
 impl DialPermit {
-    /// Runs the dial, and returns the permit as soon as another dial may begin.
+    /// Runs the dial, and releases the permit as soon as another dial may begin.
     pub(crate) async fn run<T>(self, dial: impl Future<Output = T>) -> T {
         tokio::pin!(dial);
         let (began, patience) = (Instant::now(), self.limiter.patience);
@@ -114,7 +114,7 @@ mod tests {
 
     use super::*;
 
-    /// Ten dials of this length with two permits and 100 ms of patience: how long they take, and how many ran at once.
+    /// Runs ten dials of this length, with two permits and a `patience` of 100 ms. Returns the total time, and the most that ran at once.
     async fn ten(length: Duration) -> (Duration, usize) {
         let limiter = DialLimiter::new(2, Duration::from_millis(100));
         let (running, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));

@@ -1,5 +1,5 @@
-//! Finds a life at one of its addresses (`address_book.rs` has them), and looks for a peer that asks to be dialled back. It makes no
-//! connection that is used: that is the business of `control.rs` and `data_link.rs`.
+//! Reaches a peer at one of its addresses (from `address_book.rs`), and dials back a peer that wants its own address tested. It only
+//! performs handshakes: `control.rs` and `data_link.rs` turn them into connections.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,14 +17,16 @@ use crate::identity::{Life, Peer};
 use crate::quic::greeting::{DialBack, DialledBack};
 use crate::quic::{self, Contact, DIAL_TIMEOUT, DialError, Kind, Quic, Welcome};
 
-/// How long an address has to itself before the next one is tried beside it, as in Happy Eyeballs (RFC 8305), and how soon the last begins.
+/// How long a dial runs before the next address is tried in parallel, as in Happy Eyeballs (RFC 8305). It is shortened if needed, so that
+/// all start within `ALL_BEGUN_WITHIN`.
 const HEAD_START: Duration = Duration::from_millis(250);
 const ALL_BEGUN_WITHIN: Duration = Duration::from_secs(1);
 
-/// A little less than a data connection's dial may take, so that a failure is noted before that gives up.
+/// The timeout for reaching a peer at any of its addresses. It is slightly below the dial timeout, so that the failure is recorded before a
+/// data connection's dial gives up.
 const FIND_TIMEOUT: Duration = DIAL_TIMEOUT.saturating_sub(Duration::from_millis(50));
 
-/// How long a dial back may take, its look-up included. The asker waits a second longer.
+/// The timeout for dialling a peer back, including the DNS look-up. The requester waits a second longer.
 const DIAL_BACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most addresses of a name that are dialled back.
@@ -59,7 +61,7 @@ impl Dialler {
         found.inspect_err(|error| self.note_failure(life, &ways, error))
     }
 
-    /// Has the life left alone for a while.
+    /// Records a failed dial to a peer, which starts its backoff.
     pub(crate) fn note_failure(&self, life: &Life, ways: &[SocketAddr], error: &DialError) {
         let at = ways.first().map(|addr| format!("at {addr}, ")).unwrap_or_default();
         let (why, jitter) = (format!("{at}{}", error.explained()), rand::random_range(0.8..1.2));
@@ -87,13 +89,13 @@ impl Dialler {
         }
     }
 
-    /// Asks a peer to look for this node; none if it could not be asked.
+    /// Asks a peer to dial this node back at `at`, and returns its result. `None` if the peer could not be asked.
     pub(crate) async fn ask_to_dial_back(&self, peer: &Life, at: DialBack) -> Option<DialledBack> {
         let contact = self.find(peer, Kind::Control).await.ok()?;
         self.quic.ask_to_dial_back(contact, at).await.ok()
     }
 
-    /// Looks for a peer where it asks, and tells it what is there.
+    /// Dials a peer back at the address that it asked for, and reports to it what answered there.
     pub(crate) async fn dial_back(&self, asker: Contact, mut at: DialBack) {
         let Some(welcome) = Welcome::prepare(&asker.connection).await else {
             return;
@@ -111,7 +113,8 @@ impl Dialler {
         let _ = timeout(DIAL_TIMEOUT, asker.connection.closed()).await;
     }
 
-    /// Leaves the most telling result in `found`. What the name stands for here counts before what the asker makes of it.
+    /// Dials the requester's addresses, and leaves the most informative result in `found`. The addresses that its name resolves to here
+    /// take precedence over the one that the requester resolved.
     async fn look_for(&self, asker: &Peer, at: &DialBack, found: &mut Option<DialledBack>) {
         let named = async {
             let name = at.name.as_deref().and_then(Target::parse)?;

@@ -1,11 +1,12 @@
-//! The directory: where things are that are too many for gossip. Pure; its driver carries the messages.
+//! A distributed directory that records which nodes hold which keys, for data too large for gossip. Does no I/O; its driver carries the
+//! messages.
 //!
 //! A **key** is opaque. Nodes **hold** entries under keys (a value with an epoch). Each entry is copied to two **replicas**: the nodes that
-//! a rendezvous hash of the key picks among those that take work. To find out who holds a key, a node asks a replica, or **watches** the
+//! a rendezvous hash of the key picks among the ready nodes. To find out who holds a key, a node asks a replica, or **watches** the
 //! key there and is told of each change. Several nodes may hold the same key; a reader sees all their entries and decides (the highest
 //! epoch, or any).
 //!
-//! The directory is soft state and best effort: it proves no ownership, which is the store's business. What keeps it right:
+//! The directory is soft state and best effort: it proves no ownership, which only the database decides. What keeps it right:
 //! - Each holder numbers its changes ([`Entry::version`]); of one holder the higher number wins everywhere.
 //! - Every [`REFRESH`](lifetimes::REFRESH) a holder sends each replica a digest of the entries that the replica should have (`digest.rs`).
 //!   If it matches, no entry is named. If not, the holder lists the buckets that differ; the replica asks for what it lacks and drops
@@ -13,7 +14,7 @@
 //!   [`ENTRY_TTL`](lifetimes::ENTRY_TTL) is dropped.
 //! - Two nodes may disagree for a moment on a key's replicas. A node that is sent or asked for a key of which it is no replica keeps it
 //!   and forwards it to those that are, in its view. What was forwarded is not forwarded again, so this costs one hop and makes no loop.
-//! - When a life of a node ends, its entries are dropped at once, at replicas and at watchers.
+//! - When a node process ends, its entries are dropped at once, at replicas and at watchers.
 //! - What waits to be sent is a set of keys and not a queue of messages: it is bounded by the tables, and the newest state is sent.
 //!
 //! The invariants: no entry outlives its holder's death by more than the TTL; after healing, every replica of a key and every watcher
@@ -53,32 +54,32 @@ use crate::identity::{Life, NodeId};
 use crate::member::{MemberState, Members};
 use crate::suspicion::Time;
 
-/// The entries of a node that said goodbye are kept for this long: its players may be on their way to another node.
+/// How long the entries of a node that said goodbye are kept, since its players may be moving to another node.
 const PARTING_FOR: Duration = Duration::from_secs(3);
 
-/// How often refreshes and expiries are looked after.
+/// How often the directory checks for due refreshes and expired entries.
 const WAKE_EVERY: Duration = Duration::from_millis(500);
 
-/// The figures of one node's part of the directory, for metrics.
+/// Counters for one node's part of the directory, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DirectoryStats {
     /// Entries that this node holds.
     pub held: u64,
-    /// Entries of all holders that this node keeps as one of their replicas.
+    /// The number of entries that this node stores as a replica, from all holders.
     pub kept: u64,
-    /// Watches of all nodes on keys that are kept here.
+    /// The number of watches, by all nodes, on keys that this node stores as a replica.
     pub watches: u64,
-    /// Entries and watches that were not taken because the tables were full.
+    /// How many entries and watches were refused because the tables were full.
     pub refused_total: u64,
-    /// Entries whose holder fell silent.
+    /// How many entries expired because their holder stopped refreshing them.
     pub expired_total: u64,
     /// Buckets whose entries were compared one by one because a digest did not match.
     pub repaired_total: u64,
-    /// Entries, withdrawals and watches that came to this node by mistake and were forwarded to the replicas.
+    /// How many entries, withdrawals and watches were forwarded because this node is not a replica of their key.
     pub forwarded_total: u64,
 }
 
-/// One node's part of the directory: what it holds, what it keeps for others, and what it watches.
+/// One node's part of the distributed directory: its own entries, those it stores as a replica, and the keys it watches.
 #[derive(Debug)]
 pub struct Directory {
     local: Life,
@@ -93,7 +94,7 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Begins with nothing; `kept_max` bounds the entries, and the watches, that are kept here for others.
+    /// Creates an empty directory. `kept_max` limits both the entries and the watches that this node stores for others.
     pub fn new(local: Life, kept_max: usize) -> Self {
         Self {
             rendezvous: Rendezvous::new(&local.node),
@@ -108,7 +109,7 @@ impl Directory {
         }
     }
 
-    /// Holds an entry, or changes the one that is held. The same again changes nothing.
+    /// Publishes or updates this node's entry under `key`. Idempotent.
     pub fn hold(&mut self, now: Time, key: Key, epoch: u64, value: Bytes) {
         let replicas = self.rendezvous.replicas(key);
         if self.holder.hold(now, key, epoch, value, &replicas) {
@@ -119,7 +120,7 @@ impl Directory {
         }
     }
 
-    /// Takes an entry back.
+    /// Withdraws this node's entry under `key`.
     pub fn release(&mut self, now: Time, key: Key) {
         let replicas = self.rendezvous.replicas(key);
         if let Some(version) = self.holder.release(now, key, &replicas) {
@@ -141,7 +142,7 @@ impl Directory {
         }
     }
 
-    /// Watches a key no longer.
+    /// Stops watching a key.
     pub fn unwatch(&mut self, now: Time, key: Key) {
         if self.watcher.unwatch(key, self.holder.holds(key)) {
             for replica in self.rendezvous.replicas(key) {
@@ -151,7 +152,7 @@ impl Directory {
         }
     }
 
-    /// Returns how many of a watched key's replicas have not answered yet; those that do not live are not waited for.
+    /// Returns how many of a watched key's replicas have not answered yet. Dead replicas are not counted.
     pub fn unanswered(&self, key: Key) -> usize {
         let answered = |replica: &NodeId| self.watcher.has_answer_of(key, replica);
         self.rendezvous
@@ -177,23 +178,23 @@ impl Directory {
         self.watcher.take_changed()
     }
 
-    /// Returns the nodes that are replicas of this key, the first one first; this node itself may be among them.
+    /// Returns the nodes that are replicas of this key, highest-ranked first. This node may be among them.
     pub fn replicas(&self, key: Key) -> Vec<NodeId> {
         self.rendezvous.replicas(key)
     }
 
-    /// Returns what this node keeps under a key as one of its replicas.
+    /// Returns the entries that this node stores under a key as one of its replicas.
     pub fn kept(&self, now: Time, key: Key) -> Vec<Entry> {
         self.stored.entries(now, key, &self.lives)
     }
 
-    /// Returns how many keys of a class this node is the first replica of: the sum over all nodes is how many there are.
+    /// Returns for how many keys of a class this node is the first replica. The sum over all nodes is the total number of such keys.
     pub fn count(&self, class: u8) -> u64 {
         let first = |key: &Key| self.rendezvous.replicas(*key).first() == Some(&self.local.node);
         self.stored.keys_of(class).filter(first).count() as u64
     }
 
-    /// Takes news of the members: replicas may change, and lives end.
+    /// Applies a membership update, which may change keys' replicas and drop the entries of departed nodes.
     pub fn members(&mut self, now: Time, members: &Members) {
         let mut news = false;
         for member in members.iter() {
@@ -246,7 +247,7 @@ impl Directory {
         self.deliver_to_itself(now);
     }
 
-    /// Sends that node everything that still holds, after a new connection or a break in which messages may have been lost.
+    /// Resends to `node` everything that it should know, after a new connection or a break that may have lost messages.
     pub fn resend(&mut self, now: Time, node: &NodeId) {
         if self.holder.has_for(node) {
             self.outgoing.to(node.clone()).digest();
@@ -260,7 +261,7 @@ impl Directory {
         self.deliver_to_itself(now);
     }
 
-    /// Takes a message of another node.
+    /// Handles a message from another node's directory.
     pub fn message(&mut self, now: Time, from: &Life, message: Message) {
         if !self.lives.has_ended(from) {
             self.take(now, from, message);
@@ -330,12 +331,12 @@ impl Directory {
         messages
     }
 
-    /// Takes back a message that could not be sent now: its keys are sent later, in their newest state.
+    /// Requeues a message that could not be sent. Its keys are sent later, in their newest state.
     pub fn put_back(&mut self, node: &NodeId, message: &Message) {
         self.outgoing.to(node.clone()).put_back(message);
     }
 
-    /// Returns the figures for metrics.
+    /// Returns the directory's counters, for metrics.
     pub fn stats(&self) -> DirectoryStats {
         DirectoryStats {
             held: self.holder.len() as u64,
@@ -348,7 +349,7 @@ impl Directory {
         }
     }
 
-    /// Drops the entries of lives that have ended.
+    /// Drops the entries of node processes that have ended.
     fn drop_ended_lives(&mut self) {
         self.stored.drop_ended_lives(&self.lives, &mut self.outgoing);
         self.watcher.lives_changed();
@@ -450,7 +451,7 @@ impl Directory {
         }
     }
 
-    /// Forwards what came from another node about a key of which this node is no replica, as it sees it.
+    /// Forwards an update from another node to the key's replicas, if this node is not one of them in its own view.
     fn forward(&mut self, from: &Life, key: Key, add: impl Fn(&mut Unsent)) {
         let replicas = self.rendezvous.replicas(key);
         if replicas.contains(&self.local.node) || from.node == self.local.node {

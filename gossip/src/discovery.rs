@@ -1,4 +1,4 @@
-//! The types of `rookery-discovery` for the mesh, in which what answers at an address is a [`Life`].
+//! Type aliases that specialize `rookery-discovery` for the mesh, which identifies the node at an address by its [`Life`].
 
 pub use rookery_discovery::SourceKind;
 pub(crate) use rookery_discovery::{Effect, Input, Target, dns};
@@ -8,7 +8,7 @@ use crate::identity::Life;
 /// Describes the state of one seed or DNS name.
 pub type SourceStatus = rookery_discovery::SourceStatus<Life>;
 
-/// Describes the state of one address.
+/// The discovery status of one address of a seed or DNS name.
 pub type AddressStatus = rookery_discovery::AddressStatus<Life>;
 
 pub(crate) type Discovery = rookery_discovery::Discovery<Life>;

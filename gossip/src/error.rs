@@ -1,5 +1,4 @@
-//! What can go wrong at the crate's boundary: one enum for each kind of call, one variant for each thing a caller would do
-//! differently.
+//! The crate's public error types: one enum for each kind of call, with one variant for each case that a caller would handle differently.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,36 +8,36 @@ use crate::identity::NodeId;
 /// A cluster secret that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SecretError {
-    /// The secret could be guessed by trying.
+    /// The secret is too short, and could be brute-forced.
     #[error("the cluster secret has {len} bytes, at least {min} are needed; `rookery secret` prints one")]
     TooShort {
-        /// How many bytes it has.
+        /// The secret's length in bytes.
         len: usize,
-        /// How many it needs.
+        /// The minimum length in bytes.
         min: usize,
     },
 }
 
-/// Certificates of an operator that this node cannot use. Nothing has changed: what was used before still is.
+/// The reason why this node cannot use an operator's certificate files. Any certificates already in use stay in use.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// A file cannot be read.
     #[error("{} cannot be read", .path.display())]
     Unreadable {
-        /// Which.
+        /// The path of the unreadable file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// A file does not hold what it should.
+    /// A file does not contain the expected certificate or key.
     #[error("{} is not what it should be: {why}", .path.display())]
     Malformed {
-        /// Which.
+        /// The path of the malformed file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         why: String,
     },
-    /// The key is another certificate's.
+    /// The private key does not match the certificate.
     #[error("{} is not the key of {}", .key.display(), .cert.display())]
     OtherKey {
         /// The certificate's file.
@@ -53,10 +52,10 @@ pub enum CertificateError {
         cert: PathBuf,
         /// The authorities' file.
         ca: PathBuf,
-        /// Why they would.
+        /// Why peers would refuse the certificate.
         why: String,
     },
-    /// The certificate is of a node of another name.
+    /// The certificate does not have this node's name.
     #[error("{} does not name this node: neither a DNS name nor the common name is {node}", .cert.display())]
     OtherName {
         /// The certificate's file.
@@ -72,32 +71,32 @@ pub enum AdvertiseError {
     /// The text is not `host:port`.
     #[error("{addr:?} is not host:port")]
     Malformed {
-        /// The text.
+        /// The advertised address, as given.
         addr: String,
     },
     /// The host does not resolve here.
     #[error("{addr} does not resolve")]
     Unresolved {
-        /// The text.
+        /// The advertised address, as given.
         addr: String,
-        /// What the resolver said.
+        /// The resolver's error.
         source: io::Error,
     },
-    /// Nobody can reach us at "every address" or port zero.
+    /// The address is a wildcard or has port zero, so no peer can dial it.
     #[error("{addr} is no address that a peer can reach")]
     Unreachable {
-        /// The text.
+        /// The advertised address, as given.
         addr: String,
     },
 }
 
-/// A mesh that could not start. Nothing runs.
+/// The reason why the mesh could not start. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The cluster's name is empty or too long.
     #[error("a cluster name has 1 to {max} bytes")]
     ClusterName {
-        /// The longest name.
+        /// The maximum length of a cluster name, in bytes.
         max: usize,
     },
     /// The advertised address cannot be used.
@@ -106,21 +105,21 @@ pub enum StartError {
     /// A seed or DNS name has the wrong form.
     #[error("{text:?} is neither host:port nor _service._proto.name")]
     Source {
-        /// The text.
+        /// The seed or DNS name, as given.
         text: String,
     },
-    /// The certificates could not be made.
+    /// The node's TLS certificates could not be created.
     #[error("certificates could not be made from the cluster secret")]
     Certificates(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The operator's certificates cannot be used.
     #[error("the certificates of this node cannot be used")]
     CertificateFiles(#[from] CertificateError),
-    /// No later life of the node could have a higher generation.
+    /// The generation is too high: a later start of the node could not exceed it.
     #[error("generation {generation} is above {max}, which no later life of this node could exceed")]
     Generation {
-        /// The generation.
+        /// The generation that was given.
         generation: u64,
-        /// The highest one.
+        /// The highest allowed generation.
         max: u64,
     },
     /// The socket could not be used.
@@ -134,56 +133,56 @@ pub enum StartError {
     Gossip(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
-/// A fact that was not set. The old value stands.
+/// The reason why a fact could not be set. The old value is kept.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FactError {
     /// The key is empty, too long, or not printable ASCII.
     #[error("a key is 1 to {max} printable ASCII characters")]
     Key {
-        /// The longest key.
+        /// The maximum length of a key.
         max: usize,
     },
     /// The value is too long.
     #[error("the value has {len} bytes, at most {max} are allowed")]
     Value {
-        /// How long it is.
+        /// The value's length in bytes.
         len: usize,
-        /// The longest value.
+        /// The maximum length of a value, in bytes.
         max: usize,
     },
-    /// The node already says as much as it may; facts that were taken back within the last quarter of an hour count.
+    /// The node has reached its limit of gossip keys. Facts removed within the last 15 minutes still count.
     #[error("this node already states {max} facts and groups")]
     Budget {
-        /// The hard limit.
+        /// The maximum number of gossip keys per node.
         max: usize,
     },
 }
 
-/// A group that was not joined.
+/// The reason why a group could not be joined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// The name is empty or too long once encoded.
     #[error("a group name has 1 to {max} bytes once percent-encoded")]
     Name {
-        /// The longest encoded name.
+        /// The maximum length of an encoded group name.
         max: usize,
     },
-    /// The node is in as many groups as gossip may state for it (`Limits::groups_max`, and `Limits::keys_hard` less its facts). Those
-    /// that it left within the last quarter of an hour count, and can be joined again.
+    /// The node has reached its limit of groups (`Limits::groups_max`, and `Limits::keys_hard` minus its facts). Groups that it left within
+    /// the last 15 minutes still count, and can be joined again.
     #[error("this node is already in {max} groups, counting those that it left within the last quarter of an hour")]
     TooMany {
-        /// The limit.
+        /// The maximum number of groups.
         max: usize,
     },
 }
 
-/// A message that was not taken. Nothing was queued.
+/// The reason why a message could not be sent. Nothing was queued.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
     /// No live member has this name.
     #[error("node {node} is not a member")]
     UnknownNode {
-        /// The name.
+        /// The name of the destination node.
         node: NodeId,
     },
     /// The channel's queue is full; `LinkEvent::Writable` follows.
@@ -192,9 +191,9 @@ pub enum SendError {
     /// The message is longer than a frame may be.
     #[error("the message has {len} bytes, at most {max} are allowed")]
     TooLarge {
-        /// How long it is.
+        /// The message's length in bytes.
         len: usize,
-        /// The longest message.
+        /// The maximum message length, in bytes.
         max: usize,
     },
     /// This node has left the mesh.
@@ -202,19 +201,19 @@ pub enum SendError {
     Closed,
 }
 
-/// A request without an answer.
+/// The reason why a request to another node got no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// No live member has this name. Nothing was sent.
     #[error("node {node} is not a member")]
     UnknownNode {
-        /// The name.
+        /// The name of the destination node.
         node: NodeId,
     },
     /// The request or its answer is longer than allowed.
     #[error("the message is longer than {max} bytes")]
     TooLarge {
-        /// The longest message.
+        /// The maximum message length, in bytes.
         max: usize,
     },
     /// No answer came in time. The request may have been carried out.
@@ -228,29 +227,29 @@ pub enum RequestError {
     Closed,
 }
 
-/// A peer that could not be joined through now. It stays a seed and is tried again.
+/// The reason why joining through a peer failed. The address stays a seed, and is tried again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JoinPeerError {
     /// The text is not `host:port`.
     #[error("{addr:?} is not host:port")]
     Malformed {
-        /// The text.
+        /// The peer's address, as given.
         addr: String,
     },
     /// The name does not resolve.
     #[error("{addr} does not resolve: {why}")]
     Unresolved {
-        /// The text.
+        /// The peer's address, as given.
         addr: String,
-        /// What the resolver said.
+        /// The resolver's error.
         why: String,
     },
-    /// Nobody of this cluster answered there.
+    /// No node of this cluster answered at the address.
     #[error("no answer from {addr}: {why}")]
     NoAnswer {
-        /// The text.
+        /// The peer's address, as given.
         addr: String,
-        /// What happened.
+        /// Why the dial failed.
         why: String,
     },
     /// This node has left the mesh.

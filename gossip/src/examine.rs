@@ -1,5 +1,6 @@
-//! Checks a node's settings against its surroundings, for `rookery doctor`: who answers at each seed and name, and whether a peer can dial
-//! this node. It joins nothing, so it may run before the node's first start or beside it. Its words are those of a running node.
+//! Checks a node's settings against its network, for `rookery doctor`: which nodes answer at each seed and DNS name, and whether a peer can
+//! dial this node. It does not join the cluster, so it can run before the node's first start or alongside it. Its error messages are the
+//! same as a running node's.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -21,25 +22,25 @@ use crate::quic::{DialError, Kind, Quic, Trust};
 use crate::refusal::Refusals;
 use crate::setup;
 
-/// The generation in an examiner's certificate. No node has it.
+/// The generation in the certificate that `rookery doctor` presents. No real node has it.
 pub(crate) const EXAMINER_GENERATION: u64 = 0;
 
 /// The most addresses of one name that are tried.
 const ADDRESSES_MAX: usize = 16;
 
-/// How long the look-ups and handshakes of all sources may take, and then the dial back.
+/// The timeout for the look-ups and handshakes of all seeds and DNS names. The dial back follows, with its own timeout.
 const SOURCES_WITHIN: Duration = Duration::from_millis(5_500);
 const DIAL_BACK_WITHIN: Duration = Duration::from_millis(3_500);
 
 const INBOUND_REMEDY: &str =
     "open the port of listen.peer for UDP from the other nodes; behind NAT, forward it, or set advertise.peer";
 
-/// Something that keeps a node from its cluster.
+/// A problem that keeps a node from joining its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     /// What is wrong.
     pub cause: String,
-    /// What to do about it, with the key to set.
+    /// How to fix the problem, including the configuration key to set.
     pub remedy: String,
 }
 
@@ -48,16 +49,16 @@ pub struct Finding {
 pub struct Examination {
     /// Who has answered, each with the address at which it did. A process with this node's own name is among them.
     pub peers: Vec<Peer>,
-    /// What is in order, a line each.
+    /// The checks that passed, one line each.
     pub passed: Vec<String>,
-    /// What is not.
+    /// The problems that were found.
     pub findings: Vec<Finding>,
 }
 
 /// Examines the mesh that `config` describes, within 9 s. Its generation is ignored.
 ///
-/// `config.listen` is only dialled from, and must not be the node's port: a firewall would let a dial back pass as an answer. `own` is that
-/// port's address, with its socket unless the running node has it.
+/// `config.listen` is used only for outgoing dials. It must not be the node's port, or a firewall would let the dial back through as a
+/// reply. `own` is the address of the node's port, with its socket unless the running node holds that.
 ///
 /// # Errors
 /// What would keep the mesh from starting.
@@ -152,7 +153,7 @@ pub async fn examine(config: Config, own: (SocketAddr, Option<UdpSocket>)) -> Re
     examination
 }
 
-/// Completes handshakes at the node's port, and lets nobody in.
+/// Completes incoming handshakes on the node's port, so that a dial back can succeed, but admits no peer.
 async fn answer(quic: Option<&Quic>) {
     let mut handshakes = FuturesUnordered::new();
     while let Some(quic) = quic {
@@ -165,7 +166,7 @@ async fn answer(quic: Option<&Quic>) {
     std::future::pending().await
 }
 
-/// Who answers at each address of a source.
+/// The result of checking one seed or DNS name: for each of its addresses, the peer that answered or the dial error.
 type Tried = Result<Vec<(SocketAddr, Result<Peer, DialError>)>, Finding>;
 
 struct Examiner {
@@ -198,7 +199,7 @@ impl Examiner {
         tried.unwrap_or_else(|_| Err(unresolved("the look-up is slow: a name server does not answer".into())))
     }
 
-    /// Asks the node at `addr` to dial back, and returns who has reached this node where.
+    /// Asks the node at `addr` to dial this node back. Returns that node's name, and the address at which it reached this one.
     async fn try_way_back(
         &self,
         addr: SocketAddr,
@@ -225,7 +226,8 @@ impl Examiner {
 }
 
 impl Examination {
-    /// `own` is where a peer has reached this node. Many NATs do not let a node reach itself there.
+    /// Adds the results for one seed or DNS name to the report. `own` is the address at which a peer reached this node. A failure there is
+    /// ignored, since many NATs do not let a node reach itself.
     fn add(&mut self, source: &str, tried: Tried, own: Option<SocketAddr>) {
         let addresses = match tried {
             Ok(addresses) => addresses,

@@ -1,15 +1,15 @@
-//! Messages on a channel's stream: four bytes of length, little-endian, then the message. Pure; knows no stream.
+//! Frames messages on a channel's stream: a four-byte little-endian length, then the message. Does no I/O.
 #![deny(clippy::disallowed_methods)]
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// How many bytes stand before each message.
+/// The size of the length prefix before each message.
 pub(crate) const HEADER_LEN: usize = 4;
 
-/// Up to this length a message is copied behind its header; a longer one is cheaper to pass on than to copy.
+/// Messages up to this length are copied into one buffer with their header. Longer ones are cheaper to pass on as separate chunks.
 const COPY_LEN_MAX: usize = 4 << 10;
 
-/// A stream that does not follow the format, after which nothing on it can be understood.
+/// The error for a frame whose length exceeds the limit. The rest of the stream cannot be decoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a frame of {len} bytes, at most {max} are allowed")]
 pub(crate) struct TooLong {
@@ -17,7 +17,7 @@ pub(crate) struct TooLong {
     max: usize,
 }
 
-/// Collects messages into few chunks.
+/// Frames messages, and batches them into as few chunks as practical.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     chunks: Vec<Bytes>,
@@ -36,7 +36,7 @@ impl Encoder {
         }
     }
 
-    /// Returns the chunks in order and starts anew.
+    /// Returns the chunks in order, and empties the encoder.
     pub(crate) fn take(&mut self) -> Vec<Bytes> {
         if !self.small.is_empty() {
             self.chunks.push(self.small.split().freeze());
@@ -45,7 +45,7 @@ impl Encoder {
     }
 }
 
-/// Cuts what was read back into messages. A message that lies within one chunk is not copied.
+/// Splits received chunks back into messages. A message that lies within one chunk is not copied.
 #[derive(Debug)]
 pub(crate) struct Decoder {
     message_len_max: usize,
@@ -63,7 +63,7 @@ impl Decoder {
         }
     }
 
-    /// Takes what was read. Everything from before must have been taken out with `next` first.
+    /// Feeds a received chunk to the decoder. The previous chunk must have been drained with `next` first.
     pub(crate) fn feed(&mut self, chunk: Bytes) {
         debug_assert!(self.chunk.is_empty(), "the last chunk was not read to its end");
         self.chunk = chunk;
@@ -107,8 +107,8 @@ impl Decoder {
         Ok(len)
     }
 
-    /// Moves bytes from the chunk until the partial message has `len` bytes or the chunk is empty. Memory is taken only for bytes
-    /// that have come, never for those that a header promises.
+    /// Moves bytes from the chunk until the partial message has `len` bytes or the chunk is empty. Memory is allocated only for bytes that
+    /// have arrived, never for the length that a header claims.
     fn take_into_partial(&mut self, len: usize) {
         let missing = len.saturating_sub(self.partial.len()).min(self.chunk.len());
         self.partial.extend_from_slice(&self.chunk.split_to(missing));

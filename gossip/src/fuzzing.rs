@@ -1,5 +1,5 @@
-//! Gives the fuzz targets in `fuzz/` access to this crate's decoders; no part of the interface. Each function takes bytes as a peer might
-//! send them and panics when a promise of the decoder is broken; each `…_seeds` returns inputs as an honest peer sends them.
+//! Gives the fuzz targets in `fuzz/` access to this crate's decoders. It is not part of the public API. Each function takes arbitrary bytes
+//! from a peer, and panics if the decoder breaks an invariant. Each `…_seeds` function returns valid inputs as a seed corpus.
 
 mod written;
 
@@ -35,7 +35,7 @@ use crate::view::{self, Report, View};
 
 pub(crate) use self::written::Written;
 
-/// The first byte says how the rest is cut into chunks: however it is, the same messages come out of it.
+/// Fuzzes the frame decoder. The first byte chooses how the rest is split into chunks, and every split must give the same messages.
 pub fn frames(input: &[u8]) {
     const LEN_MAX: usize = 1_000;
     let Some((&cut, stream)) = input.split_first() else {
@@ -69,7 +69,7 @@ pub fn frames(input: &[u8]) {
     );
 }
 
-/// Messages with headers of four bytes.
+/// Returns seed inputs for `frames`: valid length-prefixed messages.
 pub fn frames_seeds() -> Vec<Vec<u8>> {
     let long = [7; 300];
     let streams: [&[&[u8]]; 3] = [&[b"one", b"", b"three"], &[b"four", &long], &[]];
@@ -83,28 +83,28 @@ pub fn frames_seeds() -> Vec<Vec<u8>> {
     streams.iter().map(write).collect()
 }
 
-/// A broadcast on a link.
+/// Fuzzes the decoder of broadcasts. Whatever decodes must encode back to the same bytes.
 pub fn broadcast(input: &[u8]) {
     if let Some((group, message)) = read_broadcast(Bytes::copy_from_slice(input)) {
         assert_eq!(write_broadcast(&group, &message), input);
     }
 }
 
-/// Broadcasts as they are sent.
+/// Returns seed inputs for `broadcast`: valid encoded broadcasts.
 pub fn broadcast_seeds() -> Vec<Vec<u8>> {
     [("content", &b"\x81\xa7version\x07"[..]), ("räume", b""), ("", b"x")]
         .map(|(group, message)| write_broadcast(group, message).to_vec())
         .into()
 }
 
-/// A request to probe another node.
+/// Fuzzes the decoder of indirect probe requests. Whatever decodes must survive a round trip.
 pub fn probe_for(input: &[u8]) {
     if let Some((life, addr)) = decode_suspect(input) {
         assert_eq!(decode_suspect(&encode_suspect(&life, addr)), Some((life, addr)));
     }
 }
 
-/// Requests as they are sent.
+/// Returns seed inputs for `probe_for`: valid indirect probe requests.
 pub fn probe_for_seeds() -> Vec<Vec<u8>> {
     ["127.0.0.1:7701", "[::1]:7701", "[fe80::1%3]:65535"]
         .iter()
@@ -113,7 +113,7 @@ pub fn probe_for_seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// A certificate, before anything about it is proved.
+/// Fuzzes the parsing of a peer's certificate, as it happens before verification.
 pub fn certificate(input: &[u8]) {
     let names = name::read(input);
     if let Some((identity, _)) = tls::identify(input) {
@@ -127,7 +127,7 @@ pub fn certificate(input: &[u8]) {
     }
 }
 
-/// A certificate as a node shows it.
+/// Returns seed inputs for `certificate`: certificates as a node presents them.
 pub fn certificate_seeds() -> Vec<Vec<u8>> {
     let leaf = |common_name: &str| {
         let mut params = rcgen::CertificateParams::default();
@@ -144,7 +144,8 @@ pub fn certificate_seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// What a peer with an operator's certificate says about itself, and the server name that a stranger asks for.
+/// Fuzzes the parsing of the hello that a peer with an operator's certificate sends, and of the TLS server name that an unauthenticated
+/// client requests.
 pub fn hello(input: &[u8]) {
     if let Some(hello) = Hello::read(input) {
         assert!(!hello.cluster.contains(char::is_control), "it goes into the log");
@@ -158,7 +159,7 @@ pub fn hello(input: &[u8]) {
     }
 }
 
-/// A hello as a node says it, and a server name as a node asks for it.
+/// Returns seed inputs for `hello`: a valid hello message, and a valid TLS server name.
 pub fn hello_seeds() -> Vec<Vec<u8>> {
     let local = "n1".parse().ok().map(|node| Identity {
         peer: Peer {
@@ -174,7 +175,7 @@ pub fn hello_seeds() -> Vec<Vec<u8>> {
     hello.into_iter().chain([name.into_bytes()]).collect()
 }
 
-/// A name as an operator, or the console, gives it: of a seed, of a group, of a node.
+/// Fuzzes the parsing of seed, group and node names, as an operator or the console enters them.
 pub fn names(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     if let Some(target) = Target::parse(text) {
@@ -194,7 +195,7 @@ pub fn names(input: &[u8]) {
     }
 }
 
-/// Names as they are given.
+/// Returns seed inputs for `names`: valid seed, group and node names.
 pub fn names_seeds() -> Vec<Vec<u8>> {
     let texts = [
         "127.0.0.1:7701",
@@ -207,7 +208,7 @@ pub fn names_seeds() -> Vec<Vec<u8>> {
     texts.map(|text| text.as_bytes().to_vec()).into()
 }
 
-/// What a node states in gossip: lines of `key=value`.
+/// Fuzzes the parsing of the keys that a node publishes in gossip. The input is lines of `key=value`.
 pub fn statement(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     let stated: Vec<(String, String)> = text
@@ -244,7 +245,7 @@ pub fn statement(input: &[u8]) {
     view.group_nodes();
 }
 
-/// Statements as nodes make them.
+/// Returns seed inputs for `statement`: the gossip keys of well-behaved nodes.
 pub fn statement_seeds() -> Vec<Vec<u8>> {
     let state = format!("{}=ready\n{}=host:7701", own::STATE_KEY, own::ADDR_KEY);
     let facts = format!(
@@ -259,7 +260,7 @@ pub fn statement_seeds() -> Vec<Vec<u8>> {
     ]
 }
 
-/// A message of another node's directory, to one that holds, keeps and watches something.
+/// Fuzzes the handling of a directory message, by a directory that already holds, replicates and watches some keys.
 pub fn directory(input: &[u8]) {
     let Ok(message) = Message::decode(input) else { return };
     let encoded = message.encode();
@@ -304,7 +305,7 @@ pub fn directory(input: &[u8]) {
     assert!(directory.stats().kept <= 100);
 }
 
-/// Messages as directories send them.
+/// Returns seed inputs for `directory`: valid directory messages.
 pub fn directory_seeds() -> Vec<Vec<u8>> {
     let now = Duration::from_secs(1);
     let lives = [("here", 7), ("there", 5)];
@@ -345,7 +346,7 @@ pub fn directory_seeds() -> Vec<Vec<u8>> {
     distinct.into_iter().collect()
 }
 
-/// A gossip message, up to where the library takes it.
+/// Fuzzes the checks and decoding that a gossip message passes before the library handles it. Returns a label for the outcome.
 pub fn message(input: &[u8]) -> &'static str {
     match GossipReader::new("here", 7).read(input) {
         Ok(ChitchatMessage::Syn { .. }) => "syn",
@@ -356,13 +357,13 @@ pub fn message(input: &[u8]) -> &'static str {
     }
 }
 
-/// Gossip messages as the library sends them.
+/// Returns seed inputs for `message`: gossip messages as the library sends them.
 pub fn message_seeds() -> Vec<Vec<u8>> {
     conversation()
 }
 
-/// Sends the gossip library the messages that the bytes describe (`Script`): it must go on, and this node must still be able to change what
-/// it states. Returns how many messages the library received and how many it sent.
+/// Fuzzes the gossip library with the messages that the bytes describe (`Script`). The library must keep running, and this node must still
+/// be able to change its keys. Returns how many messages the library received and sent.
 pub fn talk(input: &[u8]) -> (usize, usize) {
     let messages = Script(input).messages();
     static FIRST: LazyLock<Option<Vec<u8>>> = LazyLock::new(|| conversation().into_iter().next());
@@ -387,7 +388,7 @@ pub fn talk(input: &[u8]) -> (usize, usize) {
     })
 }
 
-/// Conversations to begin with.
+/// Returns seed inputs for `talk`: scripts of gossip exchanges.
 pub fn talk_seeds() -> Vec<Vec<u8>> {
     let raw = |message: Vec<u8>| {
         let len = u16::try_from(message.len()).unwrap_or(u16::MAX).to_le_bytes();
@@ -403,7 +404,7 @@ pub fn talk_seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-/// Turns bytes into gossip messages: nearly every byte is a choice among values that are honest, or at a border.
+/// Turns fuzzer bytes into gossip messages. Nearly every byte chooses among valid values and boundary values.
 struct Script<'a>(&'a [u8]);
 
 impl Script<'_> {
@@ -411,9 +412,9 @@ impl Script<'_> {
     const GENERATIONS: [u64; 6] = [7, 5, 3, 1, 0, u64::MAX];
     const NUMBERS: [u64; 10] = [0, 1, 2, 3, 4, 9, 1_000, 1 << 62, u64::MAX - 1, u64::MAX];
     const KEYS: [&'static str; 8] = ["st", "addr", "f/version", "g/room", "", "ä", "f/ä", "\u{7f}"];
-    /// Messages that one script says at most.
+    /// The most messages that one fuzzer script produces.
     const MESSAGES_MAX: usize = 64;
-    /// What follows is a message of its own, after two bytes of length.
+    /// The script opcode for a raw message: two bytes of length follow, then the message.
     const RAW: u8 = 4;
 
     fn messages(mut self) -> Vec<Bytes> {
@@ -508,7 +509,7 @@ impl Script<'_> {
     }
 }
 
-/// What two nodes say to each other who meet.
+/// Returns the gossip messages that two nodes exchange when they first meet.
 fn conversation() -> Vec<Vec<u8>> {
     block_on(async {
         let (a, gossip_a) = gossiping("there", 5, Vec::new()).await;
@@ -564,7 +565,7 @@ fn member(name: &str, generation: u64, state: MemberState) -> Member {
     }
 }
 
-/// The gossip library on a transport of this test, with the messages that it is to receive.
+/// Starts the gossip library on a test transport that feeds it `messages`.
 async fn gossiping(name: &str, generation: u64, messages: Vec<Bytes>) -> (Arc<TestWire>, ChitchatHandle) {
     let port = u16::try_from(generation).unwrap_or(1);
     let addr = SocketAddr::from(([127, 0, 0, 1], port));
@@ -626,7 +627,7 @@ impl TestWire {
         (heard, self.sent.lock().expect("nothing panics under this lock").len())
     }
 
-    /// Waits until the library has heard everything.
+    /// Waits until the gossip library has received all messages. Panics if its task ends first.
     async fn until_idle(&self, handle: &ChitchatHandle) {
         let ended = handle.termination_watcher();
         tokio::select! {
@@ -689,7 +690,7 @@ impl Socket for TestSocket {
     }
 }
 
-/// What a message passes before the library has it, as in `transport.rs`.
+/// Applies the checks that a gossip message passes before it reaches the library, as `transport.rs` does.
 struct GossipReader {
     local: Life,
     lives: LifeLimiter,

@@ -1,12 +1,12 @@
-//! Checks gossip messages before the gossip library gets them. Pure.
+//! Validates gossip messages before they reach the gossip library. Does no I/O.
 //!
-//! Every peer holds the cluster's secret, but it may be another build than ours, and the library trusts what it is sent. Its task, and with
-//! it the node, ends on a key that does not begin with ASCII, on a version that falls, and on a state of this node that is newer than the
-//! node ever made it; and a compressed block may unpack to four thousand times its size. So each message is read here first, in the
-//! library's own format, and one that breaks a rule is dropped. The rules leave room for later versions of ours to state more.
+//! Every peer has the cluster's secret, but it may run a different build, and the library trusts its input. The library's task, and with it
+//! the node, crashes on a key that does not begin with ASCII, on a version that decreases, and on a state of this node that is newer than
+//! any it has published. Also, a compressed block may unpack to four thousand times its size. So each message is first parsed here, in the
+//! library's own format, and dropped if it breaks a rule. The rules leave room for later releases to publish more.
 //!
-//! An honest peer may tell this node its own state, too: it answers a digest of a moment ago, and has heard of a change since through
-//! others. That part is taken out, and the rest is kept.
+//! A well-behaved peer may also send this node its own state: it is answering an older digest, and has since learned of a change through
+//! others. That part is removed, and the rest is kept.
 #![deny(clippy::disallowed_methods)]
 
 pub(crate) mod life_limiter;
@@ -17,23 +17,24 @@ use chitchat::{ChitchatId, Deserializable};
 
 use crate::identity::{Life, NodeId};
 
-/// The longest key and value that are taken, in bytes: twice and four times what this version states.
+/// The longest accepted gossip key, in bytes: twice what this version publishes. `VALUE_LEN_MAX` allows four times its longest value.
 const KEY_LEN_MAX: usize = 256;
 const VALUE_LEN_MAX: usize = 4_096;
 
-/// Nodes that one message may name, the dead of a quarter of an hour among them.
+/// The most nodes that one message may name, including those that died in the last 15 minutes.
 const NODES_MAX: usize = 16_384;
 
-/// What one message may unpack to. Ours carry at most 64 KiB packed, of text that packs ten times at best.
+/// The most bytes to which one message may decompress. Our messages have at most 64 KiB of compressed text, which compresses tenfold at
+/// best.
 const UNPACKED_MAX: usize = 4 << 20;
 
 /// The largest block of the library's format.
 const BLOCK_LEN_MAX: usize = u16::MAX as usize;
 
-/// The highest version and heartbeat that are taken: a thousand changes a second for a million years.
+/// The highest accepted version and heartbeat: enough for a thousand changes a second for a million years.
 const VERSION_MAX: u64 = 1 << 55;
 
-/// The library's format: two bytes of magic and one of version, then the kind of message.
+/// The magic number that starts the gossip library's messages. A version byte and the message type follow it.
 const MAGIC: [u8; 2] = 45_139u16.to_le_bytes();
 const VERSION: u8 = 0;
 const SYN: u8 = 0;
@@ -41,7 +42,7 @@ const SYN_ACK: u8 = 1;
 const ACK: u8 = 2;
 const BAD_CLUSTER: u8 = 3;
 
-/// How the blocks of a delta begin, and the operations in them.
+/// The block type that ends a delta. The following constants are the other block types, and the operations within blocks.
 const NO_MORE_BLOCKS: u8 = 0;
 const PACKED: u8 = 1;
 const PLAIN: u8 = 2;
@@ -68,7 +69,8 @@ pub(crate) enum InvalidGossip {
     Ourselves,
 }
 
-/// Returns what the library may have of a message. `local` is this node, and `stated_up_to` the highest version that it has made.
+/// Validates a gossip message, and returns it without any state about this node. `local` is this node, and `stated_up_to` is the highest
+/// version that it has published.
 pub(crate) fn check<'a>(local: &Life, stated_up_to: u64, message: &'a [u8]) -> Result<Cow<'a, [u8]>, InvalidGossip> {
     let (head, mut rest) = message.split_at_checked(4).ok_or(InvalidGossip::Malformed)?;
     if head[..2] != MAGIC || head[2] != VERSION {
@@ -97,7 +99,7 @@ pub(crate) fn check<'a>(local: &Life, stated_up_to: u64, message: &'a [u8]) -> R
     Ok(message.into())
 }
 
-/// Whether a message of the library is the last of an exchange and states nothing.
+/// Whether a gossip message is an ACK, the last of an exchange, with an empty delta.
 pub(crate) fn is_empty_ack(message: &[u8]) -> bool {
     message.get(3..) == Some(&[ACK, NO_MORE_BLOCKS])
 }
@@ -131,7 +133,7 @@ fn version(bytes: &mut &[u8], node: &NodeId) -> Result<u64, InvalidGossip> {
     Ok(version)
 }
 
-/// The lives that the sender knows, each with its heartbeat and versions.
+/// Validates and skips a digest: the nodes that the sender knows, each with its heartbeat and versions.
 fn digest(bytes: &mut &[u8]) -> Result<(), InvalidGossip> {
     let count: u16 = read(bytes)?;
     if usize::from(count) > NODES_MAX {
@@ -146,7 +148,8 @@ fn digest(bytes: &mut &[u8]) -> Result<(), InvalidGossip> {
     Ok(())
 }
 
-/// What some nodes state, as a stream of operations in blocks. If this node is among them, returns the operations of the others.
+/// Validates a delta: nodes' key updates, as a stream of operations in blocks. If it includes this node, returns only the other nodes'
+/// operations.
 fn delta(local: &Life, stated_up_to: u64, mut bytes: &[u8]) -> Result<Option<Vec<u8>>, InvalidGossip> {
     let unpacked = unpack(&mut bytes)?;
     let mut operations = &unpacked[..];
@@ -189,7 +192,7 @@ fn delta(local: &Life, stated_up_to: u64, mut bytes: &[u8]) -> Result<Option<Vec
     Ok(of_others)
 }
 
-/// One key of a node, with a version above the last one's; returns the version.
+/// Validates one key-value operation of a node, whose version must be above `latest`. Returns that version.
 fn key_value(operations: &mut &[u8], node: &NodeId, latest: u64) -> Result<u64, InvalidGossip> {
     let key: String = read(operations)?;
     if key.is_empty() || key.len() > KEY_LEN_MAX || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -209,7 +212,7 @@ fn key_value(operations: &mut &[u8], node: &NodeId, latest: u64) -> Result<u64, 
     Ok(version)
 }
 
-/// The blocks as one piece.
+/// Decompresses and concatenates a delta's blocks.
 fn unpack(bytes: &mut &[u8]) -> Result<Vec<u8>, InvalidGossip> {
     let mut unpacked = Vec::new();
     loop {
@@ -258,7 +261,7 @@ mod tests {
         Max(u64),
     }
 
-    /// An ACK with these operations, in packed blocks or plain ones.
+    /// Builds an ACK with these operations, in compressed blocks if `packed`.
     fn ack(operations: &[Op<'_>], packed: bool) -> Vec<u8> {
         let mut plain = Vec::new();
         for operation in operations {
@@ -383,7 +386,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever passes, the library reads; whatever comes, nothing panics.
+        /// No input makes the filter panic, and the gossip library can parse whatever the filter accepts.
         #[test]
         fn any_bytes_are_refused_or_read(
             kind in 0u8..5,

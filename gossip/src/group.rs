@@ -1,7 +1,7 @@
-//! The groups that this node has members in, as gossip states them, and how their names travel. Pure.
+//! Tracks the groups in which this node has members, for publishing in gossip, and encodes their names. Does no I/O.
 //!
-//! Every node of the cluster keeps the keys of all groups, and it keeps a deleted key for [`TOMBSTONE_FOR`]. So a group that was left
-//! counts against the limit for as long, and gossip never carries more keys of groups than that, whatever comes and goes.
+//! Every node stores the keys of all groups, and keeps a deleted key for [`TOMBSTONE_FOR`]. A group that was left counts against the limit
+//! for that long, so gossip never carries more group keys than the limit, however much they churn.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use crate::error::GroupError;
 use crate::suspicion::Time;
 
-/// How long an empty group is still stated in gossip, so that leaving and joining in turn leaves no trail of deleted keys.
+/// How long an empty group stays published in gossip, so that repeated leaving and joining does not pile up deleted keys.
 const EMPTY_FOR: Duration = Duration::from_secs(10);
 
 /// How long gossip keeps a deleted key.
@@ -29,12 +29,12 @@ pub(crate) struct Groups {
 #[derive(Debug)]
 struct LocalMembers {
     count: u32,
-    /// Set when the last member left.
+    /// When the group's last local member left. `None` while it has members.
     empty_since: Option<Time>,
 }
 
 impl Groups {
-    /// Adds a member. A group that is new here is refused when there are `groups_max`, those with a deleted key included.
+    /// Adds a local member to a group. A new group is refused if there are already `groups_max`, counting those with a deleted key.
     pub(crate) fn join(&mut self, now: Time, name: &str, groups_max: usize) -> Result<(), GroupError> {
         if let Some(members) = self.stated.get_mut(name) {
             let before = coarse(members.count);
@@ -68,7 +68,7 @@ impl Groups {
         self.changed |= coarse(members.count) != before;
     }
 
-    /// Has gossip delete the groups that have been empty for long enough.
+    /// Stops publishing the groups that have been empty for `EMPTY_FOR`.
     pub(crate) fn sweep(&mut self, now: Time) {
         let is_over = |members: &LocalMembers| members.empty_since.is_some_and(|since| now >= since + EMPTY_FOR);
         let over = self.stated.extract_if(.., |_, members| is_over(members));
@@ -77,12 +77,12 @@ impl Groups {
         self.changed |= self.deleted.len() > deleted_before;
     }
 
-    /// Whether what gossip should carry has changed.
+    /// Whether the groups to publish in gossip have changed.
     pub(crate) fn is_changed(&self) -> bool {
         self.changed
     }
 
-    /// The same since the last call.
+    /// Returns whether the groups to publish in gossip have changed since the last call.
     pub(crate) fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)
     }
@@ -92,7 +92,7 @@ impl Groups {
         self.stated.get(name).map_or(0, |members| members.count)
     }
 
-    /// How many groups gossip states.
+    /// Returns how many groups this node publishes in gossip.
     pub(crate) fn len(&self) -> usize {
         self.stated.len()
     }
@@ -103,7 +103,7 @@ impl Groups {
         self.stated.len() + self.deleted.len()
     }
 
-    /// Every group that gossip states, with a coarse count of its members.
+    /// Returns every group that this node publishes in gossip, with a coarse count of its members.
     pub(crate) fn stated(&self) -> impl Iterator<Item = (&str, u32)> {
         self.stated
             .iter()
@@ -111,7 +111,7 @@ impl Groups {
     }
 }
 
-/// The power of ten at or below the number of members, so that not every join is told to everybody.
+/// Rounds a member count down to a power of ten, so that not every join causes a gossip update.
 fn coarse(members: u32) -> u32 {
     members.checked_ilog10().map_or(0, |digits| 10u32.pow(digits))
 }
@@ -122,7 +122,7 @@ pub(crate) fn encode(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
-/// The reverse of `encode`; none when that did not make it.
+/// Decodes a percent-encoded group name. `None` if it is not an output of `encode`.
 pub(crate) fn decode(encoded: &str) -> Option<String> {
     let name = percent_decode_str(encoded).decode_utf8().ok()?.into_owned();
     // One name has one spelling: a node that states two would be reached twice.

@@ -1,10 +1,9 @@
-//! Limits the handshakes that other hosts begin with this node. Pure. It knows addresses only: who is behind one is what the handshake finds
-//! out.
+//! Limits incoming handshakes. Does no I/O. It knows only IP addresses, since a peer's identity is unknown until its handshake completes.
 //!
-//! A handshake costs this node 1.2 ms of computing and 120 kB of memory before it can tell a peer from a stranger. So three things are
-//! bounded: how many handshakes are under way, how many of one host, and how fast those of one host follow each other. The sender's address
-//! may be forged until it has shown that it receives what is sent there. So beyond a bound an unproved address is asked to prove itself
-//! (QUIC's Retry, for which nothing has to be remembered), and only a proved one is refused: nobody can use up another host's share.
+//! A handshake costs this node 1.2 ms of CPU and 120 kB of memory before it can tell a peer from a stranger. So three things are limited:
+//! concurrent handshakes in total, concurrent handshakes per host, and the rate per host. A source address may be spoofed until it is
+//! validated. So over a limit, an unvalidated address gets a stateless QUIC Retry, and only a validated one is refused. Nobody can use up
+//! another host's quota.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -17,31 +16,31 @@ use crate::suspicion::Time;
 /// Handshakes that may be under way at once: 30 MB at worst.
 const UNDER_WAY_MAX: usize = 256;
 
-/// Of them, those of one host. The rest is for others, whatever one host does.
+/// The most handshakes in progress from one host. The rest of `UNDER_WAY_MAX` stays free for other hosts.
 const UNDER_WAY_MAX_HOST: usize = 192;
 
-/// From so many on, every address has to be proved. A forger can hold no more than these, each until its handshake times out.
+/// From this many handshakes in progress, every address must be validated with a QUIC Retry. A spoofer can thus hold no more slots than
+/// this, each until its handshake times out.
 const PROVE_FROM: usize = 64;
 
-/// How fast handshakes of one host may follow each other in the long run, and at once. A restart of 100 nodes behind one address takes
-/// 99 control and 99 data connections of each, and as many again where dials cross or are repeated: it fits the burst. What one host
-/// can cost in the long run is 8 % of a core.
+/// The sustained minimum interval between one host's handshakes, which limits its cost to 8 % of a core. `HOST_BURST` covers a restart of
+/// 100 nodes behind one address: each gets 99 control and 99 data connections, and as many again where dials cross or are repeated.
 const HOST_INTERVAL: Duration = Duration::from_micros(15_625);
 const HOST_BURST: u32 = 512;
 
-/// Hosts that are remembered. A host is forgotten once its share is whole again, which after one handshake takes 16 ms.
+/// The most hosts that are tracked. A host is forgotten once its token buckets are full again, which takes 16 ms after one handshake.
 const HOSTS_MAX: usize = 4_096;
 
 /// What to do with a handshake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HandshakeRuling {
-    /// Take it up; `HandshakeLimiter::done` must follow.
+    /// Accept the handshake. The caller must call `HandshakeLimiter::done` when it ends.
     Admit,
-    /// Have it prove its address and come again.
+    /// Send a QUIC Retry, so that the sender proves its address and tries again.
     Prove,
-    /// There are too many, of this host or in all.
+    /// Refuse: too many handshakes are in progress, from this host or in total.
     Busy,
-    /// This host begins them too fast.
+    /// Refuse: this host has exceeded its handshake rate.
     TooFast,
 }
 
@@ -49,13 +48,13 @@ pub(crate) enum HandshakeRuling {
 pub(crate) struct HandshakeLimiter {
     hosts: BTreeMap<u128, Host>,
     under_way: usize,
-    /// When hosts were last forgotten; it takes some 20 µs, too long for every datagram of a flood.
+    /// When idle hosts were last swept. A sweep takes about 20 µs, too long to run for every datagram of a flood.
     swept_at: Time,
 }
 
 #[derive(Debug)]
 struct Host {
-    /// What comes from addresses that may be forged has a share of its own.
+    /// The separate rate limit for handshakes whose source address is not validated, and so may be spoofed.
     unproved: Bucket,
     proved: Bucket,
     under_way: usize,
@@ -76,7 +75,7 @@ impl Host {
     }
 }
 
-/// One IPv4 address, or one IPv6 network of 64 bits: whoever has one address of it has all.
+/// Returns the key by which a host is limited: its IPv4 address, or its IPv6 /64 network, since one host usually controls all of that.
 fn host_of(addr: IpAddr) -> u128 {
     match addr.to_canonical() {
         IpAddr::V4(addr) => u128::from(addr.to_ipv6_mapped()),
@@ -85,7 +84,7 @@ fn host_of(addr: IpAddr) -> u128 {
 }
 
 impl HandshakeLimiter {
-    /// Judges a handshake from this address, which is proved or may be forged.
+    /// Decides whether to accept a handshake from `addr`. `proved` is whether the address is validated, and so cannot be spoofed.
     pub(crate) fn admit(&mut self, now: Time, addr: IpAddr, proved: bool) -> HandshakeRuling {
         let key = host_of(addr);
         if !proved && self.under_way >= PROVE_FROM {
@@ -123,7 +122,7 @@ impl HandshakeLimiter {
         HandshakeRuling::Admit
     }
 
-    /// A handshake that was admitted has come to its end.
+    /// Records that an admitted handshake has ended, which frees its slot.
     pub(crate) fn done(&mut self, addr: IpAddr) {
         self.under_way -= 1;
         if let Some(host) = self.hosts.get_mut(&host_of(addr)) {

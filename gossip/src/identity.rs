@@ -1,5 +1,6 @@
-//! What identifies a node: its name, which of its lives this is, and where it says it can be reached. Identity is proved by the
-//! certificate of a connection (see `quic/tls.rs`, and `quic/hello.rs` where the certificate is an operator's), never by a message.
+//! The types that identify a node: its name, its generation (which run of the process this is), and its advertised address. Identity is
+//! proved by the certificate of a connection (see `quic/tls.rs`, and `quic/hello.rs` where the certificate is an operator's), never by a
+//! message.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -11,16 +12,16 @@ use serde::{Deserialize, Serialize};
 /// The longest node name, in bytes.
 const NODE_ID_LEN_MAX: usize = 63;
 
-/// The highest generation. Generations count milliseconds and rise by one at least, so this is reached after 285,000 years; what is
-/// above could not be exceeded by a later life, and fits neither a database's integer nor a JSON number.
+/// The highest allowed generation. Generations count milliseconds and rise by at least one per start, so this is reached after 285,000
+/// years. A higher value could not be exceeded by a later start, and fits neither a database's integer nor a JSON number.
 pub(crate) const GENERATION_MAX: u64 = (1 << 53) - 1;
 
-/// Text that is not a node name.
+/// The error for text that is not a valid node name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a node name is 1 to 63 of a-z, A-Z, 0-9, '-', '_', '.'")]
 pub struct NodeIdError;
 
-/// Names a node for as long as its operator keeps the name: 1 to 63 of a-z, A-Z, 0-9, '-', '_', '.'.
+/// A node's name, as its operator chose it: 1 to 63 of a-z, A-Z, 0-9, '-', '_', '.'.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct NodeId(Arc<str>);
@@ -76,20 +77,20 @@ impl fmt::Debug for NodeId {
     }
 }
 
-/// Identifies one life of one node. Two peers with the same node and another generation are different processes, of which the one
-/// with the higher generation is the real one.
+/// Identifies one run of a node process, with its address. Two peers with the same name and different generations are different processes,
+/// and the higher generation is the current one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Peer {
     /// The node's name.
     pub node: NodeId,
-    /// Which life of the node this is; rises at each start.
+    /// Which run of the node process this is. It increases at each start.
     pub generation: u64,
-    /// Where the node says that it can be reached, `host:port`.
+    /// The node's advertised address, `host:port`.
     pub addr: String,
 }
 
 impl Peer {
-    /// Returns the part that tells this life from every other one.
+    /// Returns the node's name and generation, which together identify this run of the process.
     pub fn life(&self) -> Life {
         Life {
             node: self.node.clone(),
@@ -104,13 +105,13 @@ impl fmt::Display for Peer {
     }
 }
 
-/// Is one life of a node, without its address: what rules and tables are keyed by.
+/// Identifies one run of a node process, by name and generation, without its address. Used as the key in tables and state machines.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Life {
     /// The node's name.
     #[serde(rename = "n")]
     pub node: NodeId,
-    /// Which life of the node this is.
+    /// Which run of the node process this is. It increases at each start.
     #[serde(rename = "g")]
     pub generation: u64,
 }

@@ -1,5 +1,5 @@
-//! What the mesh hands to its owner: messages, requests, broadcasts, and what happens to links. The trait is implemented by the
-//! server (and by tests); nothing here decides anything.
+//! Defines `Inbound`, the trait through which the mesh delivers messages, requests, broadcasts and link events to the application. The
+//! server and tests implement it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -11,8 +11,8 @@ use crate::identity::Peer;
 /// A boxed future that may move between threads.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Numbers an ordered stream of messages between two nodes: messages of one channel keep their order, and a channel that waits does
-/// not hold up another one.
+/// The number of an ordered message stream between two nodes. Messages on one channel keep their order, and a blocked channel does not
+/// delay the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Channel(u8);
 
@@ -44,31 +44,31 @@ impl Channel {
         (index <= Self::BROADCAST.0).then_some(Self(index))
     }
 
-    /// Whether it is the owner's, who hears what happens to it.
+    /// Whether this is one of the application's channels, which get link events, and not the mesh's own broadcast channel.
     pub(crate) fn is_owners(self) -> bool {
         self.0 < Self::COUNT
     }
 }
 
-/// Says what happened to the link to a peer. Events of one peer come one after the other.
+/// An event on the link to a peer. Events for one peer are delivered one at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkEvent {
-    /// A data connection is there. Comes once for each connection, in both nodes.
+    /// A data connection was established. Reported once per connection, on both nodes.
     Connected,
     /// The data connection broke after messages had been written to this channel: messages accepted by `send` and not known delivered
-    /// may be lost. What was still queued is kept and goes out on the next connection. Comes once a break and channel.
+    /// may be lost. What was still queued is kept and goes out on the next connection. Reported once per break and channel.
     Lost {
         /// The channel whose messages may be lost.
         channel: Channel,
     },
-    /// A channel that had answered `Full` has room again.
+    /// A channel on which `send` had returned `Full` has room again.
     Writable {
         /// The channel that has room.
         channel: Channel,
     },
-    /// This life of the node is over for us (it is dead, has left, or a newer one has come): what was queued is dropped, and nothing
-    /// more comes from it. Should a peer that was taken for dead turn out alive, it starts again with `Connected`; should it
-    /// then be over again before there was a connection, with another `Gone`.
+    /// The peer's process is gone: it died, left, or was replaced by a newer one. Its queued messages are dropped, and nothing more arrives
+    /// from it. If a peer presumed dead turns out to be alive, its events restart with `Connected`, or with another `Gone` if it departs
+    /// again before connecting.
     Gone,
 }
 
@@ -81,16 +81,16 @@ pub trait Inbound: Send + Sync + 'static {
     /// It is not called for a life that has been connected before.
     fn admit(&self, peer: Peer) -> BoxFuture<'static, Result<(), String>>;
 
-    /// Takes one message; called in order for each (peer, channel), and never twice for one message.
+    /// Handles one message. Called in order for each (peer, channel), and never twice for one message.
     fn message(&self, from: &Peer, channel: Channel, bytes: Bytes);
 
     /// Answers a request. The future runs in a task of its own and should end by itself; when the asker gives up first, its answer is
     /// thrown away.
     fn request(&self, from: Peer, bytes: Bytes) -> BoxFuture<'static, Bytes>;
 
-    /// Hears what happened to the link to a peer.
+    /// Handles an event on the link to a peer.
     fn link(&self, peer: &Peer, event: LinkEvent);
 
-    /// Takes a broadcast to a group that this node has joined.
+    /// Handles a broadcast to a group that this node has joined.
     fn broadcast(&self, from: &Peer, group: &str, bytes: Bytes);
 }

@@ -1,11 +1,12 @@
-//! The latest life of each node that this node has seen, and how long it supersedes earlier ones. Pure.
+//! Remembers the latest life (process run) of each node, and for how long it supersedes earlier ones. Does no I/O.
 //!
-//! The rule: a later life supersedes every earlier one for as long as it is a member, and for 15 minutes after. Not for ever, and no
-//! generation is refused for lying in the future: of two clocks that differ nobody can say which one is wrong, and a node that was started
-//! once with a wrong clock would have lost its name. A node whose generations come from a store that outlives it (as ours do) exceeds its
-//! own wrong one at the next start anyway; one that has lost its store has its name back after the 15 minutes. So has the rightful owner of
-//! a name that another holder of the cluster's secret claimed under the highest possible generation: the secret does not prove which node
-//! is which, an operator's certificates do.
+//! A later life supersedes all earlier ones while it is a member, and for 15 minutes after. It does not do so forever, and no generation is
+//! refused for lying in the future. When two clocks differ nobody can tell which is wrong, and a node once started with a wrong clock would
+//! otherwise lose its name.
+//!
+//! A node whose generations come from persistent storage, as ours do, exceeds its own wrong one at the next start anyway. One that has lost
+//! that storage gets its name back after the 15 minutes. So does a node whose name another holder of the cluster's secret claimed with the
+//! highest possible generation. The secret does not prove which node is which; an operator's certificates do.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -14,10 +15,10 @@ use std::time::Duration;
 use crate::identity::{Life, NodeId};
 use crate::suspicion::Time;
 
-/// How long a departed life still supersedes earlier ones.
+/// How long a departed node process still supersedes older processes of the same name.
 pub(crate) const FREE_AFTER: Duration = Duration::from_secs(15 * 60);
 
-/// How many names of nodes that are gone are remembered; the one that has been gone for longest is forgotten first.
+/// The most departed node names that are remembered. The one that departed first is forgotten first.
 const DEPARTED_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]
@@ -28,12 +29,12 @@ pub(crate) struct LatestLives {
 #[derive(Debug)]
 struct LatestLife {
     generation: u64,
-    /// None while it is a member.
+    /// When this node process departed. `None` while it is a member.
     departed_at: Option<Time>,
 }
 
 impl LatestLives {
-    /// The life is a member, or connected.
+    /// Records that a node process has become a member or has connected.
     pub(crate) fn arrived(&mut self, life: &Life) {
         let newest = self.newest.entry(life.node.clone()).or_insert(LatestLife {
             generation: life.generation,
@@ -47,7 +48,7 @@ impl LatestLives {
         }
     }
 
-    /// The life has died or left, or was never let in after all.
+    /// Records that a node process has died or left, or was not admitted after all.
     pub(crate) fn departed(&mut self, now: Time, life: &Life) {
         if let Some(newest) = self.newest.get_mut(&life.node)
             && newest.generation == life.generation
@@ -59,7 +60,7 @@ impl LatestLives {
         }
     }
 
-    /// An operator has declared the life dead, so earlier lives may use its name.
+    /// Lets processes with a lower generation use this node name again, after an operator has declared this one dead.
     pub(crate) fn free_name(&mut self, life: &Life) {
         let is_gone = |newest: &&LatestLife| newest.generation == life.generation && newest.departed_at.is_some();
         if self.newest.get(&life.node).filter(is_gone).is_some() {
@@ -67,7 +68,7 @@ impl LatestLives {
         }
     }
 
-    /// Whether a later life supersedes this one.
+    /// Whether a newer process of the same node supersedes this one.
     pub(crate) fn is_superseded(&self, now: Time, life: &Life) -> bool {
         self.newest
             .get(&life.node)

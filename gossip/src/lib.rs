@@ -1,12 +1,12 @@
-//! The mesh: who is here, what each node says about itself, and bytes between nodes.
+//! The mesh between nodes: cluster membership, the facts that each node publishes about itself, and messaging.
 //!
 //! [`Cluster`] is the handle: it is started with a [`Config`] and an [`Inbound`], keeps the [`Members`] up to date, carries ordered
-//! messages, requests and broadcasts, and says on a link's break what may be lost.
+//! messages, requests and broadcasts, and reports what may be lost when a link breaks.
 //!
-//! This crate has never heard of a match or a player, makes no promise about ownership (a member that is `Dead` here may be alive
-//! elsewhere: whoever takes something over needs a fence of its own), and speaks nothing but mutual TLS 1.3 over QUIC: there is no
-//! plaintext mode. The invariants it keeps: one generation of a node at a time, messages of one (peer, channel) in order and never
-//! doubled, every queue bounded.
+//! This crate knows nothing of matches or players, makes no promise about ownership (a member that is `Dead` here may be alive elsewhere:
+//! whoever takes something over needs a fence of its own), and speaks nothing but mutual TLS 1.3 over QUIC: there is no plaintext mode. The
+//! invariants it keeps: one generation of a node at a time, messages of one (peer, channel) in order and never duplicated, every queue
+//! bounded.
 
 mod address_book;
 mod broadcast;

@@ -1,4 +1,4 @@
-//! What a node's mesh hears and speaks through: a bound UDP socket, or, under the feature `sim`, a socket of a simulated network.
+//! The socket that a node's mesh uses: a bound UDP socket or, with the feature `sim`, a socket of a simulated network.
 
 mod socket;
 
@@ -10,10 +10,10 @@ use quinn::AsyncUdpSocket;
 
 use self::socket::Socket;
 
-/// What the kernel is asked to keep of a burst; it may grant less.
+/// The socket buffer size requested from the kernel, to absorb bursts. The kernel may grant less.
 const SOCKET_BUFFER: usize = 4 << 20;
 
-/// Is the one socket that all traffic between nodes goes through. A bound [`UdpSocket`] is one.
+/// The single socket that carries all traffic between nodes. Usually made from a bound [`UdpSocket`].
 pub struct Listen(Source);
 
 enum Source {
@@ -23,7 +23,7 @@ enum Source {
 }
 
 impl Listen {
-    /// Takes a socket that is not the kernel's.
+    /// Wraps a custom socket implementation, such as a simulated one.
     #[cfg(feature = "sim")]
     pub(crate) fn from_abstract(socket: Arc<dyn AsyncUdpSocket>) -> Self {
         Self(Source::Abstract(socket))
@@ -37,7 +37,7 @@ impl Listen {
         }
     }
 
-    /// The socket as QUIC wants it. Must be called within the runtime that is to drive it.
+    /// Converts this into the socket type that quinn needs. Must be called within the runtime that is to drive it.
     ///
     /// # Errors
     /// The system refuses the socket's options.

@@ -1,5 +1,5 @@
-//! Members: the nodes as this node sees them, in a snapshot that does not change. Not the rules by which they got there
-//! (`view.rs`, `suspicion.rs`). A snapshot holds one generation of a node, the highest one seen.
+//! Defines an immutable snapshot of the cluster's members, as this node sees them. The membership rules are in `view.rs` and
+//! `suspicion.rs`. A snapshot has only the highest generation seen of each node.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::identity::{NodeId, Peer};
 
-/// What a node does at the moment, as it says itself, or as we conclude from its silence.
+/// A member's state, either as it reports it or as this node concludes from its silence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MemberState {
     /// The node has started and takes no work yet.
@@ -19,14 +19,14 @@ pub enum MemberState {
     Draining,
     /// The node has said goodbye.
     Leaving,
-    /// The node has not been heard of; it is being probed. A suspicion is no verdict.
+    /// The node has gone silent, and is being probed. It may still be alive.
     Suspect,
-    /// No probe, direct or through others, was answered.
+    /// The node answered no probe, direct or indirect, and is presumed dead.
     Dead,
 }
 
 impl MemberState {
-    /// Every state, in the order of a node's life.
+    /// All states, in lifecycle order.
     pub const ALL: [MemberState; 6] = [
         MemberState::Joining,
         MemberState::Ready,
@@ -48,7 +48,7 @@ impl MemberState {
         }
     }
 
-    /// Reads a state that a node said about itself; nobody may call itself suspect or dead.
+    /// Parses a state that a node published about itself. `Suspect` and `Dead` are not accepted.
     pub(crate) fn stated(text: &str) -> Option<Self> {
         match text {
             "joining" => Some(MemberState::Joining),
@@ -66,21 +66,21 @@ impl fmt::Display for MemberState {
     }
 }
 
-/// Describes one node: who it is, what it does, and what it says about itself.
+/// One member of the cluster: its identity, its state and its published facts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// The life of the node that this is about.
+    /// The member's name, generation and address.
     pub peer: Peer,
-    /// What the node does.
+    /// The member's current state.
     pub state: MemberState,
-    /// What the node said with `set_fact`.
+    /// The key-value facts that the node has published with `set_fact`.
     pub facts: Arc<BTreeMap<String, String>>,
-    /// Whether this life is over as far as this node can see: it is `Dead`, or it has said goodbye. A member that is `Leaving` and has
-    /// not departed is only about to.
+    /// Whether the node process is gone, as far as this node can tell: it is `Dead`, or has said goodbye. A `Leaving` member with this
+    /// unset is only about to leave.
     pub departed: bool,
-    /// Up to which version the node understands what the mesh says to itself; 1 for a node that does not say.
+    /// The highest version of the mesh's internal protocol that the node understands. 1 if the node does not publish one.
     pub mesh_version: u32,
-    /// The round trip of the control connection; none for ourselves and for members without a connection.
+    /// The round-trip time of the control connection. `None` for this node and for members without a connection.
     pub rtt: Option<Duration>,
 }
 

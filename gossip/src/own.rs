@@ -1,6 +1,7 @@
-//! What this node says about itself in gossip: its state, its facts, its groups, and the keys they are carried under. Pure. Everything
-//! that goes into gossip passes here, so this is the one place that checks keys and values: gossip itself panics on a key that does
-//! not start with ASCII, and a value longer than a packet blocks everything behind it for ever.
+//! Holds what this node publishes about itself in gossip: its state, facts and groups, and their keys. No IO.
+//!
+//! Everything that goes into gossip passes through here, so this is the one place that validates keys and values. The gossip library panics
+//! on a key that does not start with ASCII, and a value longer than a packet blocks everything behind it for ever.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -18,17 +19,17 @@ pub(crate) const STATE_KEY: &str = "st";
 pub(crate) const ADDR_KEY: &str = "addr";
 /// Where to dial the node, the best address first, separated by spaces.
 pub(crate) const WAYS_KEY: &str = "at";
-/// The key of the addresses that lead to the node from any socket, separated by spaces.
+/// The gossip key for the addresses at which any socket can reach the node (so no per-flow NAT mappings), separated by spaces.
 pub(crate) const OPEN_KEY: &str = "open";
-/// Up to which version the node understands what the mesh says to itself. A node that does not state it is of the first version.
+/// The gossip key for the highest version of the mesh's internal protocol that the node understands. A missing key means version 1.
 pub(crate) const VERSION_KEY: &str = "mv";
 /// The second version compares digests in the directory.
 pub(crate) const MESH_VERSION: u32 = 2;
-/// Facts and groups have a prefix each, so that no fact can pass for something else.
+/// The prefix of a fact's gossip key. Facts and groups each have a prefix, so that a fact cannot collide with another kind of key.
 pub(crate) const FACT_PREFIX: &str = "f/";
 pub(crate) const GROUP_PREFIX: &str = "g/";
 
-/// The longest key, prefix included, and the longest value, in bytes.
+/// The maximum length of a gossip key in bytes, prefix included.
 const KEY_LEN_MAX: usize = 128;
 const VALUE_LEN_MAX: usize = 1_000;
 
@@ -47,10 +48,10 @@ pub(crate) struct Own {
     ways: String,
     open: String,
     facts: Arc<BTreeMap<String, String>>,
-    /// Facts that were taken back, and when: gossip keeps their keys for a while, so they count.
+    /// Removed facts and when they were removed. Gossip keeps their keys as tombstones for a while, so they count toward the key limit.
     taken_back: BTreeMap<String, Time>,
     groups: Groups,
-    /// Gossip has to be told of a change.
+    /// Whether there is a change that has not been published to gossip yet.
     changed: bool,
     groups_refused: u64,
     limits: Limits,
@@ -84,7 +85,7 @@ impl Own {
         &self.addr
     }
 
-    /// Sets the address that is shown, and those that peers dial.
+    /// Updates this node's published addresses: the one shown to operators, and the ones that peers dial.
     pub(crate) fn set_addresses(&mut self, own: &OwnAddress) {
         let list = |addresses: Vec<SocketAddr>| {
             addresses
@@ -137,7 +138,7 @@ impl Own {
         }
     }
 
-    /// How many keys of facts gossip carries for us, deleted ones included.
+    /// Counts this node's fact keys in gossip, including the tombstones of deleted facts.
     fn fact_keys(&mut self, now: Time) -> usize {
         self.taken_back.retain(|_, since| now < *since + TOMBSTONE_FOR);
         self.facts.len() + self.taken_back.len()
@@ -159,23 +160,23 @@ impl Own {
         self.groups.leave(now, name);
     }
 
-    /// Has gossip delete the groups that have been empty for long enough.
+    /// Drops the groups that have been empty for long enough, so that gossip deletes their keys.
     pub(crate) fn sweep(&mut self, now: Time) {
         self.groups.sweep(now);
     }
 
-    /// Whether gossip has to be told of a change.
+    /// Whether there is a change that has not been published to gossip yet.
     pub(crate) fn is_changed(&self) -> bool {
         self.changed || self.groups.is_changed()
     }
 
-    /// The same, once: the caller tells it.
+    /// Returns whether there is an unpublished change, and clears the flag. The caller must then publish the change to gossip.
     pub(crate) fn take_changed(&mut self) -> bool {
         let groups = self.groups.take_changed();
         std::mem::take(&mut self.changed) | groups
     }
 
-    /// How many groups gossip states for us, and how many joins were refused.
+    /// Returns how many groups this node publishes in gossip, and how many group joins were refused.
     pub(crate) fn group_counts(&self) -> (u64, u64) {
         (self.groups.len() as u64, self.groups_refused)
     }
@@ -189,7 +190,7 @@ impl Own {
         self.facts.len() + self.groups.len()
     }
 
-    /// Everything that gossip should state for this node.
+    /// Returns all keys and values that this node should publish in gossip.
     pub(crate) fn keys(&self) -> BTreeMap<String, String> {
         let mut keys = BTreeMap::from([
             (STATE_KEY.to_owned(), self.state.as_str().to_owned()),

@@ -1,8 +1,9 @@
-//! Where this node tells others to dial it, and whether the address that its operator has set leads here. Pure.
+//! Chooses the addresses that this node advertises to peers, and verifies that the configured one reaches this node. No IO.
 //!
-//! A node cannot know by itself where it is reached; its peers tell it with each connection. It states those addresses in gossip, so that
-//! members which have never met it find it too. An address that was set comes first, and a peer is asked to dial it. If that fails, the
-//! node states where it is seen as well, so that a node which serves players already stays within reach.
+//! A node cannot know its own external address, so each peer reports it on every new connection. The node publishes those addresses in
+//! gossip, so that members which have never met it can find it too. A configured address comes first, and a peer is asked to dial it as a
+//! check. If the check fails, the node also publishes the addresses that peers observe, so that a node which already serves players stays
+//! reachable.
 #![deny(clippy::disallowed_methods)]
 
 use std::net::SocketAddr;
@@ -12,39 +13,39 @@ use crate::collision::Begun;
 use crate::quic::greeting::DialledBack;
 use crate::suspicion::Time;
 
-/// How many addresses are kept at which peers have dialled this node, and as many at which they have seen its dials.
+/// How many peer-reported addresses of this node are remembered for each direction: from incoming connections, and from outgoing ones.
 const KEPT_MAX: usize = 3;
 
-/// The pause after a check that has failed: 0.2 s at first, doubling up to 5 s.
+/// The first delay before retrying a failed check of the advertised address. It doubles up to 5 s.
 const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// Silence counts from the second check on: the first may have met a busy peer.
+/// How many checks must get no answer before the advertised address is considered wrong. The first may just have hit a busy peer.
 const SILENT_CHECKS_MIN: u32 = 2;
 
-/// Whether the advertised address leads here.
+/// The result of checking whether this node can be reached at its advertised address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Unknown,
-    /// It does, or it is only a guess.
+    /// The advertised address reaches this node, or is only a guess and needs no check.
     Fine,
-    /// The cause and its remedy.
+    /// The advertised address does not reach this node. The text gives the cause and the remedy.
     Wrong(String),
 }
 
 #[derive(Debug)]
 pub(crate) struct OwnAddress {
-    /// As it was set or guessed, and as this node resolves it.
+    /// The advertised address: the configured or guessed text, and what it resolves to on this node.
     advertised: (String, SocketAddr),
     is_guess: bool,
-    /// Where peers have reached the advertised address.
+    /// The socket address at which a peer reached this node by dialling the advertised address.
     confirmed: Option<SocketAddr>,
-    /// Where peers have this node, the latest first, with the end that began the connection.
+    /// This node's addresses as reported by peers, newest first, each with the side that opened the connection.
     known: Vec<(SocketAddr, Begun)>,
     /// The known addresses that no NAT has translated.
     direct: Vec<SocketAddr>,
     verdict: Verdict,
-    /// None while a check is under way or none is needed.
+    /// When to check the advertised address next. `None` while a check is running or none is needed.
     check_at: Option<Time>,
     checks: u32,
     silent_checks: u32,
@@ -77,7 +78,7 @@ impl OwnAddress {
         self.confirmed
     }
 
-    /// Takes the address that a peer has for this node on a new connection.
+    /// Records this node's address as a peer reported it on a new connection.
     pub(crate) fn met(&mut self, now: Time, addr: SocketAddr, begun: Begun) {
         let is_new_host = self.known.iter().all(|(known, _)| known.ip() != addr.ip());
         if !self.known.contains(&(addr, begun)) {
@@ -99,14 +100,15 @@ impl OwnAddress {
         }
     }
 
-    /// Notes that an address which a peer has just told is the machine's own.
+    /// Records that an address just reported by a peer belongs to this machine, not to a NAT.
     pub(crate) fn note_direct(&mut self, addr: SocketAddr) {
         self.direct
             .retain(|direct| *direct != addr && self.known.iter().any(|(known, _)| known == direct));
         self.direct.push(addr);
     }
 
-    /// The addresses that lead here from any socket. Another may be a NAT's mapping for one flow, at which a stranger finds the port closed.
+    /// The addresses at which any socket can reach this node. Its other addresses may be per-flow NAT mappings, which look like a closed
+    /// port to other senders.
     pub(crate) fn open(&self) -> Vec<SocketAddr> {
         match self.verdict {
             _ if self.is_guess => self.direct.clone(),
@@ -115,17 +117,17 @@ impl OwnAddress {
         }
     }
 
-    /// Whether to ask a peer now.
+    /// Whether it is time to ask a peer to check the advertised address.
     pub(crate) fn is_check_due(&self, now: Time) -> bool {
         self.check_at.is_some_and(|at| now >= at)
     }
 
-    /// [`Self::checked`] must follow.
+    /// Marks a check of the advertised address as running. The caller must report the result with [`Self::checked`].
     pub(crate) fn begin_check(&mut self) {
         self.check_at = None;
     }
 
-    /// Takes what a peer has found; none if it could not be asked.
+    /// Records the result of a peer's attempt to dial the advertised address. `found` is `None` if the peer could not be asked.
     pub(crate) fn checked(&mut self, now: Time, peer: &str, found: Option<DialledBack>) {
         if let Some(DialledBack::Reached(addr)) = found {
             return self.confirm(addr);
@@ -145,7 +147,7 @@ impl OwnAddress {
         (self.checks, self.silent_checks) = (0, 0);
     }
 
-    /// The addresses for gossip, the best first.
+    /// This node's addresses to publish in gossip, best first.
     pub(crate) fn stated(&self) -> Vec<SocketAddr> {
         let is_relied_on = !self.is_guess && !matches!(self.verdict, Verdict::Wrong(_));
         let mut known = self.known.clone();
@@ -180,7 +182,7 @@ impl OwnAddress {
 pub(crate) const ADVERTISE_REMEDY: &str =
     "remove advertise.peer, or set it to this node's own address and open that for UDP";
 
-/// Says that a peer has not found this node at `addr`.
+/// Formats the error message for a peer that could not reach this node at `addr`.
 pub(crate) fn unreached(addr: &str, peer: &str, found: &DialledBack) -> String {
     let why = match found {
         DialledBack::Reached(_) => "it answers".to_owned(),

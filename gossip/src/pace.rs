@@ -1,20 +1,22 @@
-//! Decides with how many peers this node gossips, and when. Pure.
+//! Decides with how many peers this node gossips, and when. No IO.
 //!
-//! Every message of gossip names all members, and in a cluster where nothing changes it says nothing else. So gossip runs at full pace only
-//! for a few rounds after news, and while the node is alert (`ping_schedule.rs`). News that finds a node at rest is passed on at once.
+//! Every gossip message lists all members, and in a stable cluster it carries nothing else. So gossip runs at its full rate only for a few
+//! rounds after a change, and while the node is alert, that is, pinging all members (`ping_schedule.rs`). An idle node passes a change on
+//! immediately.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
 use crate::suspicion::Time;
 
-/// The peers of one round at full pace, as in the gossip library.
+/// How many peers a node gossips with in one round at the full rate. The gossip library uses the same number.
 pub(crate) const PARTNERS: usize = 3;
 
-/// The rounds at full pace that follow news. With the one at once, a node is left out by all with a chance of e^-9.
+/// How many full-rate gossip rounds follow a change. Together with the immediate round, the chance that a node is missed by all others is
+/// e^-9.
 const ROUNDS_AFTER_NEWS: u32 = 2;
 
-/// How often a node at rest gossips with one peer. This repairs what was lost, and keeps heartbeats going round.
+/// How often an idle node gossips with one peer. This repairs lost updates and keeps heartbeats circulating.
 pub(crate) const AT_REST_EVERY: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
@@ -24,7 +26,7 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Notes news, and returns with how many peers to gossip at once.
+    /// Records that there is a change to spread. Returns with how many peers to gossip immediately.
     pub(crate) fn news(&mut self) -> usize {
         match std::mem::replace(&mut self.rounds_left, ROUNDS_AFTER_NEWS) {
             0 => PARTNERS,

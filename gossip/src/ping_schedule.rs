@@ -1,12 +1,13 @@
-//! Decides whom this node pings, and which peer has been silent long enough for a doubt. Pure. `suspicion.rs` turns doubts into verdicts.
+//! Decides which peers this node pings, and when a silent peer becomes a candidate for suspicion (a *doubt*). No IO. `suspicion.rs` then
+//! decides whether the peer is dead.
 //!
-//! If every node pinged every other one, a node's work would grow with the cluster although nothing happens. So at rest a node pings only
-//! the next one in the ring of names. When a ping stays unanswered, or anything else is amiss, the node is *alert*: it pings everybody, and
-//! its pings make their receivers alert. Within one round trip all nodes ping all, and each sees the silence for itself. No node takes
-//! another's word for a failure, and nodes that fail together are found by whoever stands before the first of them.
+//! If every node pinged every other one, an idle node's work would grow with the cluster. So an idle node pings only its successor in the
+//! ring of node names. When a ping stays unanswered, or anything else looks wrong, the node becomes *alert*: it pings all members, and its
+//! pings make the receivers alert too. Within one round trip all nodes ping each other, and each observes the silence itself. No node
+//! relies on another's report of a failure. Nodes that fail together are detected by the predecessor of the first of them.
 //!
-//! The invariants: a peer that has crashed is doubted by every other within [`Timing::unanswered`] and two intervals, or a second more
-//! during an alert; one that pauses for less than `unanswered` is never doubted; and an alert ends by itself when its cause is gone.
+//! The invariants: every other node doubts a crashed peer within [`Timing::unanswered`] plus two intervals, or one second more during an
+//! alert; a peer that pauses for less than `unanswered` is never doubted; and an alert ends by itself once its cause is gone.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -17,41 +18,45 @@ use crate::identity::{Life, NodeId};
 use crate::silence::{Silence, Traffic};
 use crate::suspicion::Time;
 
-/// With so few peers all are pinged at rest too, which also finds a cut between two that send each other nothing.
+/// With up to this many peers, even an idle node pings them all. That also detects a broken link between two nodes that exchange no
+/// traffic.
 const ALL_PINGED_UP_TO: usize = 3;
 
-/// How long an alert outlasts its cause, and what it loses at each node that passes it on, so that delays cannot keep it going.
+/// How long a node stays alert (keeps pinging all members) after the cause is gone. Each node that passes an alert on shortens it, so that
+/// network delays cannot keep it going.
 const ALERT_FOR: Duration = Duration::from_secs(3);
 const ALERT_LOST_PER_HOP: Duration = Duration::from_millis(500);
 
-/// How often two alert nodes exchange a ping: once a second, less a margin for early wake-ups.
+/// How often two nodes exchange a ping while they are alert (pinging all members): once a second, less a margin for early wake-ups.
 const ALERT_PING_EVERY: Duration = Duration::from_millis(900);
 
-/// For how many gossip intervals a peer's heartbeats must have stopped too. One that only this node cannot reach is heard through others.
+/// For how many gossip intervals a peer's heartbeats must also be missing before unanswered pings make it suspect. If only this node cannot
+/// reach the peer, its heartbeats still arrive through other members.
 const UNHEARD_INTERVALS: u32 = 3;
 
-/// For how many gossip intervals the heartbeats of a peer without a connection must have stopped. They are its only sign of life.
+/// For how many gossip intervals the heartbeats of an unconnected peer must be missing before it is suspected. They are its only sign of
+/// life.
 const UNHEARD_INTERVALS_UNCONNECTED: u32 = 6;
 
-/// What is known of one member at a wake-up.
+/// One member's connection and liveness data, sampled each time the ping schedule runs.
 #[derive(Debug, Clone)]
 pub(crate) struct Reading {
     pub(crate) life: Life,
-    /// The control connection's number and counts.
+    /// The id and traffic counters of the control connection to the member, if there is one.
     pub(crate) connection: Option<(usize, Traffic)>,
-    /// When it last gave a sign of life, by itself or through others.
+    /// When the member was last heard from, directly or through other members.
     pub(crate) heard_at: Option<Time>,
-    /// Its data connection owes an acknowledgement.
+    /// Whether the member's data connection has unacknowledged data.
     pub(crate) is_data_owed: bool,
     pub(crate) is_suspected: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The receiver is to be alert for so long.
+    /// Ping this node, and tell it to stay alert (to ping all members) for this long.
     Ping(NodeId, Duration),
     Doubt(Life),
-    /// Its connections are to be closed.
+    /// Close the connections to this node: it has stopped acknowledging.
     Broken(NodeId),
 }
 
@@ -59,7 +64,7 @@ pub(crate) enum Effect {
 struct Watched {
     connection: Option<usize>,
     silence: Silence,
-    /// When the last ping went to it, or an alert one came from it.
+    /// When this peer was last pinged, or last sent a ping that signals an alert.
     pinged_at: Option<Time>,
     /// For how long a ping has been unanswered, or the connection missing.
     unanswered: Option<Duration>,
@@ -91,22 +96,24 @@ impl PingSchedule {
         now < self.alert_until
     }
 
-    /// Whether a ping is overdue, so that a doubt may be due between two intervals.
+    /// Whether the answer to a ping is overdue. If so, a peer may have to be suspected before the next regular interval.
     pub(crate) fn is_waiting(&self) -> bool {
         self.is_waiting
     }
 
-    /// How long this node has run since the last wake-up. Of a pause, no more than an interval counts.
+    /// How long this node has been running since the last wake-up. Capped at about one gossip interval, so that a pause of this node does
+    /// not count.
     pub(crate) fn ran(&self, now: Time) -> Duration {
         (now - self.woke_at).min(self.timing.gossip_interval.mul_f64(1.1))
     }
 
-    /// Makes this node alert, for a cause that the readings do not show.
+    /// Makes this node alert (ping all members for a while), for a cause that the per-member readings do not show.
     pub(crate) fn alert(&mut self, now: Time) {
         self.alert_until = now + ALERT_FOR;
     }
 
-    /// Takes an alert ping. Returns whether a wake-up is due at once.
+    /// Handles a ping by which a peer makes this node alert (ping all members) for `left`. Returns whether the schedule must run
+    /// immediately.
     pub(crate) fn alerted(&mut self, now: Time, by: &Life, left: Duration) -> bool {
         let was_alert = self.is_alert(now);
         self.alert_until = self.alert_until.max(now + left.min(ALERT_FOR));
@@ -116,7 +123,7 @@ impl PingSchedule {
         !was_alert
     }
 
-    /// Takes the readings of all members that are present. It is due once an interval.
+    /// Evaluates the readings of all present members, and emits the pings and suspicions that are due. Call it once every gossip interval.
     pub(crate) fn wake(&mut self, now: Time, readings: &[Reading], out: &mut Vec<Effect>) {
         let ran = self.ran(now);
         self.woke_at = now;
@@ -139,7 +146,8 @@ impl PingSchedule {
         self.ping(now, readings, out);
     }
 
-    /// Returns whether anything is amiss with the peer.
+    /// Evaluates one peer's reading, and reports a silent peer or a broken connection in `out`. Returns whether the peer is a reason to
+    /// ping all members.
     fn judge(&mut self, now: Time, ran: Duration, reading: &Reading, out: &mut Vec<Effect>) -> bool {
         let interval = self.timing.gossip_interval;
         let watched = self.peers.get_mut(&reading.life).expect("each reading has an entry");

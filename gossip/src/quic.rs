@@ -5,7 +5,7 @@
 //! the operator's authority that names it. The dialler knows this only when the acceptor has sent a frame: in TLS 1.3 a dial succeeds
 //! before the acceptor has seen the dialler's certificate, so success alone proves nothing.
 //!
-//! A dial has two steps: the handshake gives a [`Contact`], and the greeting (`greeting.rs`) says what is to become of it.
+//! A dial has two steps: the handshake gives a [`Contact`], and the greeting (`greeting.rs`) tells the acceptor what the connection is for.
 
 mod acknowledgements;
 mod error;
@@ -45,10 +45,11 @@ use crate::silence::Traffic;
 /// How long a handshake may take. It takes 2 ms on loopback; quinn's own limit would be the idle timeout.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long an owner may take to say whether it admits a peer.
+/// How long the application that embeds the mesh may take to decide whether to admit a peer.
 pub(crate) const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long one end waits for the other's greeting or welcome: that end may be asking its owner, or dialling back.
+/// How long one end waits for the dialler's greeting or the acceptor's welcome. It allows for the other end running its admission check or
+/// dialling back.
 const GREETING_TIMEOUT: Duration = DIAL_TIMEOUT.saturating_add(ADMIT_TIMEOUT);
 
 /// Keep-alives only hold the mappings of NATs and firewalls open, the shortest of which last 30 s; `silence.rs` finds a broken connection.
@@ -57,46 +58,50 @@ const IDLE_TIMEOUT_MS: u32 = 60_000;
 const DIALLER_KEEP_ALIVE: Duration = Duration::from_secs(20);
 const ACCEPTOR_KEEP_ALIVE: Duration = Duration::from_secs(25);
 
-/// The default of 333 ms makes one lost first packet cost a second.
+/// The round-trip time that QUIC assumes before it has measured one. With the default of 333 ms, losing the first packet costs a second.
 const INITIAL_RTT: Duration = Duration::from_millis(50);
 
-/// Streams that a peer may have open at once on a control connection, where gossip and requests use one each for a moment; more than
-/// this waits at the peer. QUIC keeps a place in two tables for each of them from the start: 1,024 and 256 took 45 kB a connection.
-/// Together with a few streams of our own they stay below 224, which is what a table of 256 places holds before it doubles.
+/// How many unidirectional streams a peer may have open at once on a control connection; further ones wait at the peer. A gossip message or
+/// a request uses one stream briefly.
+///
+/// QUIC preallocates a slot in two tables for each allowed stream: limits of 1,024 and 256 took 45 kB per connection. Both limits plus a
+/// few streams of our own stay below 224, which is what a table of 256 slots holds before it doubles.
 const CONTROL_UNI_STREAMS_MAX: u32 = 16;
 const CONTROL_BIDI_STREAMS_MAX: u32 = 192;
 
-/// On a data connection: one for each channel, one to begin with, and a few to spare. Nothing there asks and is answered.
+/// How many unidirectional streams a peer may have open on a data connection: one per channel, an initial one, and a few spare. Data
+/// connections carry no requests with responses.
 const DATA_UNI_STREAMS_MAX: u32 = 16;
 const DATA_BIDI_STREAMS_MAX: u32 = 0;
 
-/// What a peer may have on its way to us before we have read it; this bounds what it can make us keep.
+/// The receive window of one stream: how many unread bytes a peer may send. It bounds what a peer can make this node buffer.
 const STREAM_WINDOW: u32 = 4 << 20;
 const RECEIVE_WINDOW: u32 = 16 << 20;
 
-/// What we have on its way on one connection. All of it may stand in the receiver's socket, which both connections share: with 4 MiB
-/// two nodes that flooded each other answered a probe after 10 ms (p50) and 50 ms (p99), with 512 KiB after 2 ms and 13 ms, and they
-/// carried more (330 MB/s rather than 220, two cores beside much else). At a round trip of 10 ms this is still 50 MB/s to each peer.
+/// How many bytes this node may have in flight on one connection. All of them may queue in the receiver's socket, which the control and
+/// data connections share.
+///
+/// With 4 MiB, two nodes that flooded each other answered a probe after 10 ms (p50) and 50 ms (p99). With 512 KiB it took 2 ms and 13 ms,
+/// and throughput rose from 220 to 330 MB/s (on two busy cores). At a round trip of 10 ms this still allows 50 MB/s to each peer.
 const SEND_WINDOW: u64 = 512 << 10;
 
-/// What is kept of handshakes that have not been looked at yet: how many, the bytes of one, and of all. More is refused by QUIC itself,
-/// whose own bounds are 65,536, 10 MiB and 100 MiB.
+/// How many incoming handshakes may wait to be accepted. The next two constants bound their bytes, each and in total. QUIC refuses anything
+/// beyond; its defaults are 65,536, 10 MiB and 100 MiB.
 const INCOMING_MAX: usize = 1_024;
 const INCOMING_BYTES_MAX: u64 = 64 << 10;
 const INCOMING_BYTES_TOTAL_MAX: u64 = 4 << 20;
 
-/// The alerts of TLS by which a peer turns a certificate down (RFC 8446, 6): for its time, which covers "not yet" too, and for its
-/// authority.
+/// The TLS alert by which a peer rejects a certificate as expired or not yet valid (RFC 8446, 6).
 const ALERT_EXPIRED: u64 = 45;
 const ALERT_UNKNOWN_AUTHORITY: u64 = 48;
 
-/// How long an acceptor that refuses a dialler leaves it to read the hello first.
+/// How long an acceptor waits before closing a refused connection, so that the dialler can still read its hello message.
 const HELLO_GRACE: Duration = Duration::from_millis(200);
 
-/// The first byte of the stream by which an acceptor lets a dialler in.
+/// The first byte of the welcome, the stream by which the accepting node confirms a connection.
 const WELCOME: u8 = 1;
 
-/// The version of everything on these connections; said in the welcome, so that later versions can tell.
+/// The version of the wire format on these connections. It is sent in the welcome, so that later versions can detect it.
 const WIRE_VERSION: u8 = 1;
 
 /// Which of the two connections to a peer this is. Bulk data on one shared connection delayed gossip by 300 ms, hence two.
@@ -104,7 +109,7 @@ const WIRE_VERSION: u8 = 1;
 pub(crate) enum Kind {
     /// Gossip, probes and requests.
     Control,
-    /// Channels of messages.
+    /// The connection that carries the message channels.
     Data,
 }
 
@@ -123,7 +128,7 @@ impl Kind {
         Kind::ALL.into_iter().find(|kind| kind.protocol() == protocol)
     }
 
-    /// How many streams of each direction the peer may have open, those of one direction first.
+    /// How many streams the peer may have open: `(unidirectional, bidirectional)`.
     fn streams_max(self) -> (VarInt, VarInt) {
         let (uni, bidi) = match self {
             Kind::Control => (CONTROL_UNI_STREAMS_MAX, CONTROL_BIDI_STREAMS_MAX),
@@ -164,10 +169,10 @@ impl Contact {
     }
 }
 
-/// Who has dialled this node.
+/// A peer that has dialled this node, by what it wants.
 pub(crate) enum Caller {
     Joining(Established),
-    /// It wants to be dialled, and no connection.
+    /// The peer only asks to be dialled back. It does not want to keep this connection.
     Asking(Contact, DialBack),
 }
 
@@ -176,7 +181,8 @@ pub(crate) fn remote(connection: &quinn::Connection) -> SocketAddr {
     canonical(connection.remote_address())
 }
 
-/// The counts by which `silence.rs` judges a connection. QUIC's own pings are left out: those that probe the MTU may be lost.
+/// Reads the traffic counters by which `silence.rs` detects a broken connection. QUIC's own pings are left out, because MTU probes may be
+/// lost.
 pub(crate) fn traffic(connection: &quinn::Connection) -> Traffic {
     let stats = connection.stats();
     Traffic {
@@ -186,18 +192,18 @@ pub(crate) fn traffic(connection: &quinn::Connection) -> Traffic {
     }
 }
 
-/// The first frame of an acceptor, by which it lets a dialler in.
+/// The accepting node's first stream, on which it confirms the connection to the dialler.
 pub(crate) struct Welcome(quinn::SendStream);
 
 impl Welcome {
-    /// Opens the acceptor's first stream, before anything else can: the dialler takes the first one for the welcome. None when the dialler
-    /// does not let us, which one of ours does at once.
+    /// Opens the stream for the welcome. Call it before opening any other stream, because the dialler reads the first one as the welcome.
+    /// Returns `None` if the dialler does not allow a stream in time; a Rookery node allows it immediately.
     pub(crate) async fn prepare(connection: &quinn::Connection) -> Option<Self> {
         let opening = timeout(DIAL_TIMEOUT, connection.open_uni()).await;
         Some(Self(opening.ok()?.ok()?))
     }
 
-    /// Tells the dialler that it is in. Only then does its dial succeed.
+    /// Sends the welcome that tells the dialler it is admitted. Only then does its dial succeed.
     pub(crate) async fn let_in(self, quic: &Quic, established: &Established) {
         self.say(quic.sight(&established.connection)).await;
     }
@@ -221,10 +227,11 @@ pub(crate) struct Trust<'a> {
     pub(crate) certificates: Option<Certificates>,
 }
 
-/// The endpoint, and what it needs to tell peers from strangers.
+/// This node's QUIC endpoint, with the credentials that it needs to authenticate peers.
 pub(crate) struct Quic {
     endpoint: Endpoint,
-    /// Replaced when an operator's files change; a handshake uses what it began with.
+    /// The TLS credentials. They are replaced when the operator's certificate files change; a running handshake keeps the ones it began
+    /// with.
     credentials: ArcSwap<Credentials>,
     control_transport: Arc<TransportConfig>,
     data_transport: Arc<TransportConfig>,
@@ -233,7 +240,7 @@ pub(crate) struct Quic {
     /// The address in `local` is only a guess.
     is_guess: bool,
     bound: SocketAddr,
-    /// What this node says about itself where its certificate is an operator's.
+    /// The message by which this node identifies itself to peers when it uses operator-provided certificates.
     hello: Hello,
     refusals: Refusals,
 }
@@ -275,7 +282,7 @@ impl Quic {
         })
     }
 
-    /// Shows and believes other certificates of an operator from now on. Connections that are there stay.
+    /// Replaces the operator-provided certificates that this node presents and trusts. Existing connections stay open.
     pub(crate) fn replace(&self, certificates: Certificates) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let credentials = Credentials::of_operator(certificates);
         let server = server_config(&credentials)?;
@@ -294,7 +301,7 @@ impl Quic {
         addr.port() == self.bound.port() && std::net::UdpSocket::bind((addr.ip(), 0)).is_ok()
     }
 
-    /// What this node tells the other end of a connection about addresses.
+    /// Builds the address report for the peer: its address as seen from here, and whether this node's advertised address is a guess.
     fn sight(&self, connection: &quinn::Connection) -> Sight {
         Sight {
             you_at: remote(connection),
@@ -302,7 +309,7 @@ impl Quic {
         }
     }
 
-    /// The next connection that somebody begins; none when the endpoint is closed.
+    /// Waits for the next incoming connection. `None` once the endpoint is closed.
     pub(crate) async fn incoming(&self) -> Option<quinn::Incoming> {
         self.endpoint.accept().await
     }
@@ -312,12 +319,12 @@ impl Quic {
         self.endpoint.close(CloseCode::Leaving.wire(), b"leaving");
     }
 
-    /// Waits until the goodbyes have been sent.
+    /// Waits until all connections have sent their close frames.
     pub(crate) async fn drained(&self) {
         self.endpoint.wait_idle().await;
     }
 
-    /// Finds out who is at `addr`.
+    /// Dials `addr`, completes the handshake and identifies the node there. It sends no greeting yet.
     pub(crate) async fn contact(&self, addr: SocketAddr, kind: Kind) -> Result<Contact, DialError> {
         let bound = canonical(self.bound);
         if bound.is_ipv4() != addr.is_ipv4() && !(bound.is_ipv6() && bound.ip().is_unspecified()) {
@@ -380,7 +387,7 @@ impl Quic {
         })
     }
 
-    /// Asks to be let in.
+    /// Asks the contacted peer to admit this node, and waits for its welcome.
     pub(crate) async fn join(&self, contact: Contact) -> Result<Established, DialError> {
         let sight = self
             .greet(&contact, &Greeting::Join(self.sight(&contact.connection)))
@@ -406,7 +413,7 @@ impl Quic {
             .note(remote(connection), &Refusal::NotAdmitted { node, why });
     }
 
-    /// The refusal with which a peer closed a connection, if it did so; it has then been noted.
+    /// Returns and records the refusal, if the peer closed the connection because it does not admit this node.
     pub(crate) fn expelled(&self, by: SocketAddr, error: &ConnectionError) -> Option<Refusal> {
         let ConnectionError::ApplicationClosed(close) = error else {
             return None;
@@ -419,7 +426,7 @@ impl Quic {
         })
     }
 
-    /// Has the peer look for this node.
+    /// Asks the peer to dial this node at `at`, and returns what the peer found there.
     pub(crate) async fn ask_to_dial_back(&self, contact: Contact, at: DialBack) -> Result<DialledBack, DialError> {
         match self.greet(&contact, &Greeting::DialBack(at)).await? {
             DialledBack::Failed(why) => Ok(DialledBack::Failed(greeting::printable(&why))),
@@ -452,12 +459,12 @@ impl Quic {
         Err(DialError::Failed("the peer did not say welcome".into()))
     }
 
-    /// Who was refused lately.
+    /// The peers that were refused recently.
     pub(crate) fn refused(&self) -> Vec<RefusedPeer> {
         self.refusals.list()
     }
 
-    /// Takes note of a peer for whom there is no room.
+    /// Records that a peer was refused because this node already has `max` peers.
     pub(crate) fn note_crowded(&self, established: &Established, max: usize) {
         let refusal = Refusal::Crowded {
             node: established.identity.peer.node.clone(),
@@ -466,7 +473,7 @@ impl Quic {
         self.refusals.note(remote(&established.connection), &refusal);
     }
 
-    /// Takes note of a connection that did not follow the format.
+    /// Records that a peer sent malformed data on a connection.
     pub(crate) fn note_malformed(&self, connection: &quinn::Connection, node: &NodeId, why: String) {
         let refusal = Refusal::Malformed {
             node: node.clone(),
@@ -491,7 +498,8 @@ impl Quic {
         DialError::Refused(refusal)
     }
 
-    /// Why a connection that we began is over. An acceptor looks at our certificate when for us the connection is there already.
+    /// Translates the close of an outgoing connection into a `DialError`, and records any refusal. The acceptor may reject our certificate
+    /// after the handshake has already succeeded on our side.
     fn ended(&self, credentials: &Credentials, by: SocketAddr, error: ConnectionError) -> DialError {
         if let Some(refusal) = self.expelled(by, &error) {
             return DialError::Refused(refusal);
@@ -512,8 +520,8 @@ impl Quic {
         DialError::Refused(refusal)
     }
 
-    /// Completes a connection that somebody began; none when it came to nothing, which has then been noted. The caller must still say
-    /// welcome, or close it.
+    /// Completes the handshake of an incoming connection. Returns `None` if that fails, after recording the failure. On success the caller
+    /// must still send the welcome or close the connection.
     pub(crate) async fn accept(&self, incoming: quinn::Incoming) -> Option<Caller> {
         let from = canonical(incoming.remote_address());
         match timeout(DIAL_TIMEOUT, self.accept_unbounded(incoming)).await {
@@ -530,7 +538,8 @@ impl Quic {
         }
     }
 
-    /// None also for a dialler that only wanted to see who is here.
+    /// Reads the dialler's greeting to learn what it wants. `None` if the greeting is a refusal, malformed or missing, as from a dialler
+    /// that only checked who is here.
     async fn hear_greeting(&self, contact: Contact) -> Option<Caller> {
         let connection = &contact.connection;
         let heard = async {
@@ -614,7 +623,7 @@ impl Quic {
         })
     }
 
-    /// Why a handshake that somebody began came to nothing; none when it was the network's fault.
+    /// Works out why an incoming handshake failed. `None` if the network was at fault.
     fn turned_away(
         &self,
         credentials: &Credentials,
@@ -666,8 +675,8 @@ impl Quic {
         })
     }
 
-    /// Finds out who is at the other end of a connection whose certificate has been verified: from the certificate itself, or from the
-    /// hello of who shows one of an operator's. The caller bounds the time.
+    /// Identifies the peer of a connection whose certificate has been verified. The identity comes from the certificate itself or, with
+    /// operator-provided certificates, from the peer's hello message. The caller must apply a timeout.
     async fn identify(&self, credentials: &Credentials, connection: &quinn::Connection) -> Result<Identity, DialError> {
         let from = remote(connection);
         let stranger = || DialError::Refused(Refusal::Certificate { from });
@@ -713,7 +722,7 @@ impl Quic {
     }
 }
 
-/// The alert in a QUIC error code, if it is one of TLS (RFC 9001, 4.8).
+/// Extracts the TLS alert from a QUIC error code, if the code carries one (RFC 9001, 4.8).
 fn tls_alert(code: u64) -> Option<u64> {
     (0x100..0x200).contains(&code).then(|| code - 0x100)
 }
@@ -747,8 +756,9 @@ fn transport_config(kind: Kind, keep_alive: Duration) -> TransportConfig {
     config
 }
 
-/// With keys that depend only on secret and node, a restarted node recognises the connections of its former life and resets them: the
-/// peers notice in 22 ms, and otherwise only by its silence.
+/// Builds the endpoint's configuration, with stateless-reset and connection-id keys that depend only on the secret and the node's name. A
+/// restarted node thus recognises the connections of its previous run and resets them. Peers then notice the restart in 22 ms instead of
+/// waiting for a timeout.
 fn endpoint_config(secret: &Secret, local: &Identity) -> EndpointConfig {
     let reset_key = secret.derive_key(&format!("stateless reset {}", local.peer.node));
     let id_key = secret.derive_key(&format!("connection id {}", local.peer.node));

@@ -1,22 +1,24 @@
-//! Decides whether a newcomer is within its cluster's reach. Pure. It is, when the address that its operator has set leads to it, and it is
-//! connected to more than half of the members that serve players. One cut link in a larger cluster does not keep it out.
+//! Decides whether the cluster can reach a joining node. No IO.
+//!
+//! The node is reachable if its configured address leads to it, and it is connected to more than half of the members that serve players. So
+//! one broken link in a larger cluster does not keep it out.
 #![deny(clippy::disallowed_methods)]
 
 use crate::identity::NodeId;
 use crate::own_address::Verdict;
 
-/// Says whether the other members can reach this node. It is followed until the node first states that it is ready.
+/// Whether the other members can reach this node. It is tracked until the node first announces that it is ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reach {
-    /// Dials are under way that will tell.
+    /// Reachability is not known yet: the dials that decide it are still running.
     Unknown,
-    /// They can, or there are none.
+    /// The other members can reach this node, or there are no other members.
     Reached,
-    /// They cannot: the cause and its remedy.
+    /// The other members cannot reach this node. The text gives the cause and the remedy.
     Unreached(String),
 }
 
-/// How this node stands with one member, or with a life that gossip has just brought.
+/// The state of this node's connection to one member, or to a node just learned of through gossip.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Tie {
     Connected,
@@ -25,7 +27,8 @@ pub(crate) enum Tie {
     Failed(String),
 }
 
-/// `serving` are the other nodes that state that they are ready.
+/// Decides whether this node is reachable, from the check of its advertised address and its connections to `serving`, the other nodes that
+/// are ready.
 pub(crate) fn judge(advertised: &Verdict, serving: &[(NodeId, Tie)]) -> Reach {
     let count = |wanted: &Tie| serving.iter().filter(|(_, tie)| tie == wanted).count();
     let (connected, dialling) = (count(&Tie::Connected), count(&Tie::Dialling));
@@ -48,7 +51,7 @@ pub(crate) fn judge(advertised: &Verdict, serving: &[(NodeId, Tie)]) -> Reach {
 mod tests {
     use super::*;
 
-    /// A letter a node: connected, dialling or failed.
+    /// Calls `judge` with one letter of `ties` per node: `c` is connected, `d` is dialling, any other has failed.
     fn check(advertised: Verdict, ties: &str) -> Reach {
         let tie = |letter| match letter {
             'c' => Tie::Connected,

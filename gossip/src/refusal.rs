@@ -1,5 +1,5 @@
-//! Refusals of peers: what an operator reads when a node does not get in. One line a minute and peer, however often it tries.
-//! The lines are part of the outward contract; do not reword them.
+//! Logs and lists refused peers, so that an operator can see why a node cannot join. It logs one line per minute and peer, however often
+//! the peer retries. The log lines are a public interface; do not reword them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,57 +17,58 @@ use crate::stats::Counters;
 /// How long the same refusal of the same peer is not logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How many lines a minute one host can cause, and all hosts together. A fingerprint or a name that a stranger shows is whatever the
-/// stranger likes, another one at each attempt, and so is the port; the counters go on counting.
+/// How many refusal lines one host can cause in the log per minute. An unauthenticated peer can change its fingerprint, name and port with
+/// each attempt, so deduplication alone is no limit. The counters still count every refusal.
 const LINES_MAX_HOST: usize = 8;
 const LINES_MAX: usize = 128;
 
-/// How many refused peers are shown to operators, in all and of one host, and for how long after the last attempt. As with the lines, a
-/// stranger can fill no more than its own share.
+/// How many refused peers are listed for operators in total. As with log lines, one host can fill only a part of the list. An entry expires
+/// `SHOWN_FOR` after the last attempt.
 const SHOWN_MAX: usize = 64;
 const SHOWN_FOR: Duration = Duration::from_secs(600);
 
 /// Describes a peer that was refused lately.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefusedPeer {
-    /// Where it was last seen.
+    /// The address of the peer's latest attempt.
     pub addr: SocketAddr,
-    /// What it lacked.
+    /// Why the peer was refused.
     pub why: String,
-    /// How often it was refused.
+    /// How many times the peer was refused.
     pub times: u64,
-    /// How long ago the last time was.
+    /// How long ago the peer was last refused.
     pub ago: Duration,
 }
 
 /// Why a peer was refused.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Refusal {
-    /// It holds another secret; fingerprints of both.
+    /// The peer has a different cluster secret. Holds the fingerprints of both secrets.
     Secret { ours: String, theirs: String },
-    /// Its certificate is of another operator's authority; fingerprints of both.
+    /// The peer's certificate is from a different operator-provided CA. Holds the fingerprints of both CAs.
     Authority { ours: String, theirs: String },
-    /// It has a secret where we have an operator's certificates, or the other way round; fingerprints of both.
+    /// The peer authenticates with the cluster secret and this node with operator-provided certificates, or the other way round. Holds both
+    /// fingerprints.
     Sort { ours: (Sort, String), theirs: String },
-    /// It holds our secret and belongs to a cluster of another name.
+    /// The peer has our secret, but a different cluster name.
     ClusterName { ours: String, theirs: String },
-    /// It showed no certificate of this cluster, or none at all.
+    /// The peer presented no certificate, or none of this cluster.
     Certificate { from: SocketAddr },
-    /// Its certificate is of our authority, and yet not fit.
+    /// The peer's certificate is from our CA but unusable, for example expired.
     Unfit { why: String, from: SocketAddr },
-    /// It has turned our certificate down.
+    /// The peer rejected this node's certificate.
     Ours { why: String, by: SocketAddr },
-    /// Its certificate is another node's.
+    /// The peer's certificate does not name the node that the peer claims to be.
     Node { node: NodeId, from: SocketAddr },
-    /// There are as many peers as there may be.
+    /// This node has reached its maximum number of peers.
     Crowded { node: NodeId, max: usize },
-    /// What it sent on a data connection, which was closed for it, did not follow the format.
+    /// The peer sent malformed data on a data connection, which was therefore closed.
     Malformed { node: NodeId, why: String },
-    /// Its generation is one that no later life of the node could exceed.
+    /// The peer's generation number is so high that no later run of that node could exceed it.
     Generation { node: NodeId, generation: u64 },
-    /// This node's owner does not admit it.
+    /// The application that embeds the mesh on this node does not admit the peer.
     NotAdmitted { node: NodeId, why: String },
-    /// Its owner does not admit this node.
+    /// The application that embeds the mesh on the peer does not admit this node.
     NotAdmittedThere { why: String },
 }
 
@@ -113,7 +114,7 @@ impl fmt::Display for Refusal {
 }
 
 impl Refusal {
-    /// Whether it is about which cluster the two belong to, rather than about one of them alone.
+    /// Whether the refusal means that the two nodes belong to different clusters, rather than that one of them has a fault of its own.
     pub(crate) fn is_of_cluster(&self) -> bool {
         match self {
             Refusal::Secret { .. }
@@ -132,7 +133,7 @@ impl Refusal {
         }
     }
 
-    /// What an operator can do about it; an owner's reason says that itself.
+    /// Advice for an operator on how to fix this refusal. `None` for a refusal by the application, whose reason contains its own advice.
     pub(crate) fn remedy(&self) -> Option<&'static str> {
         match self {
             Refusal::Secret { .. } => Some("give all nodes the same cluster.secret"),
@@ -153,7 +154,7 @@ impl Refusal {
         }
     }
 
-    /// The reason in other words than the log line, so that it is not counted as one.
+    /// A short description of the refusal. It is worded differently from the log line, so that it is not counted as another such line.
     pub(crate) fn in_short(&self) -> String {
         match self {
             Refusal::Secret { ours, theirs } => {
@@ -186,7 +187,8 @@ impl Refusal {
     }
 }
 
-/// What makes two refusals the same one. A peer is known by its host, and by what it holds: each attempt may come from another port.
+/// The key by which repeated refusals are deduplicated: host, reason, and what the peer presented. It omits the port, which may change with
+/// each attempt.
 type Key = (IpAddr, &'static str, String);
 
 impl Refusal {
@@ -210,7 +212,7 @@ impl Refusal {
     }
 }
 
-/// Decides which refusals are logged again. Has no clock of its own.
+/// Rate-limits the logging of refusals. The caller passes in the time.
 #[derive(Debug, Default)]
 struct Limiter {
     said_at: BTreeMap<Key, Instant>,
@@ -228,7 +230,7 @@ impl Limiter {
     }
 }
 
-/// Who was refused lately. Has no clock of its own.
+/// The list of recently refused peers that operators see. The caller passes in the time.
 #[derive(Debug, Default)]
 struct Shown {
     peers: BTreeMap<Key, ShownPeer>,
@@ -268,7 +270,7 @@ impl Shown {
     }
 }
 
-/// Counts refusals, logs those that are news, and remembers whom they concerned.
+/// Counts refusals, logs them without repeats, and remembers the refused peers.
 #[derive(Debug)]
 pub(crate) struct Refusals {
     limiter: Mutex<Limiter>,
@@ -313,7 +315,7 @@ impl Refusals {
         }
     }
 
-    /// Who was refused lately.
+    /// The peers that were refused recently.
     pub(crate) fn list(&self) -> Vec<RefusedPeer> {
         let shown = self.shown.lock().expect("nothing panics under this lock");
         shown.list(Instant::now())

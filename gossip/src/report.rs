@@ -1,4 +1,5 @@
-//! What an operator asks a node about its mesh, in one answer. Figures as they are at one moment; they decide nothing.
+//! Defines the report in which a node describes its view of the mesh to an operator. It is a snapshot for display; no decision depends on
+//! it.
 
 use std::time::Duration;
 
@@ -11,34 +12,34 @@ use crate::member::MemberState;
 pub struct ClusterReport {
     /// All members in the order of their names, this node included.
     pub members: Vec<MemberReport>,
-    /// This node itself.
+    /// The state of the reporting node itself.
     pub own: OwnReport,
-    /// How each seed and DNS name fares.
+    /// The discovery status of each seed and DNS name.
     pub sources: Vec<SourceStatus>,
 }
 
 /// Describes one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberReport {
-    /// Which life of which node this is.
+    /// The member's node, generation and address.
     pub peer: Peer,
-    /// What it does.
+    /// The member's current state.
     pub state: MemberState,
-    /// Whether its life is over; see [`Member::departed`](crate::Member::departed).
+    /// Whether this run of the member has ended; see [`Member::departed`](crate::Member::departed).
     pub departed: bool,
-    /// How long it has been in this state.
+    /// How long the member has been in its current state.
     pub since: Duration,
-    /// Whether it answers this node, as far as this node has tried: false for a member that only others can reach, and for the dead.
+    /// Whether the member answers this node directly, as far as is known. False for a dead member, and for one that only others can reach.
     pub reachable: bool,
-    /// Whether there is a control connection to it. One may be missing for a moment after a member arrived.
+    /// Whether this node has a control connection to the member. It may be missing briefly after the member has joined.
     pub connected: bool,
-    /// How long ago it gave a sign of life, by itself or through others; none for this node, and before the first.
+    /// How long ago the member was last heard from, directly or through others. `None` for this node, and for a member not heard from yet.
     pub last_heard: Option<Duration>,
     /// The round trip of the control connection, smoothed over the last packets.
     pub rtt: Option<Duration>,
-    /// How many keys it states in gossip.
+    /// How many keys the member publishes in gossip.
     pub keys: usize,
-    /// The suspicion that is under way.
+    /// Details of the current suspicion, if the member is suspected of having failed.
     pub suspicion: Option<SuspicionReport>,
 }
 
@@ -47,29 +48,30 @@ pub struct MemberReport {
 pub struct SuspicionReport {
     /// How long the member has been suspected.
     pub since: Duration,
-    /// Direct probes begun; each asks again until there is an answer or the round is over. None for a member that answers, and that was
-    /// suspected too often lately to be shown well already.
+    /// How many direct probes of the suspect were started. Each retries until it is answered or the round ends. Zero for a member that
+    /// answers, but is still shown as suspect because it has been flapping.
     pub probes: u32,
-    /// Other members that were asked to probe it in this round.
+    /// How many other members were asked to probe the suspect in this round.
     pub helpers: u32,
-    /// Those of them that said that it does not answer them either.
+    /// How many of the members asked to probe the suspect reported that it does not answer them either.
     pub nacks: u32,
 }
 
 /// Describes the node that reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnReport {
-    /// Lifeguard's local health: 0 is well, 8 is the worst. It rises when this node is late, when members that it asks for help say
-    /// nothing, and when its suspicions prove wrong.
+    /// This node's local health score, as in the Lifeguard failure detector: 0 is healthy, 8 is the worst. It rises when this node's timers
+    /// run late, when members asked for an indirect probe do not reply, and when its suspicions prove wrong.
     pub health: u32,
-    /// Whether this node trusts its own view less; see [`Cluster::is_isolated`](crate::Cluster::is_isolated).
+    /// Whether this node may be cut off itself, and so distrusts its view of the others; see
+    /// [`Cluster::is_isolated`](crate::Cluster::is_isolated).
     pub isolated: bool,
-    /// Facts and groups that this node states in gossip.
+    /// How many facts and groups this node publishes in gossip.
     pub own_keys: usize,
-    /// From how many of them on it warns.
+    /// The number of its own gossip keys at which this node starts to warn.
     pub keys_soft: usize,
-    /// How many of them it may state.
+    /// The maximum number of gossip keys that this node may publish.
     pub keys_hard: usize,
-    /// Keys that all nodes state together.
+    /// How many gossip keys all nodes publish together.
     pub cluster_keys: usize,
 }

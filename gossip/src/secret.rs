@@ -8,8 +8,8 @@ use ring::{digest, hkdf, signature};
 
 use crate::error::SecretError;
 
-/// A server shows its certificate before it sees the client's, so anyone can try secrets against it offline; 32 random bytes leave
-/// nothing to try.
+/// The minimum length of the cluster secret, in bytes. A TLS server presents its certificate before it sees the client's, so anyone can
+/// guess secrets against it offline. 32 random bytes make that hopeless.
 const SECRET_LEN_MIN: usize = 32;
 
 /// How many bytes of the digest of the CA key make a fingerprint: enough to tell secrets apart, short enough to read aloud.
@@ -32,7 +32,7 @@ impl Secret {
         Ok(Self(bytes.into()))
     }
 
-    /// Returns what may be shown: a part of the digest of the public key that is made from the secret. Two nodes that show the same
+    /// Returns a fingerprint that is safe to show: part of the digest of the public key derived from the secret. Two nodes with the same
     /// fingerprint share the secret.
     pub fn fingerprint(&self) -> String {
         let key = signature::Ed25519KeyPair::from_seed_unchecked(&self.ca_seed()).expect("a seed of 32 bytes is a key");

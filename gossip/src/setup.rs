@@ -1,5 +1,5 @@
-//! Turns the texts and files of a [`Config`](crate::Config) into what the mesh works with. The start and `examine.rs` share it, so both
-//! refuse the same settings in the same words.
+//! Parses and loads the strings and files of a [`Config`](crate::Config). Start-up and `examine.rs` share this code, so both reject the
+//! same settings with the same messages.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use crate::discovery::{SourceKind, Target};
 use crate::error::{AdvertiseError, StartError};
 use crate::identity::NodeId;
 
-/// Each seed and name as it was written, and what it asks for.
+/// Parses the configured seeds and DNS names. Returns each one's original text, its kind and its parsed target.
 pub(crate) fn sources(seeds: &[String], names: &[String]) -> Result<Vec<(String, SourceKind, Target)>, StartError> {
     let seeds = seeds.iter().map(|text| (SourceKind::Seed, text));
     let names = names.iter().map(|text| (SourceKind::Dns, text));
@@ -25,7 +25,7 @@ pub(crate) fn sources(seeds: &[String], names: &[String]) -> Result<Vec<(String,
     seeds.chain(names).map(source).collect()
 }
 
-/// An operator's certificates, and the bytes that they were made from.
+/// Loads the operator's certificates, if any are configured. Also returns the files' raw contents.
 pub(crate) fn certificates(
     files: Option<&CertificateFiles>,
     node: &NodeId,

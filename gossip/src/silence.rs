@@ -6,20 +6,21 @@
 
 use std::time::Duration;
 
-/// A pause of 2 s is survived, although what was sent counts from the look before.
+/// How long sent data may stay unacknowledged before the connection counts as broken. It tolerates a pause of 2 s, even though the wait is
+/// counted from the check before the data was sent.
 const BROKEN_AFTER: Duration = Duration::from_secs(3);
 
-/// The running counts of one connection.
+/// The cumulative traffic counters of one connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Traffic {
-    /// Frames with data that were sent, repeats included.
+    /// How many data frames were sent, including retransmissions.
     pub(crate) sent: u64,
-    /// Acknowledgements that came.
+    /// How many acknowledgements were received.
     pub(crate) acknowledged: u64,
     pub(crate) rtt: Duration,
 }
 
-/// For how long one connection has owed an acknowledgement.
+/// Tracks how long one connection has been waiting for an acknowledgement.
 #[derive(Debug, Default)]
 pub(crate) struct Silence {
     last: Traffic,
@@ -27,8 +28,8 @@ pub(crate) struct Silence {
 }
 
 impl Silence {
-    /// Takes the counts of now, and returns whether an acknowledgement has come. `ran` is how long this node has run since the last look:
-    /// its own pauses say nothing about the peer.
+    /// Updates the tracker with the current counters, and returns whether an acknowledgement has arrived. `ran` is how long this node has
+    /// run since the last call; its own pauses must not count against the peer.
     pub(crate) fn look(&mut self, ran: Duration, traffic: Traffic) -> bool {
         let is_answered = traffic.acknowledged != self.last.acknowledged;
         let is_owed = !is_answered && (self.owed.is_some() || traffic.sent != self.last.sent);
@@ -50,7 +51,7 @@ impl Silence {
 mod tests {
     use super::*;
 
-    /// The look, one a second, at which the connection is broken.
+    /// Feeds one pair of counters per second, and returns the index at which the connection first counts as broken.
     fn broken_at(counts: &[(u64, u64)]) -> Option<usize> {
         let mut silence = Silence::default();
         counts.iter().position(|&(sent, acknowledged)| {

@@ -1,10 +1,10 @@
-//! A network in memory that carries real QUIC in virtual time: sockets by address, and between each two of them, in each direction, a
-//! path that delays, reorders, loses, doubles or cuts. All chance comes from one seed.
+//! An in-memory network that carries real QUIC in virtual time. Each direction between two sockets is a path that can delay, reorder, lose
+//! or duplicate datagrams, or be cut. All randomness comes from one seed.
 //!
 //! Sockets take their time from tokio's clock, so under a paused clock (`tokio::time::pause`) a datagram costs no real time. Nodes may
-//! share one runtime; or each has one of its own, so that it can be stopped and dropped like a process, and then whoever drives the
-//! runtimes must keep their clocks within the least delay of a path of each other. A datagram that comes when the receiver's clock is
-//! past it already is delivered at once.
+//! share one runtime. Or each can have its own, so that it can be paused and dropped like a process. The test must then keep the runtimes'
+//! clocks within the minimum path delay of each other. A datagram whose arrival time has already passed on the receiver's clock is
+//! delivered immediately.
 //!
 //! It is not a model of a kernel: there is no send buffer that fills up, no ICMP, and bandwidth is unlimited.
 
@@ -23,24 +23,24 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::listen::Listen;
 
-/// Datagrams that wait at one socket; what comes when it is full is lost. A kernel with 4 MiB of buffer keeps about as many.
+/// The most datagrams that can be queued at one socket. Further ones are dropped. A kernel with a 4 MiB buffer keeps about as many.
 const INBOX_LEN_MAX: usize = 2_048;
 
 /// The longest datagram that gets through: Ethernet's MTU without the headers of IP and UDP.
 const DATAGRAM_LEN_MAX: usize = 1_472;
 
-/// Says what happens to datagrams on their way from one address to another.
+/// The delay, loss and duplication of datagrams sent from one address to another.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Path {
-    /// How long each is under way at least.
+    /// The minimum time that a datagram is in flight.
     pub delay: Duration,
-    /// How much longer some are: evenly distributed, so that datagrams overtake each other.
+    /// The most extra delay of a datagram. The extra delay is uniformly distributed, so datagrams overtake each other.
     pub jitter: Duration,
-    /// The share that is lost, from 0 to 1.
+    /// The fraction of datagrams that are lost, from 0 to 1.
     pub loss: f64,
-    /// The share that comes twice, from 0 to 1.
+    /// The fraction of datagrams that are delivered twice, from 0 to 1.
     pub doubled: f64,
-    /// Nothing gets through at all.
+    /// Whether the path drops all datagrams.
     pub is_cut: bool,
 }
 
@@ -57,18 +57,18 @@ impl Default for Path {
     }
 }
 
-/// Counts what became of datagrams.
+/// Counters of the datagrams that the simulated network has carried or lost.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Carried {
     /// Datagrams that were sent.
     pub sent: u64,
-    /// Of these, how many were lost: by chance, by a cut, or because nobody or too much was at the other end.
+    /// How many of the sent datagrams were lost: at random, on a cut path, or because the receiving socket was missing or full.
     pub lost: u64,
-    /// Bytes of all that were sent.
+    /// The total size of all sent datagrams, in bytes.
     pub bytes: u64,
 }
 
-/// Is the network. Cloning is cheap, and gives the same network.
+/// The simulated network. Cloning is cheap, and gives a handle to the same network.
 #[derive(Clone)]
 pub struct Fabric {
     state: Arc<Mutex<State>>,
@@ -85,13 +85,13 @@ struct State {
     trace: u64,
 }
 
-/// A socket as the network sees it.
+/// The simulated network's state for one bound socket.
 struct Plugged {
     number: u64,
-    /// By the time at which they are due, then in the order in which they were sent.
+    /// The datagrams queued for this socket, ordered by arrival time and then by sending order.
     inbox: BTreeMap<(Duration, u64), Datagram>,
     waker: Option<Waker>,
-    /// Until when the socket sleeps, if nothing comes that is due earlier.
+    /// When the socket will next wake, unless a datagram that is due earlier arrives.
     asleep_until: Option<Duration>,
 }
 
@@ -122,8 +122,8 @@ impl Fabric {
         self.state.lock().expect("nothing panics under this lock")
     }
 
-    /// Returns a socket at this address, in place of one that was there before. To be called within the runtime that is to drive it;
-    /// `now` is the network's time at this moment, by which the clocks of several runtimes are compared.
+    /// Binds a socket at this address, replacing any earlier one. Call it inside the runtime that will drive the socket. `now` is the
+    /// current network time, which is used to align the clocks of several runtimes.
     pub fn bind(&self, addr: SocketAddr, now: Duration) -> Listen {
         let mut state = self.state();
         state.sockets_made += 1;
@@ -145,24 +145,24 @@ impl Fabric {
         }))
     }
 
-    /// Takes away the socket at this address, as a crash does: it sends and hears nothing any more.
+    /// Removes the socket at this address, as a crash would. It can no longer send or receive.
     pub fn unplug(&self, addr: SocketAddr) {
         let unplugged = self.state().plugged.remove(&addr);
         // Not under the lock: with its waker a task may go.
         drop(unplugged);
     }
 
-    /// Changes every path that is not set by itself.
+    /// Sets the default path, which applies wherever `set_path` has not set another.
     pub fn set_everywhere(&self, path: Path) {
         self.state().everywhere = path;
     }
 
-    /// Changes one direction between two addresses.
+    /// Sets the path from one address to another. The opposite direction is unaffected.
     pub fn set_path(&self, from: SocketAddr, to: SocketAddr, path: Path) {
         self.state().paths.insert((from, to), path);
     }
 
-    /// Makes one direction between two addresses as all others are.
+    /// Resets the path from one address to another to the default path.
     pub fn reset_path(&self, from: SocketAddr, to: SocketAddr) {
         self.state().paths.remove(&(from, to));
     }
@@ -172,7 +172,7 @@ impl Fabric {
         self.state().path(from, to)
     }
 
-    /// Returns what has been carried so far.
+    /// Returns the counts of datagrams sent and lost so far.
     pub fn carried(&self) -> Carried {
         self.state().carried
     }
@@ -193,7 +193,7 @@ impl State {
         self.trace = mix(self.trace ^ word);
     }
 
-    /// A number from 0 to 1.
+    /// Draws a pseudo-random number from 0 to 1.
     fn draw(&mut self) -> f64 {
         self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
         (mix(self.random) >> 11) as f64 / (1u64 << 53) as f64
@@ -259,11 +259,11 @@ fn mix(mut word: u64) -> u64 {
     word ^ word >> 31
 }
 
-/// One end, as QUIC sees it.
+/// A socket of the simulated network, as the QUIC stack uses it.
 struct Socket {
     fabric: Fabric,
     addr: SocketAddr,
-    /// Tells it from another one at the same address.
+    /// Distinguishes this socket from others that were bound at the same address.
     number: u64,
     bound_at: Instant,
     bound_at_network: Duration,

@@ -1,4 +1,4 @@
-//! Counters of the mesh, kept where things happen and read as one snapshot. They count; they decide nothing.
+//! Defines the mesh's counters and the snapshot through which they are read. They are only for monitoring; no decision depends on them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,81 +7,84 @@ use std::time::Duration;
 use crate::directory::DirectoryStats;
 use crate::identity::NodeId;
 
-/// Counts refused peers by what they lacked.
+/// Counts refused peers by reason.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RefusedCounts {
-    /// The peer holds another secret.
+    /// Peers refused because they have a different cluster secret.
     pub secret: u64,
-    /// The peer's certificate is of another authority, or one of the two has certificates of an operator and the other has none.
+    /// Peers refused because their certificate is from another CA, or because only one of the two nodes uses operator-provided
+    /// certificates.
     pub authority: u64,
-    /// The peer belongs to a cluster of another name.
+    /// Peers refused because they have a different cluster name.
     pub cluster_name: u64,
-    /// The peer has no certificate of this cluster, or one that has expired, names another node or does not do for another reason.
+    /// Peers refused because they have no certificate of this cluster, or one that has expired, names another node or is otherwise
+    /// unusable.
     pub certificate: u64,
-    /// A newer life of the peer is known.
+    /// Peers refused because a newer generation (a later run) of the same node is known.
     pub superseded: u64,
-    /// There were as many peers as there may be.
+    /// Peers refused because this node had reached its maximum number of peers.
     pub crowded: u64,
-    /// The owner of one of the two nodes does not admit the other; see [`Inbound::admit`](crate::Inbound::admit).
+    /// Peers refused because the application on one of the two nodes does not admit the other; see
+    /// [`Inbound::admit`](crate::Inbound::admit).
     pub not_admitted: u64,
 }
 
-/// Counts what was turned away because somebody took more than a share.
+/// Counts handshakes, messages and requests that were rejected or delayed because their sender exceeded a limit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LimitedCounts {
-    /// Handshakes that had to prove their address before they were taken up. Nothing is lost by it.
+    /// Handshakes that had to validate their source address before they were accepted. This rejects no legitimate peer.
     pub proved: u64,
     /// Handshakes that were refused because there were too many under way, of one host or in all.
     pub busy: u64,
     /// Handshakes that were refused because one host began them too fast.
     pub too_fast: u64,
-    /// Gossip messages of one node beyond what one node may send.
+    /// Gossip messages that exceeded the limit for one sending node.
     pub gossip: u64,
-    /// Requests and answers of one node beyond what one node may have under way.
+    /// Requests and responses that exceeded what one node may have in flight.
     pub requests: u64,
-    /// Requests that did not arrive, and answers that were not fetched, in time.
+    /// Requests that timed out while being received, and responses that the peer did not read in time.
     pub slow: u64,
-    /// Data connections closed because they did not follow the format. Gossip that does not is counted in `gossip_refused_total`.
+    /// Data connections closed because of malformed data. Malformed gossip is counted in `gossip_refused_total`.
     pub malformed: u64,
 }
 
-/// Holds the figures of the mesh at one moment; what ends in `_total` only rises.
+/// A snapshot of the mesh's metrics. Fields that end in `_total` only increase.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Control connections that are up.
     pub control_connections: u64,
     /// Data connections that are up.
     pub data_connections: u64,
-    /// Facts and groups that this node states in gossip.
+    /// How many facts and groups this node publishes in gossip.
     pub own_keys: u64,
-    /// Keys that this node stated once and that gossip keeps as deleted for a quarter of an hour.
+    /// How many deleted keys of this node gossip still keeps as tombstones, which it does for 15 minutes.
     pub own_keys_deleted: u64,
-    /// Groups of this node that gossip states.
+    /// How many groups this node publishes in gossip.
     pub groups_in_gossip: u64,
-    /// Always 0: gossip states every group. It was the number of groups that did not fit there.
+    /// Unused and always 0. It would count groups that do not fit into gossip, but gossip carries every group.
     pub groups_in_directory: u64,
-    /// Joins that were refused because this node is in as many groups as it may be.
+    /// Group joins that were refused because this node had reached its limit of groups.
     pub groups_refused_total: u64,
-    /// Always 0: no group has to be looked up, since gossip states every one.
+    /// Unused and always 0. Gossip carries every group, so none has to be looked up.
     pub groups_watched: u64,
-    /// Always 0, as `groups_watched`.
+    /// Unused and always 0. Gossip carries every group, so none has to be watched.
     pub group_watches_refused_total: u64,
-    /// Always 0, as `groups_watched`.
+    /// Unused and always 0. Gossip carries every group, so none has to be looked up.
     pub group_unanswered_total: u64,
-    /// Always empty: the mesh keeps no directory of its own. One that its owner keeps has figures of its own.
+    /// Unused and always empty: the mesh keeps no directory itself. A directory kept by the application reports its own statistics.
     pub directory: DirectoryStats,
-    /// Facts and groups of all nodes.
+    /// How many facts and groups all nodes publish together.
     pub cluster_keys: u64,
-    /// Lives of nodes that gossip knows and speaks of, this one and those that it takes for dead included. A node that dies leaves it
-    /// within seconds.
+    /// How many node generations (process runs) gossip tracks and spreads, including this one and those considered dead. A dead node drops
+    /// out within seconds.
     pub gossip_lives: u64,
-    /// The bytes of what gossip keeps of them: names, keys and values, deleted keys included.
+    /// The size of gossip's state for all nodes, in bytes: names, keys and values, including deleted keys.
     pub gossip_bytes: u64,
-    /// Until when the operator's certificate of this node counts, in Unix seconds; 0 when it has none.
+    /// When this node's operator-provided certificate expires, in Unix seconds. 0 if it has none.
     pub certificate_expiry_s: u64,
     /// Refused peers.
     pub refused_total: RefusedCounts,
-    /// What was turned away from who took more than a share.
+    /// Counts of handshakes, messages and requests whose sender exceeded a limit.
     pub limited_total: LimitedCounts,
     /// Messages handed to data connections.
     pub messages_sent_total: u64,
@@ -99,11 +102,11 @@ pub struct Stats {
     pub gossip_ticks_late_20ms_total: u64,
     /// Ticks of gossip that came more than a gossip interval after they were due.
     pub gossip_ticks_late_interval_total: u64,
-    /// By how much the latest tick of all since the start was late.
+    /// The longest delay of any gossip tick since the start.
     pub gossip_tick_late_max: Duration,
     /// Gossip messages that broke a rule and were not taken.
     pub gossip_refused_total: u64,
-    /// Breaks of data connections.
+    /// How many times a data connection was lost.
     pub links_lost_total: u64,
     /// Dials that are under way, those that wait for their turn included.
     pub dials_under_way: u64,
@@ -117,17 +120,17 @@ pub struct Stats {
     pub suspicions_total: u64,
     /// Suspicions that proved wrong.
     pub false_suspicions_total: u64,
-    /// Times that this node found itself late and trusted itself less.
+    /// How many times this node found that it had been paused or starved, and so distrusted its view of its peers.
     pub self_late_total: u64,
     /// Members that were declared dead.
     pub deaths_total: u64,
-    /// Direct probes begun; each asks again until there is an answer or its round is over.
+    /// Direct probes started. Each retries until it is answered or its suspicion round ends.
     pub probes_direct_total: u64,
-    /// Probes asked of other members.
+    /// Indirect probes: requests to other members to probe a suspect.
     pub probes_indirect_total: u64,
-    /// Members that were asked for help and said nothing in time, which speaks against this node rather than against the suspect.
+    /// Members that did not reply in time when asked to probe a suspect. This points to a fault of this node rather than of the suspect.
     pub nacks_missed_total: u64,
-    /// Lifeguard's local health of this node: 0 is well, 8 is the worst.
+    /// This node's local health score, as in the Lifeguard failure detector: 0 is healthy, 8 is the worst.
     pub local_health: u64,
     /// The round trip to each peer with a control connection.
     pub rtt: BTreeMap<NodeId, Duration>,
@@ -191,7 +194,7 @@ counters! {
     local_health,
 }
 
-/// A number that several tasks count on.
+/// A counter that several tasks can update concurrently.
 #[derive(Debug, Default)]
 pub(crate) struct Counter(AtomicU64);
 

@@ -1,11 +1,11 @@
-//! Detects that the whole machine was suspended. The clock that timers run by stands still meanwhile, so a node that was suspended for an
-//! hour would not notice by its timers that it is late; its peers have declared it dead by then.
+//! Detects that the whole machine was suspended. The timers' clock stops during a suspend, so timers alone would not reveal even an hour's
+//! gap. By then the peers have declared this node dead.
 
 use std::time::{Duration, Instant};
 
 use rookery_platform::clock::since_boot;
 
-/// A difference between the two clocks that is more than rounding.
+/// By how much the boot clock must run ahead of the timers' clock to count as a suspend rather than as rounding.
 const SUSPENDED_FOR: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]

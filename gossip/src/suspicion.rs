@@ -1,5 +1,6 @@
-//! Decides when a silent peer is dead. Pure. Unanswered pings (`ping_schedule.rs`) and lost connections raise only a *doubt*; a doubt starts a direct
-//! probe, then probes through up to three other members, and only when nothing answers for the whole round is the peer dead.
+//! Decides when a silent peer is dead. Pure. Unanswered pings (`ping_schedule.rs`) and lost connections raise only a *doubt*; a doubt
+//! starts a direct probe, then probes through up to three other members, and only when nothing answers for the whole round is the peer
+//! dead.
 //!
 //! This is SWIM (Das, Gupta, Motivala: "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership Protocol", DSN 2002)
 //! with Lifeguard's refinements (Dadgar, Phillips, Currey: "Lifeguard: Local Health Awareness for More Accurate Failure Detection",
@@ -8,9 +9,10 @@
 //! - SWIM's probe of one member after the other is not needed: a neighbour's pings are the first doubt. Its *indirect probe* and
 //!   *suspect* are here; verdicts are not spread, since each node sees the silence itself and within the same bound.
 //! - A suspect refutes by any sign of life. It needs no incarnation number, because the suspicion of one node binds no other one; but
-//!   everything here names the life that it is about, so that no verdict falls on the next one. The direct probe is also how a suspect
-//!   hears of the suspicion first (Lifeguard's *buddy system*).
-//! - A helper that finds silence says so (Lifeguard's *nack*). One that says nothing is a sign that *we* are out of touch.
+//!   everything here names the life (one run of a node process) that it is about, so that no verdict falls on the next one. The direct
+//!   probe is also how a suspect hears of the suspicion first (Lifeguard's *buddy system*).
+//! - A helper that gets no answer from the suspect reports that (Lifeguard's *nack*). A helper that does not reply at all is a sign that
+//!   *we* are out of touch.
 //! - Missed nacks, suspicions that proved wrong, and our own lateness are our **local health**, 0 to 8: the worse it is, the longer a
 //!   round lasts, within what the profiles promise.
 //!
@@ -18,12 +20,13 @@
 //! half of its peers at once trusts itself less: every running round starts again, so that no verdict rests on what happened before,
 //! and this can put a verdict off by at most 5 s, not counting the pause itself.
 //!
-//! A round waits for a peer that may only be paused. One whose host says that its port is closed is not, so its round is short: helpers are
-//! asked at once, and it is dead when most of them have found silence: one of three may have died with it. Otherwise the round has its full length.
+//! A round is long because the peer may only be paused. If its host reports the port as closed, the peer is not paused, so the round is
+//! short. Helpers are asked at once, and the peer is dead when most of them send a nack (one of three may have died with it). Otherwise the
+//! round has its full length.
 //!
-//! The invariants: unless its port is closed, no peer is declared dead within `confirm` of the last sign of life, nor within `confirm` of the
-//! moment at which this node woke up; a peer is shown suspect at most four times at once, and then once in 4 s, and one that answers is not
-//! shown suspect for longer than that; and what is said of a life that is not watched, or not any more, changes nothing for any other life
+//! The invariants: unless its port is closed, no peer is declared dead within `confirm` of the last sign of life, nor within `confirm` of
+//! the moment at which this node woke up; a peer is shown suspect at most four times at once, and then once in 4 s, and one that answers is
+//! not shown suspect for longer than that; and an input about a life that is not watched, or no longer, changes nothing for any other life
 //! of its node.
 #![deny(clippy::disallowed_methods)]
 
@@ -36,37 +39,38 @@ use crate::identity::Life;
 /// Time since the mesh started.
 pub(crate) type Time = Duration;
 
-/// How often the machine wants to be woken while anybody is suspected.
+/// How often the failure detector must be woken while any peer is suspected.
 pub(crate) const TICK: Duration = Duration::from_millis(100);
 
-/// A wake-up this much too late makes the node's own view stale.
+/// If a wake-up is this late, the node assumes that it was paused or starved, and treats its view of its peers as stale.
 const LATE_AFTER: Duration = Duration::from_secs(1);
 
-/// After a wake-up this much too late, messages wait in the socket. They are read within a tick; until then no peer is declared dead,
-/// because its answer may be among them.
+/// If a wake-up is this late, unread messages may be waiting in the socket. They are read within a tick. Until then no peer is declared
+/// dead, because its answer may be among them.
 const UNREAD_AFTER: Duration = Duration::from_millis(50);
 
-/// A wake-up this much too late counts against the node's health.
+/// If a wake-up is this late, the node's local health score gets worse.
 const SLOW_AFTER: Duration = Duration::from_millis(250);
 
-/// How long self-distrust may put a verdict off.
+/// The longest that a node may postpone declaring a peer dead because it may itself be paused or cut off.
 const POSTPONED_MAX: Duration = Duration::from_secs(5);
 
-/// Through how many others a silent peer is probed.
+/// How many other members are asked to probe a silent peer.
 const HELPERS_MAX: usize = 3;
 
-/// How long after it was asked a helper must have said something, though it be that the suspect is silent. Helpers say so after 400 ms
-/// (`control.rs`), so this leaves 200 ms for the way.
+/// How soon a member that was asked for an indirect probe must reply, even if only with a nack. Helpers send their nack after 400 ms
+/// (`control.rs`), which leaves 200 ms for the network.
 const NACK_WITHIN: Duration = Duration::from_millis(600);
 
-/// The shortest round, for a closed port: as long as helpers probe. A nack that comes sooner is of an earlier round.
+/// The minimum length of a suspicion round when the peer's port is closed. It equals the time for which helpers probe, so a nack that comes
+/// sooner belongs to an earlier round.
 const CONFIRM_CLOSED: Duration = Duration::from_millis(400);
 
 /// How often a peer that was declared dead is probed when there are signs that it lives.
 const REVIVAL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often one of the dead peers is probed, one after the other and without any sign of life; and how long one that has been dead for a
-/// minute is left alone. This is how the sides meet again after a partition: gossip dials the dead by chance, and backs off for up to 5 s.
+/// How often one of the dead peers is probed, in rotation and without any sign of life. Peers dead for over a minute are probed less often.
+/// This is how the sides of a partition reconnect: gossip itself dials dead peers only at random, with a backoff of up to 5 s.
 const DEAD_PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const LATELY_DEAD: Duration = Duration::from_secs(60);
 const LONG_DEAD_INTERVAL: Duration = Duration::from_secs(10);
@@ -74,25 +78,25 @@ const LONG_DEAD_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a member is probed that is alive according to others but does not answer this node.
 const REACH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How often in a row a peer may be shown suspect, and how long until it may be so once more. A peer that is doubted more often stays
-/// suspect meanwhile, although it answers; so this is the longest for which a view is wrong about it.
+/// How many times in quick succession a peer may be suspected before it counts as flapping. A flapping peer stays suspect although it
+/// answers, for at most `FLAP_FORGIVEN_AFTER`.
 const FLAPS_MAX: u32 = 4;
 const FLAP_FORGIVEN_AFTER: Duration = Duration::from_secs(4);
 
-/// The worst local health; what it adds to a round; how long nothing must have happened for it to be one better. The profiles promise
-/// a verdict within 8 s and 4 s, which leaves room for 0.4 s more in a round.
+/// The worst local health score. At this score a suspicion round lasts 0.4 s longer, which fits the timing profiles' promise of a verdict
+/// within 8 s and 4 s. The score improves by one after each quiet `HEALTH_REGAINED_AFTER`.
 const HEALTH_MAX: u32 = 8;
 const STRETCH_MAX: Duration = Duration::from_millis(400);
 const HEALTH_REGAINED_AFTER: Duration = Duration::from_secs(5);
 
-/// By how much being late worsens the local health.
+/// By how much the local health score worsens when this node finds that it was paused or starved.
 const LATE_COST: u32 = 3;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timeouts {
     /// How long the direct probe may take before others are asked.
     pub(crate) direct_probe: Duration,
-    /// How long a round lasts, in good health.
+    /// How long a suspect may stay silent before it is declared dead, while this node's local health is good.
     pub(crate) confirm: Duration,
 }
 
@@ -100,25 +104,25 @@ pub(crate) struct Timeouts {
 pub(crate) enum Sign {
     /// The peer itself answered or connected.
     Direct,
-    /// Its heartbeat came, perhaps through others, and perhaps late.
+    /// The peer's gossip heartbeat arrived, possibly relayed by others and possibly stale.
     Heartbeat,
-    /// It answered a helper that we had asked.
+    /// The peer answered an indirect probe, which another member made at our request.
     Vouched,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Input {
-    /// A life is watched from now on. The one before it, if there was one, is forgotten first.
+    /// Starts monitoring this run of a node. Its previous run, if any, is forgotten first.
     Watch(Life),
-    /// A life is watched no longer: it left, was superseded, or nobody remembers it.
+    /// Stops monitoring this run of a node: it has left, was superseded, or is no longer remembered by any member.
     Forget(Life),
     /// There is reason to think that the peer is gone.
     Doubt(Life),
     /// The peer's host says that its port is closed, and the peer does not answer.
     Closed(Life),
-    /// There is reason to think that it is not.
+    /// There is evidence that the peer is alive.
     Sign(Life, Sign),
-    /// A direct probe was given up.
+    /// A direct probe of the peer ended without an answer.
     Silent(Life),
     /// A helper says that the suspect does not answer it.
     Nack { suspect: Life, helper: Life },
@@ -131,20 +135,20 @@ pub(crate) enum Input {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
     Suspected(Life),
-    /// The suspicion, or the verdict, was wrong.
+    /// The peer is alive after all: it is no longer suspected or considered dead.
     Cleared(Life),
     Died(Life),
-    /// Ask the peer itself, again and again for as long as a round lasts.
+    /// Probe the peer directly, retrying for the length of a suspicion round.
     Probe(Life),
     ProbeThrough {
         life: Life,
         helpers: Vec<Life>,
     },
-    /// This node was late.
+    /// This node found that it had been paused or starved.
     Late,
-    /// So many helpers said nothing.
+    /// This many members did not reply when asked to probe a suspect.
     NacksMissed(u64),
-    /// From now on this node trusts its own view less, or no longer less.
+    /// This node has started (`true`) or stopped (`false`) distrusting its view of its peers, because it may be the one that is cut off.
     Isolated(bool),
 }
 
@@ -152,7 +156,7 @@ pub(crate) enum Effect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Suspected {
     pub(crate) since: Time,
-    /// Direct probes begun, each of which asks again and again.
+    /// How many direct probes were started in this suspicion. Each one retries repeatedly.
     pub(crate) probes: u32,
     pub(crate) helpers: u32,
     pub(crate) nacks: u32,
@@ -161,15 +165,16 @@ pub(crate) struct Suspected {
 #[derive(Debug)]
 struct Watched {
     condition: Condition,
-    /// It answers this node, and not only others.
+    /// Whether the peer answers this node directly, and not only other members.
     reachable: bool,
     heard_at: Option<Time>,
     answered_at: Option<Time>,
     /// When the last direct probe began.
     probed_at: Option<Time>,
-    /// Times in a row that it was asked for help and said nothing.
+    /// How many times in a row this peer did not reply when asked to probe a suspect.
     unhelpful: u32,
-    /// Suspicions that were shown and are not forgiven, and since when the next one is being forgiven.
+    /// How many times the peer has been suspected recently. The count drops by one every `FLAP_FORGIVEN_AFTER`, measured from
+    /// `flaps_since`.
     flaps: u32,
     flaps_since: Time,
 }
@@ -178,7 +183,7 @@ struct Watched {
 enum Condition {
     Well,
     Suspect(Round),
-    /// It answers, and was suspected too often to be shown well already.
+    /// The peer answers, but has been flapping, so it is still shown as suspect until `until`.
     HeldDown {
         suspected_at: Time,
         until: Time,
@@ -193,14 +198,15 @@ struct Round {
     suspected_at: Time,
     began_at: Time,
     asked_at: Option<Time>,
-    /// Who was asked, and what became of it.
+    /// The members that were asked to probe the suspect, and the outcome for each.
     helpers: BTreeMap<Life, Help>,
     probes: u32,
     is_port_closed: bool,
 }
 
 impl Round {
-    /// Whether a closed port is being looked into. A heartbeat refutes nothing meanwhile: the last ones are still passed around.
+    /// Whether the suspect's port was reported closed and helpers have yet to reply. Meanwhile a heartbeat does not clear the suspicion,
+    /// because a dead peer's last heartbeats still circulate.
     fn awaits_witnesses(&self) -> bool {
         self.is_port_closed && self.helpers.values().any(|help| *help == Help::Asked)
     }
@@ -242,7 +248,7 @@ impl Watched {
         matches!(self.condition, Condition::Suspect(_))
     }
 
-    /// Forgets suspicions that lie far enough back.
+    /// Lowers the flap count by one for each `FLAP_FORGIVEN_AFTER` that has passed.
     fn forgive(&mut self, now: Time) {
         while self.flaps > 0 && now >= self.flaps_since + FLAP_FORGIVEN_AFTER {
             self.flaps -= 1;
@@ -264,33 +270,33 @@ pub(crate) struct Suspicion {
     timeouts: Timeouts,
     peers: BTreeMap<Life, Watched>,
     woke_at: Option<Time>,
-    /// How often it wants to be woken while nobody is suspected, and how long it is from `woke_at` to the next time.
+    /// The interval between wake-ups while no peer is suspected.
     tick_at_rest: Duration,
     tick: Duration,
-    /// Until when something that came while this node did not run may not have been read.
+    /// Until this time, messages that arrived while this node was paused may still be unread.
     unread_until: Time,
     mostly_suspect: bool,
     isolation: Isolation,
     health: Health,
-    /// Rounds in which others were asked; moves the choice of helpers on.
+    /// How many rounds have used indirect probes. It rotates the choice of helpers.
     rounds: usize,
-    /// When one of the dead was probed last, and which.
+    /// When a dead peer was last probed, and which one.
     last_dead_probe: (Time, Option<Life>),
 }
 
-/// Why this node trusts its own view less.
+/// Tracks the evidence that this node, rather than its peers, is paused or cut off.
 #[derive(Debug, Default)]
 struct Isolation {
-    /// When the node was late last, and who has given no sign of life since.
+    /// When this node last found that it had been paused or starved. `unheard` has the peers that were not heard from since.
     late_at: Time,
     unheard: BTreeSet<Life>,
-    /// Since when most members are suspect, or died lately.
+    /// Since when most members have been suspect or recently dead. `None` if they are not.
     mostly_silent_since: Option<Time>,
-    /// The last value that was announced.
+    /// The isolation state that was last reported with `Effect::Isolated`.
     is_isolated: bool,
 }
 
-/// Lifeguard's local health multiplier: 0 is well.
+/// The local health multiplier of the Lifeguard failure detector. 0 is healthy; a higher score lengthens suspicion rounds.
 #[derive(Debug, Default)]
 struct Health {
     score: u32,
@@ -308,7 +314,7 @@ impl Health {
         self.changed_at = now;
     }
 
-    /// Probes are rare here, so that quiet counts as success.
+    /// Improves the score by one after a quiet period. Probes are rare here, so quiet time counts as success.
     fn pass(&mut self, now: Time) {
         if self.score > 0 && now >= self.changed_at + HEALTH_REGAINED_AFTER {
             self.better(now);
@@ -337,22 +343,22 @@ impl Suspicion {
         }
     }
 
-    /// Lets it be woken less often while nobody is suspected.
+    /// Sets a longer wake-up interval for the time when no peer is suspected.
     pub(crate) fn resting(self, tick_at_rest: Duration) -> Self {
         Self { tick_at_rest, ..self }
     }
 
-    /// When `Input::Wake` is due. It may come earlier.
+    /// When the next `Input::Wake` is due. The caller may send it earlier.
     pub(crate) fn next_wake(&self) -> Time {
         self.woke_at.map_or(Time::ZERO, |at| at + self.tick)
     }
 
-    /// Our own health: 0 is well, 8 is the worst.
+    /// This node's local health score: 0 is healthy, 8 is the worst.
     pub(crate) fn health(&self) -> u32 {
         self.health.score
     }
 
-    /// How long a direct probe asks.
+    /// How long a direct probe keeps retrying.
     pub(crate) fn probe_for(&self) -> Duration {
         self.timeouts.confirm + self.health.stretch()
     }
@@ -440,7 +446,7 @@ impl Suspicion {
         self.probe_next_dead(now, out);
     }
 
-    /// After a short pause the rounds go on, but the pause does not count: nobody could be heard in it.
+    /// Extends the running suspicion rounds by the length of a short pause of this node, during which no answer could be received.
     fn put_off(&mut self, now: Time, by: Duration) {
         for watched in self.peers.values_mut() {
             if let Condition::Suspect(round) = &mut watched.condition
@@ -452,7 +458,7 @@ impl Suspicion {
         }
     }
 
-    /// Probes the next of the dead.
+    /// Probes the next dead peer in rotation, if a probe is due.
     fn probe_next_dead(&mut self, now: Time, out: &mut Vec<Effect>) {
         let (probed_at, last) = &self.last_dead_probe;
         if now < *probed_at + DEAD_PROBE_INTERVAL {
@@ -555,7 +561,8 @@ impl Suspicion {
         }
     }
 
-    /// A direct probe ended without an answer. Should others hear the peer all the same, it is a member that we cannot reach.
+    /// Handles a direct probe that ended without an answer, by marking the peer as unreachable from this node. It stays a member if others
+    /// still hear from it.
     fn silent(&mut self, life: &Life) {
         if let Some(watched) = self.peers.get_mut(life)
             && watched.answered_at < watched.probed_at
@@ -575,7 +582,7 @@ impl Suspicion {
         }
     }
 
-    /// After a pause of this node everybody looks silent, so the rounds begin again.
+    /// Detects that this node was paused, and then restarts the suspicion rounds, because after a pause every peer looks silent.
     fn notice_lateness(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Some(woke_at) = self.woke_at else {
             return;
@@ -607,7 +614,8 @@ impl Suspicion {
         self.start_rounds_again(now, out);
     }
 
-    /// When most peers fall silent together, the fault is probably this node's. With a single peer there is no majority.
+    /// Restarts the suspicion rounds when most peers become suspect together, since the fault is then probably this node's. It needs at
+    /// least two peers.
     fn notice_majority(&mut self, now: Time, out: &mut Vec<Effect>) {
         let watched = self.peers.values().filter(|watched| !watched.is_dead()).count();
         let suspects = self.peers.values().filter(|watched| watched.is_suspect()).count();
@@ -703,8 +711,8 @@ impl Suspicion {
         out.push(Effect::ProbeThrough { life, helpers });
     }
 
-    /// Members that answer this node, those that helped the last time first. They are taken in the order of names from the suspect on, and
-    /// every round begins further on, so that without random numbers it is not always the same three.
+    /// Picks the members to ask for an indirect probe of `suspect`: reachable ones, preferring those that replied last time. They are taken
+    /// in name order after the suspect, from an offset that advances each round, so that the choice varies without random numbers.
     fn helpers(&self, suspect: &Life) -> Vec<Life> {
         let after = self
             .peers

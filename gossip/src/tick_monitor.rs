@@ -1,12 +1,14 @@
-//! Measures how late the ticks of the gossip library are. Pure. The ticks themselves cannot be seen from here, but each turn of the
-//! library's loop can: after every one it asks the socket for the next message. A loop that is not held up turns whenever a tick is due.
+//! Measures how late the gossip library's ticks are. No IO.
+//!
+//! The ticks cannot be observed from here, but each iteration of the library's loop can, because it ends by asking the socket for the next
+//! message. A loop that is not delayed iterates whenever a tick is due.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
 use crate::suspicion::Time;
 
-/// When the next tick is due.
+/// Tracks when the gossip library's next tick is due, to measure how late ticks are.
 #[derive(Debug)]
 pub(crate) struct TickMonitor {
     interval: Duration,
@@ -18,8 +20,8 @@ impl TickMonitor {
         Self { interval, due: None }
     }
 
-    /// Called when the loop begins a turn. Returns how late the tick was that came just before, if one did. Ticks that were missed
-    /// altogether count as one, as late as the first of them.
+    /// Call this when the gossip library's loop begins an iteration. Returns how late the preceding tick was, if there was one. Several
+    /// missed ticks count as one, as late as the first of them.
     pub(crate) fn observe(&mut self, now: Time) -> Option<Duration> {
         // The first tick is at once.
         let due = *self.due.get_or_insert(now + self.interval);

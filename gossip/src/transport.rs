@@ -1,9 +1,10 @@
-//! The transport of the gossip library over our control connections; no other file here exchanges messages with the library. `send` only
-//! puts a message into a queue: the library's one task awaits it between receiving and ticking, and when it dialled in there the failure
-//! detector was held up for seconds.
+//! Implements the gossip library's transport over our control connections. No other file exchanges messages with the library.
 //!
-//! The library would gossip with three nodes at each tick, at their advertised addresses. Those messages are dropped: the membership task
-//! is told of the tick, and chooses the partners (`pace.rs`).
+//! `send` only queues a message. The library's single task awaits it between receiving and ticking, so dialling there would block the
+//! failure detector for seconds.
+//!
+//! At each tick the library tries to gossip with three nodes at their advertised addresses. Those messages are dropped: the membership task
+//! is notified of the tick, and chooses the partners itself (`pace.rs`).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,27 +26,27 @@ use crate::inbound::BoxFuture;
 use crate::stats::Counters;
 use crate::tick_monitor::TickMonitor;
 
-/// Gossip that came and that the library has not taken yet; further messages are dropped, gossip repairs itself.
+/// How many received gossip messages may wait for the gossip library. Further ones are dropped, which gossip recovers from by itself.
 pub(crate) const INBOX_LEN_MAX: usize = 256;
 
-/// A tick that comes this much after it was due counts as late. On a machine with room to spare, network and scheduler take less.
+/// A gossip tick delayed by more than this counts as late. On a machine with spare capacity, network and scheduler delays are smaller.
 const LATE_AFTER: Duration = Duration::from_millis(20);
 
 /// Refused messages are logged at most once in this time: a peer that sends one sends many.
 const WARN_EVERY: Duration = Duration::from_secs(10);
 
-/// What the library's socket and the membership task tell each other.
+/// The state shared between the gossip library's socket and the membership task.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
     /// Notified when the library has ticked, or has taken a message.
     pub(crate) turned: Notify,
     pub(crate) has_ticked: AtomicBool,
     pub(crate) has_received: AtomicBool,
-    /// The highest version of what this node states.
+    /// The highest version of this node's own gossip state.
     pub(crate) stated_up_to: AtomicU64,
 }
 
-/// Gives the library its one socket.
+/// The transport that the gossip library is started with. It provides a single socket, backed by the control connections.
 pub(crate) struct GossipTransport {
     local: Life,
     control: Arc<Control>,
@@ -56,7 +57,7 @@ pub(crate) struct GossipTransport {
 }
 
 impl GossipTransport {
-    /// `interval` is how often the library ticks.
+    /// Creates the transport. `interval` is how often the gossip library ticks.
     pub(crate) fn new(
         local: Life,
         control: Arc<Control>,
@@ -113,12 +114,12 @@ struct GossipSocket {
     ticks: TickMonitor,
     opened_at: Instant,
     turns: Arc<Turns>,
-    /// The library was given a message in its last turn.
+    /// Whether the gossip library received a message in the previous iteration of its loop.
     has_given: bool,
 }
 
 impl GossipSocket {
-    /// Reads a message, if the library may have it.
+    /// Validates and decodes an incoming gossip message. Returns `None`, and counts the refusal, if the message breaks a rule.
     fn read(&mut self, from: SocketAddr, bytes: &[u8]) -> Option<ChitchatMessage> {
         let mut read = || -> anyhow::Result<ChitchatMessage> {
             let bytes = gossip_filter::check(&self.local, self.turns.stated_up_to.load(Ordering::Acquire), bytes)?;
@@ -139,7 +140,8 @@ impl GossipSocket {
         }
     }
 
-    /// The library's loop begins a turn.
+    /// Called at the start of each iteration of the gossip library's loop. Notifies the membership task of a handled message or a tick, and
+    /// records how late the tick was.
     fn turn(&mut self) {
         if std::mem::take(&mut self.has_given) {
             self.turns.has_received.store(true, Ordering::Release);
@@ -204,7 +206,8 @@ impl Socket for GossipSocket {
 mod tests {
     use super::*;
 
-    /// The version is pinned because later ones hide this; the test fails to compile when the pin is lifted by mistake.
+    /// Checks that gossip messages can be serialized. `chitchat` is pinned because later versions hide that API; this test fails to compile
+    /// if the pin is lifted by mistake.
     #[test]
     fn gossip_messages_survive_the_wire() {
         let message = ChitchatMessage::BadCluster;

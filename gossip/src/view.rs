@@ -1,8 +1,8 @@
-//! Decides which life of which node is a member. Pure. Its inputs are gossip, connections and the findings of `suspicion.rs`; it says which
-//! lives arrived, which are gone, and which should be probed.
+//! Maintains the membership view: which life (one run of a node's process) of each node is a member. No IO. Its inputs are gossip,
+//! connections and the findings of `suspicion.rs`. It reports which lives have arrived, which are gone, and which should be probed.
 //!
-//! The invariants: of one node there is at most one life, and a higher generation, once seen alive, ends every lower one for good. A finding
-//! about one life changes no other: it may come in late, when the same gossip has already brought the node's next life.
+//! The invariants: a node has at most one life, and a higher generation, once seen alive, ends every lower one for good. A finding about
+//! one life changes no other, because it may arrive late, after gossip has already brought the node's next life.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,75 +22,76 @@ use crate::suspicion::{Sign, Time};
 /// arrives as a new one.
 const DEAD_LISTED_FOR: Duration = Duration::from_secs(15 * 60);
 
-/// How long a node that has left is listed, so that whoever looks at the members now and then sees why it is gone.
+/// How long a node that has left stays in the member list, so that code which polls the list can see why it is gone.
 const LEFT_LISTED_FOR: Duration = Duration::from_secs(3);
 
-/// How long after its goodbye a life is not taken for alive, although its last heartbeats come in from others.
+/// How long after a node's clean shutdown its heartbeats are ignored. Other members may still be relaying its last ones.
 const PARTED_FOR: Duration = Duration::from_secs(60);
 
-/// What gossip knows of one life of a node.
+/// What gossip knows about one run of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct Report {
     pub(crate) life: Life,
     pub(crate) gossip_addr: SocketAddr,
-    /// Gossip's failure detector takes it for alive.
+    /// Whether the gossip library's failure detector considers the node alive.
     pub(crate) live: bool,
-    /// Its heartbeat has risen since the last report.
+    /// Whether the node's heartbeat counter has risen since the last report.
     pub(crate) heard: bool,
-    /// Everything it states, when that has changed since the last report.
+    /// All of the node's gossip keys and values, if they have changed since the last report.
     pub(crate) stated: Option<Vec<(String, String)>>,
 }
 
 #[derive(Debug)]
 pub(crate) enum Input {
-    /// Everything that gossip knows now.
+    /// Gossip's current report on every node that it knows.
     Gossip(Vec<Report>),
-    /// There is a control connection.
+    /// A control connection to this peer was established.
     Connected(Identity),
-    /// There is none any more.
+    /// The control connection to this peer has ended.
     Disconnected {
         life: Life,
         parting: Parting,
     },
-    /// The life was seen at the other end of a data connection.
+    /// This run of a node was seen at the other end of a data connection.
     Seen(Life),
     Suspected(Life),
     Cleared(Life),
     Died(Life),
-    /// An operator does not want to see the departed life any more.
+    /// An operator has asked to remove this departed member from the list.
     Forget(Life),
 }
 
 /// How a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Parting {
-    /// The peer said goodbye.
+    /// The peer closed the connection to announce that it is leaving.
     Goodbye,
-    /// It broke.
+    /// The connection broke.
     Lost,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// This life is a member from now on, or again.
+    /// This run of a node has become a member, for the first time or again.
     Arrived(Identity),
-    /// This life is over: dead, left or superseded.
+    /// This run of a node has ended: it is dead, has left or was superseded.
     Gone(Life),
-    /// Suspicion should watch the life, or forget it.
+    /// The failure detector should start monitoring this run of a node.
     Watch(Life),
     Forget(Life),
     Doubt(Life),
     Sign(Life, Sign),
-    /// A newer life bears our own name.
+    /// Another process runs under this node's name, with a newer generation.
     Superseded {
         by_generation: u64,
     },
 }
 
-/// How many keys of one life are taken: several times what a node of ours may state. `gossip_filter.rs` has checked their lengths.
+/// How many gossip keys are accepted from one member: several times what a Rookery node may publish. `gossip_filter.rs` has already checked
+/// their lengths.
 const KEYS_MAX: usize = 4_096;
 
-/// The longest address, a host name and a port.
+/// The maximum length of an address, which is a host name and a port.
 const ADDR_LEN_MAX: usize = 260;
 
 #[derive(Debug)]
@@ -101,7 +102,7 @@ struct Entry {
     groups: Vec<String>,
     mesh_version: u32,
     keys: usize,
-    /// Gossip has brought what the life states. A connection makes a life a member before that.
+    /// Whether the member's gossip keys have arrived. A connection can make a node a member before they do.
     stated: bool,
     live: bool,
     connected: bool,
@@ -159,7 +160,7 @@ impl Entry {
         self.facts = Arc::new(facts);
     }
 
-    /// Neither dead nor left.
+    /// Whether the member is neither dead nor has left.
     fn is_present(&self) -> bool {
         matches!(self.condition, Condition::Well | Condition::Suspect)
     }
@@ -178,7 +179,7 @@ impl Entry {
 pub(crate) struct View {
     local: Life,
     entries: BTreeMap<NodeId, Entry>,
-    /// Lives that said goodbye, and when: their last heartbeats still go round for a while.
+    /// The node generations that have shut down cleanly, and when. Their last heartbeats keep circulating for a while.
     parted: BTreeMap<Life, Time>,
     peers_max: usize,
 }
@@ -212,7 +213,7 @@ impl View {
         }
     }
 
-    /// All members, ourselves as given.
+    /// Lists all members, with `own` as this node's entry.
     pub(crate) fn members(&self, own: Member) -> Members {
         let mut by_node: BTreeMap<NodeId, Member> = BTreeMap::new();
         for (node, entry) in &self.entries {
@@ -230,7 +231,7 @@ impl View {
         Members { by_node }
     }
 
-    /// The other nodes with members in each group. One that is merely suspected still gets what is meant for it.
+    /// For each group, the other nodes that have members in it. Suspected nodes are included, so they still get the group's messages.
     pub(crate) fn group_nodes(&self) -> GroupNodes {
         let mut nodes = GroupNodes::default();
         for (node, entry) in self.entries.iter().filter(|(_, entry)| entry.is_present()) {
@@ -241,21 +242,21 @@ impl View {
         nodes
     }
 
-    /// The members that are neither dead nor left, in the order of their names, each with the state that it states.
+    /// The members that are not dead and have not left, in name order, each with the state that it publishes.
     pub(crate) fn present(&self) -> impl Iterator<Item = (Life, MemberState)> {
         let present = self.entries.values().filter(|entry| entry.is_present());
         present.map(|entry| (entry.identity.peer.life(), entry.state))
     }
 
-    /// Who a life is, if it is its node's present one.
+    /// The identity of this run of a node, if it is the node's current one.
     pub(crate) fn identity(&self, life: &Life) -> Option<&Identity> {
         let entry = self.entries.get(&life.node);
         let identity = entry.map(|entry| &entry.identity);
         identity.filter(|identity| identity.peer.generation == life.generation)
     }
 
-    /// Whether everything that the life states is to be reported, changed or not: what was reported before it became a member
-    /// was not kept.
+    /// Whether the view needs all gossip keys of this run of a node, changed or not. Keys reported before it became a member were
+    /// discarded.
     pub(crate) fn lacks_statement(&self, life: &Life) -> bool {
         self.entries.get(&life.node).is_none_or(|entry| {
             let generation = entry.identity.peer.generation;
@@ -263,7 +264,7 @@ impl View {
         })
     }
 
-    /// The next member after `last`, around the ring of names, that is connected and that gossip does not hear.
+    /// The next member after `last`, in name order and wrapping around, that is connected but that gossip does not consider alive.
     pub(crate) fn next_unheard(&self, last: Option<&NodeId>) -> Option<&Identity> {
         let from = last.map_or(Bound::Unbounded, Bound::Excluded);
         let after = self.entries.range::<NodeId, _>((from, Bound::Unbounded));
@@ -274,19 +275,19 @@ impl View {
             .map(|entry| &entry.identity)
     }
 
-    /// Whether there is a control connection to the node, and how many keys it states.
+    /// Whether there is a control connection to the node, and how many gossip keys it publishes.
     pub(crate) fn figures(&self, node: &NodeId) -> (bool, usize) {
         self.entries
             .get(node)
             .map_or((false, 0), |entry| (entry.connected, entry.keys))
     }
 
-    /// How many keys the other nodes state.
+    /// How many gossip keys the other nodes publish in total.
     pub(crate) fn keys(&self) -> usize {
         self.entries.values().map(|entry| entry.keys).sum()
     }
 
-    /// Whether nobody else is here.
+    /// Whether no other member is present.
     pub(crate) fn is_alone(&self) -> bool {
         !self.entries.values().any(Entry::is_present)
     }
@@ -297,7 +298,7 @@ impl View {
             .filter(|entry| entry.identity.peer.generation == life.generation)
     }
 
-    /// Marks a life that is here as suspect or dead, and returns its entry. For a life that is gone already nothing changes.
+    /// Marks a present member as suspect or dead, and returns its entry. Does nothing for one that is already gone.
     fn mark(&mut self, life: &Life, condition: Condition) -> Option<&mut Entry> {
         let entry = self.entry(life).filter(|entry| entry.is_present())?;
         entry.condition = condition;
@@ -316,7 +317,7 @@ impl View {
         }
     }
 
-    /// Marks a life as left, which is final.
+    /// Marks this run of a node as having left, which is final.
     fn part(&mut self, now: Time, life: &Life, out: &mut Vec<Effect>) {
         if let Some(entry) = self.entry(life) {
             entry.condition = Condition::Left;
@@ -326,7 +327,8 @@ impl View {
         out.push(Effect::Forget(life.clone()));
     }
 
-    /// Removes a departed life. One that is a member in this node's view stays, whatever the node that was asked sees.
+    /// Removes a departed member from the list. A member that is present in this node's view stays, even if the node that took the
+    /// operator's request sees it as departed.
     fn forget(&mut self, life: &Life, out: &mut Vec<Effect>) {
         let departed = self.entries.get(&life.node).filter(|entry| !entry.is_present());
         let listed = departed.map(|entry| entry.identity.peer.life());
@@ -350,7 +352,7 @@ impl View {
         }
     }
 
-    /// Makes the life the node's only one, unless a newer one is known; returns its entry.
+    /// Makes this generation the node's only entry and returns it, unless a newer generation is known.
     fn admit(&mut self, identity: Identity, out: &mut Vec<Effect>) -> Option<&mut Entry> {
         let life = identity.peer.life();
         if life.node == self.local.node {
@@ -395,7 +397,8 @@ impl View {
         }
     }
 
-    /// Whether a connection's end is that life's goodbye. A lost connection is one too, once the life has stated that it leaves.
+    /// Whether the end of a connection means that the peer has left cleanly. A lost connection counts too, if the peer had announced that
+    /// it is leaving.
     pub(crate) fn is_goodbye(&self, life: &Life, parting: Parting) -> bool {
         let leaves = |entry: &Entry| entry.identity.peer.life() == *life && entry.state == MemberState::Leaving;
         parting == Parting::Goodbye || self.entries.get(&life.node).is_some_and(leaves)
@@ -456,7 +459,7 @@ impl View {
         });
     }
 
-    /// Returns the life if it has just fallen silent.
+    /// Applies gossip's report on one node. Returns that node if it is connected and gossip has just stopped considering it alive.
     fn report(&mut self, report: Report, out: &mut Vec<Effect>) -> Option<Life> {
         let Report {
             life,

@@ -1,7 +1,7 @@
-// The demo page: one player in the arena, over whichever node this tab reached. This file is what happens between the player and the
-// match; the connection is app/visit.js, and the parts that this puts together are in app/, too.
+// Runs the demo page: one player in the arena, through whichever node this tab reached. This file connects the player to the match. The
+// connection is in app/visit.js, and the other parts are in app/ too.
 //
-// The page says what it is doing in data attributes of <body>, which style.css colours by and tests/browser reads.
+// The page reports its state in data attributes of <body>, which style.css uses for colours and tests/browser reads.
 
 import { Cluster } from "./app/cluster.js";
 import { Controls } from "./app/controls.js";
@@ -71,7 +71,7 @@ function rush() {
   moved();
 }
 
-/** The player did something. */
+/** Called on player input. Hides the hint, and animates an outgoing message in the cluster diagram. */
 function moved() {
   if (!isPlaying()) return;
   steered = true;
@@ -101,7 +101,7 @@ function seated(match) {
   setTimeout(probe, FIRST_PROBE_MS);
 }
 
-/** The player has a seat, perhaps another one than before: the match is told what it may not know of them. */
+/** Called when the player gets a seat, possibly a new one. Updates the page, and resends the player's colour and direction to the match. */
 function sit() {
   const { id, seat } = visit.match;
   Object.assign(body.dataset, { match: id, seat });
@@ -123,7 +123,7 @@ function playing() {
   hint.textContent = matchMedia("(hover: none)").matches ? "Drag to steer, tap twice to dash" : "WASD or arrow keys to fly, space to dash";
 }
 
-/** The match is at work. */
+/** Called when something arrives from the match. Notes the time, and ends the "waiting" state. */
 function heard() {
   heardAt = performance.now();
   if (body.dataset.state === "waiting") playing();
@@ -151,7 +151,7 @@ function see() {
   }, REPORT_EVERY_MS);
 }
 
-/** The slow view of the world: scores, and the attributes that tests read. */
+/** Updates the parts of the page that change slowly: the scores, and the attributes that tests read. */
 function report(movers) {
   const { players: names, seat } = visit.match;
   const players = [...movers].map(([id, mover]) => ({
@@ -177,7 +177,7 @@ function waiting(why) {
   });
 }
 
-/** The match is over for this player. `result` is the reason, except for a match that has ended. */
+/** Handles the end of the match for this player. `result` is the reason, except when the match has ended normally. */
 function over(why, result) {
   body.dataset.match = "";
   body.dataset.positions = "{}";
@@ -212,7 +212,7 @@ function ending(why, result) {
   }
 }
 
-/** Measures the way to the match and back with a real input that changes nothing: the direction of now, said again. */
+/** Measures the round trip to the match with a real input that changes nothing: it resends the current direction. */
 async function probe() {
   const { match } = visit;
   if (isProbing || body.dataset.state !== "playing") return;
@@ -268,7 +268,7 @@ function frame(now) {
   requestAnimationFrame(frame);
 }
 
-/** Only people carry their name over the field; bots would bury them. */
+/** Returns the name labels to draw, by seat. Bots get none, because their labels would hide those of people. */
 function labels() {
   return new Map([...(visit.match?.players ?? [])].filter(([, one]) => one.role !== "bot").map(([id, one]) => [id, one.name]));
 }

@@ -1,5 +1,5 @@
-// The village: a text adventure over nine zones of the cluster. This file is what happens between the player and the zone that they
-// are in; the connection is app/visit.js. The page says what it shows in data attributes of <body>, which tests/browser reads.
+// The village demo: a text adventure over nine zones of the cluster. This file connects the player to their current zone; the connection
+// is in app/visit.js. The page mirrors what it shows in data attributes of <body>, which tests/browser reads.
 
 import { Cluster } from "./app/cluster.js";
 import { Duel } from "./app/duel.js";
@@ -39,7 +39,7 @@ const cluster = new Cluster(
 // The zone that the page showed last.
 let shownZone;
 
-/** Hears what is said to the whole world. */
+/** Subscribes to the world-wide chat channel, and shows its messages. */
 async function listen() {
   try {
     const channel = await visit.game.channel(`world:${WORLD}`);
@@ -81,7 +81,7 @@ function seated(match) {
   sit();
 }
 
-/** Follows the state, also into other zones. */
+/** Shows the synced state and each change of it, also after the player moves to another zone. */
 function watch(world) {
   world.subscribe(() => {
     heard();
@@ -90,7 +90,7 @@ function watch(world) {
   show(world.state);
 }
 
-/** The player is in this zone now. */
+/** Updates the page when the player has got a seat in a zone. */
 function sit() {
   const { id, seat } = visit.match;
   Object.assign(body.dataset, { match: id, seat });
@@ -101,12 +101,12 @@ function playing() {
   stand("playing", `Walking about as ${visit.game.name ?? "a guest"}.`);
 }
 
-/** The zone is at work. */
+/** Called when something arrives from the zone. Ends the "waiting" state. */
 function heard() {
   if (body.dataset.state === "waiting") playing();
 }
 
-/** Shows the player's room. The state has no other, and nobody else's hands. */
+/** Shows the player's room. The synced state contains no other room, and no other player's inventory. */
 function show({ zone, rooms, floors, people, actors, cast, catalogue, in_village: inVillage }) {
   const me = people.get(visit.match?.seat);
   const room = rooms.get(me?.room);

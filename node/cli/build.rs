@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// Each folder of the repository, and its place in a project's copy of the SDK.
+/// The repository folders that make up the Rust SDK, each with its path in a project's copy of the SDK.
 const SDK: [(&str, &str); 6] = [
     ("wasm-sdk/src", "src/"),
     ("wasm-sdk/wit", "wit/"),
@@ -13,7 +13,7 @@ const SDK: [(&str, &str); 6] = [
     ("protocol/state/src", "protocol/state/src/"),
 ];
 
-/// What Godot and `rookery sdk` leave in the template when somebody works on it.
+/// Files that are not embedded: Godot and `rookery sdk` generate them in the template when somebody works on it.
 const LEFT_OUT: [&str; 5] = [
     ".godot",
     ".rookery",
@@ -38,7 +38,7 @@ fn main() -> std::io::Result<()> {
     )
 }
 
-/// Writes a slice of the files below `folders`, each with its place and its text.
+/// Generates the file `name` in `OUT_DIR`. It holds a Rust slice of the files below `folders`, each with its destination path and its text.
 fn list(name: &str, folders: &[(&str, &str)], is_wanted: impl Fn(&Path) -> bool) -> std::io::Result<()> {
     let mut waiting: Vec<_> = folders
         .iter()

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// By default the allocator gives memory back to the system only after 4 s, and only in whole huge pages, which a node does without. An
-/// operator who sets its variables has decided.
+/// Configures the allocator to return memory to the OS sooner, unless the operator has set its environment variables. By default it does so
+/// only after 4 s, and only in whole huge pages, which a node does not use.
 fn give_memory_back_early() {
     for (variable, option) in [
         ("MIMALLOC_ALLOW_THP", mimalloc::sys::mi_option_allow_thp),

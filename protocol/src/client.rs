@@ -1,7 +1,8 @@
-//! Client protocol, version 1: what a WebSocket frame may say, and the frames that answer it.
+//! Version 1 of the client protocol: the requests that clients send in WebSocket frames, and the messages that nodes send back.
 //!
-//! `request.rs` and `message.rs` list what clients and nodes say, and the files of the families (`matches.rs`, `queue.rs`, …) have the
-//! fields. `decode.rs` reads requests and `encode.rs` writes messages, in JSON and in MessagePack. `docs/reference/protocol.md` is made of these files.
+//! `request.rs` and `message.rs` list the requests and messages. The file of each family (`matches.rs`, `queue.rs`, …) has the fields.
+//! `decode.rs` reads requests and `encode.rs` writes messages, in JSON and in MessagePack. `docs/reference/protocol.md` is generated from
+//! these files.
 
 mod channel;
 mod decode;

@@ -61,10 +61,9 @@ error_codes! {
     ///
     /// Do not retry.
     Forbidden = "forbidden",
-    /// The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their share
-    /// of the node, whose key is in `details.setting`. A limited chat message always
-    /// gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the
-    /// numbered ones.
+    /// The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their quota on the node, whose
+    /// configuration key is in `details.setting`. A limited chat message always gets this answer. Limited inputs without `id` may be
+    /// dropped without one; `match.resend` then asks again for the numbered ones.
     ///
     /// Wait for `details.retry_ms`, then retry.
     RateLimited = "rate_limited",
@@ -76,8 +75,8 @@ error_codes! {
     ///
     /// Open the session on one of `details.nodes`.
     Draining = "draining",
-    /// The database or another node cannot be reached. A write may still have been applied. An input that arrives ahead
-    /// of its turn also gets this code, with the expected number in `details.n`.
+    /// The database or another node cannot be reached. A write may still have been applied. An input that arrives out of order also gets
+    /// this code, with the expected number in `details.n`.
     ///
     /// Retry shortly, after `details.retry_ms` if present. For inputs, resend from `details.n`.
     Unavailable = "unavailable",
@@ -120,7 +119,7 @@ error_codes! {
     ///
     /// Continue with the next input.
     MatchInputFailed = "match.input_failed",
-    /// The client has taken the join back by `match.abort`, and the match has not heard of it.
+    /// The client cancelled the join with `match.abort` before it reached the match.
     ///
     /// Join again if the seat is still wanted.
     Aborted = "aborted",
@@ -247,7 +246,7 @@ error_codes! {
 }
 
 impl ErrorCode {
-    /// Returns whether the cause passes by itself, so that the same request may succeed later. Clients read it as `retry`.
+    /// Returns whether the error is temporary, so that the same request may succeed later. Clients get this as the field `retry`.
     pub fn is_temporary(self) -> bool {
         matches!(
             self,
@@ -275,21 +274,21 @@ impl serde::Serialize for ErrorCode {
 }
 
 impl<'de> serde::Deserialize<'de> for ErrorCode {
-    /// A code of a newer version reads as `internal`.
+    /// Deserializes an error code. An unknown code, from a newer version, becomes `internal`.
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = <std::borrow::Cow<'de, str>>::deserialize(deserializer)?;
         Ok(Self::parse(&text).unwrap_or(Self::Internal))
     }
 }
 
-/// A refusal on its way to a client: the code, a sentence for people, and details for programs (a JSON object).
+/// An error to send to a client: a code, a human-readable message, and machine-readable details (a JSON object).
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Refusal {
-    /// What went wrong, for programs.
+    /// The machine-readable error code.
     pub code: ErrorCode,
-    /// A sentence for people. It may change from version to version.
+    /// A human-readable message. It may change from version to version.
     pub message: String,
-    /// More for programs; which keys there are depends on the code.
+    /// Machine-readable details. Which keys are present depends on the code.
     #[serde(default, deserialize_with = "details::read")]
     pub details: serde_json::Map<String, serde_json::Value>,
 }
@@ -304,7 +303,7 @@ impl Refusal {
         }
     }
 
-    /// The same refusal with one more detail.
+    /// Adds a key and value to the refusal's `details`.
     pub fn with(mut self, key: &str, value: impl Into<serde_json::Value>) -> Self {
         self.details.insert(key.into(), value.into());
         self

@@ -1,5 +1,5 @@
-//! Ids of matches, players, sessions, seats, modules and nodes. Each is a type of its own, so that one cannot be passed for another. No id says on
-//! which node something is.
+//! Id types for matches, players, sessions, seats, modules and nodes. They are distinct types, so that one cannot be passed in place of
+//! another. No id reveals which node holds the thing that it names.
 
 use std::fmt;
 use std::str::FromStr;
@@ -95,7 +95,8 @@ macro_rules! ulid_id {
 }
 
 ulid_id!(
-    /// A match, for as long as its row exists: 26 characters on the wire, sortable by the time of creation.
+    /// The id of a match, valid as long as the match has a row in the database. It has 26 characters on the wire, and sorts by creation
+    /// time.
     MatchId,
     "match"
 );
@@ -105,18 +106,18 @@ ulid_id!(
     "player"
 );
 ulid_id!(
-    /// A player's logical connection, over many sockets and nodes.
+    /// The id of a session: a player's logical connection, which survives reconnects to any node.
     SessionId,
     "session"
 );
 
 ulid_id!(
-    /// A player's place in a queue of the matchmaker.
+    /// The id of a matchmaking ticket: a player's entry in a queue.
     TicketId,
     "ticket"
 );
 ulid_id!(
-    /// Players who want to stay together.
+    /// The id of a party: a group of players who queue together.
     PartyId,
     "party"
 );
@@ -126,10 +127,10 @@ ulid_id!(
     "group"
 );
 
-/// A player's place in one match; small, and never reused within it.
+/// The number of a player's seat in one match. It is small, and never reused within the match.
 pub type Seat = u32;
 
-/// What operators call a node: 1 to 63 of a-z, A-Z, 0-9, '-', '_', '.'.
+/// A node's name, as operators know it: 1 to 63 characters of a-z, A-Z, 0-9, '-', '_' and '.'.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeName(Arc<str>);
@@ -169,7 +170,7 @@ impl fmt::Debug for NodeName {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeLife {
     pub name: NodeName,
-    /// Rises at every start of the node.
+    /// Distinguishes the runs of one node. It increases each time the node starts.
     pub generation: u64,
 }
 

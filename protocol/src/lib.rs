@@ -1,7 +1,7 @@
-//! Data that crosses a wire: ids, client messages, peer messages, codecs, error codes.
+//! The types that are sent over the network: ids, client messages, peer messages, codecs and error codes.
 //!
-//! Nothing here does IO, reads a clock or draws a random number. Other people's bytes are decoded here and nowhere else:
-//! size first, then shape, then meaning.
+//! Nothing here does IO, reads a clock or draws a random number. Untrusted bytes are decoded here and nowhere else. Their size is checked
+//! first, then their structure, then their meaning.
 
 pub mod client;
 pub mod error;

@@ -1,6 +1,7 @@
-//! The names of mods, and what nodes tell each other of them.
+//! The naming rules for mods, and the reports that nodes exchange about mods.
 //!
-//! A mod is called `MODDER.NAME`. No module, namespace, world or match name of the game has a dot, so the name alone tells the two apart.
+//! A mod is named `MODDER.NAME`. The game's own module, namespace, world and match names never contain a dot, so the name alone identifies
+//! a mod.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +9,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::MatchId;
 
-/// The key of a manifest's `extra` under which a game tells modders what its schemas do not.
+/// The key in a manifest's `extra` for the game's notes to modders, which cover what its schemas do not.
 pub const NOTES_KEY: &str = "for-modders";
 
-/// The longest name of a modder, and of a mod without its prefix. Together they are no longer than any module's name.
+/// The maximum lengths of a modder's name and of a mod's name without the modder prefix. Combined, they fit within the limit on module
+/// names.
 pub const MODDER_LEN_MAX: usize = 24;
 pub const OWN_NAME_LEN_MAX: usize = 39;
 
-/// The upper 28 random bits of the id of a mod's match.
+/// The bit pattern that marks a match id as belonging to a mod. It replaces the upper 28 of the id's random bits.
 const MARK: u128 = 0x6d6_f647 << 52;
 const MARK_BITS: u128 = 0xfff_ffff << 52;
 
@@ -35,7 +37,7 @@ pub fn is_modder_name(name: &str) -> bool {
         && name.chars().all(is_allowed)
 }
 
-/// The name with this prefix and a dot, unless it begins so already.
+/// Returns `prefix.name`, or `name` unchanged if it already starts with `prefix.`.
 pub fn prefixed(prefix: &str, name: &str) -> String {
     match name.strip_prefix(prefix) {
         Some(rest) if rest.starts_with('.') => name.to_owned(),
@@ -53,18 +55,19 @@ pub fn match_id(module: &str, unix_ms: u64, random: u128) -> MatchId {
     MatchId::from_parts(unix_ms, random)
 }
 
-/// Whether an id looks like that of a mod's match. Every mod's does, and by chance one in 2^28 of the game's.
+/// Whether a match id has the bit pattern that marks matches of mods. All of those have it, and by chance so does one in 2^28 of the game's
+/// own matches.
 pub fn is_marked(id: MatchId) -> bool {
     id.to_u128() & MARK_BITS == MARK
 }
 
-/// What one node knows of a modder.
+/// One node's report on a modder: log lines, running matches, quota usage and errors.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ModderReport {
     pub lines: Vec<ModLine>,
     pub matches: Vec<ModMatch>,
-    /// By the names of quotas.
+    /// The modder's usage of each quota, by quota name.
     pub used: BTreeMap<String, u64>,
     pub reached: BTreeMap<String, u64>,
     pub trouble: Vec<ModTrouble>,
@@ -74,13 +77,13 @@ pub struct ModderReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ModLine {
-    /// Unix microseconds. It rises from line to line of one node.
+    /// When the line was logged, in Unix microseconds. It increases from line to line on one node.
     pub at_us: u64,
-    /// Empty if the line concerns all mods of the modder.
+    /// The mod that the line is about. Empty if it concerns all of the modder's mods.
     pub module: String,
-    /// The id of a match, the name of a function, or nothing.
+    /// Where the line came from: a match's id, a function's name, or empty.
     pub source: String,
-    /// `debug`, `info`, `warn` or `error`.
+    /// The log level: `debug`, `info`, `warn` or `error`.
     pub level: String,
     pub text: String,
 }
@@ -92,20 +95,20 @@ pub struct ModMatch {
     pub id: MatchId,
     pub module: String,
     pub version: String,
-    /// In hex. It tells deploys of one version apart.
+    /// The module's digest in hex. It distinguishes deploys that have the same version.
     pub digest: String,
-    /// Those who are connected.
+    /// The number of connected players.
     pub players: u32,
 }
 
-/// How often a mod has had one kind of trouble.
+/// How often one kind of error or warning has occurred in a mod.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ModTrouble {
     pub module: String,
     pub kind: String,
     pub count: u64,
-    /// The last one.
+    /// The message of the most recent occurrence.
     pub example: String,
 }
 

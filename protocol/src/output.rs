@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Departure, PlayerInfo, Role};
 use crate::{NodeName, Seat, SessionId};
 
-/// One numbered output, shared between the ring and every stream that carries it.
+/// One numbered output of a match. It is shared between the ring buffer of recent outputs and every gateway stream that carries it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Output {
-    /// Rises from output to output of a match: incarnation × 2^40 + count, which stays below 2^53.
+    /// The output's sequence number, which increases within a match. It is incarnation × 2^40 + count, and stays below 2^53.
     pub seq: u64,
     /// Match time in milliseconds.
     pub at_ms: u64,
@@ -32,7 +32,7 @@ pub enum Audience {
 }
 
 impl Audience {
-    /// Returns whether a seat of this role gets it. Bots have no connection, and count as players.
+    /// Returns whether this seat is among the output's recipients. Bots count as players, though they have no connection.
     pub fn includes(&self, seat: Seat, role: Role) -> bool {
         match self {
             Audience::Everyone => true,
@@ -48,9 +48,9 @@ impl Audience {
 /// The content of an output.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Body {
-    /// From `send` of match.wit: reliable and in order.
+    /// A message from `send` in match.wit. It is delivered reliably and in order.
     Data { data: Bytes },
-    /// From `publish` of match.wit: only the newest value of a key counts. Without data the key is removed.
+    /// A value from `publish` in match.wit. Only a key's newest value matters. `data: None` removes the key.
     Published { key: Arc<str>, data: Option<Bytes> },
     /// Seats that were taken and given up, and players who lost or regained their connection.
     Players {
@@ -59,17 +59,18 @@ pub enum Body {
         away: Vec<Seat>,
         back: Vec<Seat>,
     },
-    /// The audience's seat is no longer in the match.
+    /// The seat that this output is addressed to was removed from the match.
     Kicked { reason: String },
-    /// The player of the audience's seat is being transferred to another match; their session follows ([`JoinRequest::is_following`]).
+    /// The player that this output is addressed to is being transferred to another match. Their session then joins that match
+    /// ([`JoinRequest::is_following`]).
     ///
     /// [`JoinRequest::is_following`]: crate::peer::JoinRequest::is_following
     Transferring,
-    /// The answer to a join: the seat, and what its client needs to begin. The audience is that seat.
+    /// The answer to a join, addressed to the seat that joined. It has what the client needs to start.
     Joined(Arc<Joined>),
 }
 
-/// All that `match.joined` says, and the published values that this seat may see, in key order.
+/// The contents of `match.joined`, plus the published values that the seat may see, in key order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Joined {
     pub seat: Seat,
@@ -79,13 +80,14 @@ pub struct Joined {
     pub n: u64,
     pub players: Vec<PlayerInfo>,
     pub values: Vec<PublishedValue>,
-    /// Outputs to the seat from before this connection was attached: those that a transferred player missed, or a client that came back.
+    /// Outputs that were sent to the seat before this connection was attached, and that a transferred or reconnecting player missed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missed: Vec<Arc<Output>>,
-    /// For a client that came back: `missed` is all that it has missed after this `seq`. Without it some of that is gone.
+    /// For a reconnecting client: `missed` has every output that it missed after this `seq`. `None` if some of those outputs are no longer
+    /// kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
-    /// With `since`: the number of the join that this answers, or 0 if a later join of the seat has been applied.
+    /// The number of the join request that this answers, or 0 if a later join for the seat has been applied. Set together with `since`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub req: Option<u64>,
     /// Whether the player had the seat before this join, so that the match logic's `join` was not called.
@@ -102,11 +104,12 @@ pub struct PublishedValue {
     pub data: Bytes,
 }
 
-/// The connection that a seat belongs to. The highest `number` wins; the other fields say where its session is.
+/// Identifies the connection that holds a seat. Between two connections, the higher `number` wins. The other fields locate the connection's
+/// session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
-    /// Rises with every connection that takes the seat: the owner assigns the next one a number above the last. The session's first proposal is
-    /// max(now in Unix milliseconds, the number in the resume token + 1).
+    /// A fencing number that increases with every connection that takes the seat. The session first proposes max(now in Unix milliseconds,
+    /// the number in the resume token + 1). The owner assigns a number above the previous one.
     pub number: u64,
     pub session: SessionId,
     pub node: NodeName,

@@ -1,15 +1,15 @@
 //! Messages between nodes about matches, over the mesh's channels and requests.
 //!
 //! Two streams run between a gateway (the node that has the player's socket) and an owner (the node that runs the match), for each match:
-//! [`Up`] to the owner, with joins, leaves and inputs, and [`Down`] to the gateway, with outputs. Each [`DownFrame`] names the `seq` before it
-//! in its stream, so the gateway detects a loss and asks for what is missing ([`UpBody::Resume`]).
+//! [`Up`] to the owner, with joins, leaves and inputs, and [`Down`] to the gateway, with outputs. Each [`DownFrame`] names the `seq` before
+//! it in its stream, so the gateway detects a loss and asks for what is missing ([`UpBody::Resume`]).
 //!
-//! Messages are MessagePack maps with the names of fields and variants, some of them shortened: these names are on the wire, and a changed one
-//! breaks a rolling upgrade. Fields and variants may be added, and unknown fields are skipped. A message that does not decode is dropped and
-//! counted. A field called `target` is a match's id, as on the wire.
+//! Messages are MessagePack maps with the names of fields and variants, some of them shortened: these names are on the wire, and a changed
+//! one breaks a rolling upgrade. Fields and variants may be added, and unknown fields are skipped. A message that does not decode is
+//! dropped and counted. A field called `target` is a match's id, as on the wire.
 //!
-//! Invariants: a node that is asked for a match that it does not run answers [`Down::NotHere`], and forwards nothing. A match's id admits
-//! its holder, so a match counts as private unless its owner says that it is public ([`MatchHead`]).
+//! Invariants: a node that is asked for a match that it does not run answers [`Down::NotHere`], and forwards nothing. Anyone who knows a
+//! match's id can join it, so a match counts as private unless its owner says that it is public ([`MatchHead`]).
 
 pub mod admission;
 pub mod audience;
@@ -36,7 +36,7 @@ use crate::error::Refusal;
 use crate::output::{Attachment, Output, PublishedValue};
 use crate::{Digest, GroupId, MatchId, NodeLife, NodeName, PlayerId, Seat, SessionId};
 
-/// Bytes that are no message of this protocol.
+/// The error for bytes that do not decode as a peer message.
 #[derive(Debug, thiserror::Error)]
 #[error("peer message does not decode")]
 pub struct PeerDecodeError(#[from] rmp_serde::decode::Error);
@@ -49,8 +49,8 @@ pub fn encode<T: Serialize>(message: &T) -> Bytes {
     bytes.into()
 }
 
-/// How deep values may be nested. The protocol's own messages have a tenth of it. An unknown field may hold anything, and skipping one as deep as
-/// the library allows by default takes more stack than a thread of an unoptimised build has.
+/// The maximum nesting depth of a peer message. The protocol's own messages use a tenth of it. An unknown field may hold anything, and
+/// skipping one at the library's default depth limit would overflow the stack in an unoptimised build.
 const DEPTH_MAX: usize = 128;
 
 /// Reads a peer message.
@@ -58,15 +58,15 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerDecodeError> {
     decode_borrowed(bytes)
 }
 
-/// As [`decode`], for a message that borrows its texts.
+/// Like [`decode`], but for a message type that borrows its strings from `bytes`.
 pub fn decode_borrowed<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, PeerDecodeError> {
     let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
     deserializer.set_max_depth(DEPTH_MAX);
     Ok(T::deserialize(&mut deserializer)?)
 }
 
-/// From a gateway to the owner of a match. Messages of one gateway to one owner arrive in order. Those in flight when a connection breaks may be
-/// lost, and the gateway resends them.
+/// A message from a gateway to the owner of a match. Messages of one gateway to one owner arrive in order. Those in flight when a
+/// connection breaks may be lost, and the gateway resends them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Up {
     /// The match's id.
@@ -99,8 +99,8 @@ pub enum UpBody {
         #[serde(rename = "d")]
         data: Bytes,
     },
-    /// An input that came in a frame of synced state. The step that shows it acknowledges it. `seen_ms` is the match time that the client was
-    /// showing. It is resent as [`UpBody::Input`].
+    /// An input that the client sent in a binary synced-state frame. It is acknowledged by the state update that reflects it. `seen_ms` is
+    /// the match time that the client was displaying. A retry is sent as [`UpBody::Input`].
     #[serde(rename = "f")]
     FrameInput {
         #[serde(rename = "s")]
@@ -113,14 +113,14 @@ pub enum UpBody {
         #[serde(rename = "d")]
         data: Bytes,
     },
-    /// The seat's socket closed. Answered by [`Item::Left`] with `req`; the match keeps the seat for the grace.
+    /// The seat's socket closed. Answered by [`Item::Left`] with `req`; the match keeps the seat for the grace period.
     Detach {
         req: u64,
         seat: Seat,
         attachment: u64,
     },
-    /// The seats whose players are connected to this gateway, with their attachment numbers. An owner that had taken the gateway for dead attaches
-    /// them again, and sends each an [`Output`] with [`Joined`], which has all that it missed.
+    /// Reports the seats whose players are connected to this gateway, with their attachment numbers. An owner that had considered the
+    /// gateway dead reattaches the seats, and sends each an [`Output`] with [`Joined`], which has everything that the seat missed.
     ///
     /// [`Joined`]: crate::output::Joined
     Here {
@@ -137,14 +137,14 @@ pub enum UpBody {
     Confirm {
         last: u64,
     },
-    /// The gateway has watchers.
+    /// Subscribes the gateway to the match's stream for watchers, because it has clients who watch the match.
     Watch(audience::Subscription),
 }
 
 /// A player who is connected to a gateway asks for a seat.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct JoinRequest {
-    /// Comes back in [`Item::Refused`].
+    /// The gateway's number for this request. Answers such as [`Item::Refused`] echo it.
     pub req: u64,
     pub player: PlayerId,
     pub name: String,
@@ -156,7 +156,8 @@ pub struct JoinRequest {
     pub is_following: bool,
     /// When the client asked.
     pub asked: Asked,
-    /// The client was in the match before. The answer has [`Joined::since`] if all that it has missed is still kept.
+    /// Set if the client is reconnecting to the match. The answer has [`Joined::since`] if every output that the client missed is still
+    /// kept.
     ///
     /// [`Joined::since`]: crate::output::Joined::since
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -166,26 +167,29 @@ pub struct JoinRequest {
     pub terms: admission::JoinTerms,
 }
 
-/// What a client that comes back has of the match.
+/// The resume information in the join request of a client that reconnects to a match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Returning {
-    /// The highest `seq` that it has.
+    /// The highest output `seq` that the client has received.
     pub seq: u64,
-    /// The session that goes on in this one. Its connection gives the seat up without being asked, also if nobody has noticed yet that it is dead.
+    /// The previous session, which the joining session resumes. Its connection loses the seat without being consulted, even if it is not
+    /// yet known to be dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionId>,
-    /// The player keeps the seat that they have, and gets no new one.
+    /// Whether the join may only take back the player's existing seat, and never a new one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_seat: bool,
 }
 
-/// What decides between two connections of one player that want the same seat: when the client asked, and which connection it knows of.
+/// The tie-breaker between two connections of one player that want the same seat: when the client asked, and which competing connection it
+/// knows of.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asked {
     /// How long ago the client asked. A duration and not a time, because nodes' clocks differ.
     #[serde(rename = "t")]
     pub ago_ms: u64,
-    /// The attachment number that the owner named in [`Item::Contested`]. The client still wants the seat.
+    /// The attachment number that the owner reported in [`Item::Contested`]. Sending it confirms that the client still wants to take the
+    /// seat from that connection.
     #[serde(rename = "o", default, skip_serializing_if = "Option::is_none")]
     pub over: Option<u64>,
 }
@@ -218,7 +222,7 @@ impl From<WirePayload> for Payload {
     }
 }
 
-/// From the owner of a match to one gateway.
+/// A message from the owner of a match to one gateway.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Down {
     Frame(DownFrame),
@@ -235,8 +239,8 @@ pub enum Down {
         epoch: u64,
         incarnation: u64,
     },
-    /// The player of this session was transferred here from the match `from`, and their session has not followed: the owner of `from` may be unable
-    /// to tell it where they went. Repeated until the session follows, or is not expected any more.
+    /// The session's player was transferred to the match `target` from the match `from`, but the session has not joined yet. The owner of
+    /// `from` may be unable to tell it the destination. Repeated until the session joins or is no longer expected.
     Arrived {
         target: MatchId,
         epoch: u64,
@@ -245,7 +249,7 @@ pub enum Down {
     },
 }
 
-/// Part of the stream of one match to one gateway.
+/// One frame of the output stream from a match's owner to one gateway.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DownFrame {
     #[serde(rename = "m")]
@@ -257,22 +261,22 @@ pub struct DownFrame {
     /// The highest `seq` sent in this stream before this frame.
     #[serde(rename = "p")]
     pub prev: u64,
-    /// The highest `seq` of the stream after it.
+    /// The highest `seq` sent in this stream, including this frame.
     #[serde(rename = "l")]
     pub last: u64,
-    /// Sent with the first join of a stream.
+    /// The match's metadata that the gateway needs to encode outputs. Sent with the first join of a stream.
     #[serde(rename = "h", default, skip_serializing_if = "Option::is_none")]
     pub head: Option<Arc<MatchHead>>,
-    /// The seats that the stream serves, whenever it starts or starts again. Each comes with the `seq` behind which the owner has attached
-    /// it again on the gateway's report, or with 0.
+    /// The seats that the stream serves, sent whenever it starts or restarts. Each has the `seq` after which the owner reattached it
+    /// because of the gateway's `UpBody::Here`, or 0.
     #[serde(rename = "v", default, skip_serializing_if = "Option::is_none")]
     pub served: Option<Box<[(Seat, u64)]>>,
     #[serde(rename = "i")]
     pub items: Vec<Item>,
-    /// Why the match is paused. Such a frame has no items and is outside the order of the stream.
+    /// Why the match is paused, if it is. A frame with this field has no items, and is not part of the stream's sequence.
     #[serde(rename = "w", default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
-    /// How fast the clients of these seats are to make their paced inputs, in thousandths.
+    /// For each listed seat, the speed at which its client should produce paced inputs, in thousandths of the normal rate.
     #[serde(rename = "r", default, skip_serializing_if = "Vec::is_empty")]
     pub paces: Vec<(Seat, u16)>,
 }
@@ -286,7 +290,7 @@ pub struct MatchHead {
     /// Whether the module has synced state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub synced: bool,
-    /// Whether strangers may be shown the match's id.
+    /// Whether the match is public, so that its id may be shown to players who are not in it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub public: bool,
     /// Whether a seat outlives its player's session.
@@ -311,7 +315,7 @@ pub enum Item {
         n: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         id: Option<i64>,
-        /// The trap's kind.
+        /// The kind of trap that aborted the call, such as `time` or `memory`.
         reason: String,
     },
     /// Input `n` has not arrived: the client resends its inputs from there.
@@ -325,17 +329,20 @@ pub enum Item {
         req: u64,
         gated: Box<admission::GatedMatch>,
     },
-    /// The join `req` would take a new seat in a match with a password. The gateway compares its client's with this hash, and asks again if
-    /// it is right.
+    /// The join `req` would take a new seat in a match with a password. The gateway checks its client's password against this hash, and
+    /// repeats the join if it is right.
     AskPassword { req: u64, hash: String },
     /// The match logic has kicked the player of the join `req` within its `join`. No output follows for that seat.
     Dismissed {
         req: u64,
         dismissal: Box<admission::Dismissal>,
     },
-    /// Another connection of the player, with the attachment number `held`, has the seat that the join `req` asks for. A gateway whose client still
-    /// wants it asks again and names that number; so a join whose socket has closed meanwhile takes nobody's seat. Only sent to gateways whose
-    /// joins have [`JoinRequest::asked`]. With `held` 0 it asks again for a join that has waited for the match's start.
+    /// Another connection of the player, with the attachment number `held`, has the seat that the join `req` asks for. If its client still
+    /// wants the seat, the gateway repeats the join with that number. This keeps a join whose socket has since closed from taking anyone's
+    /// seat.
+    ///
+    /// Only sent for joins that have [`JoinRequest::asked`]. A `held` of 0 asks the gateway to repeat a join that was waiting for the match
+    /// to start.
     Contested { req: u64, held: u64 },
     /// The answer to [`UpBody::Leave`] and [`UpBody::Detach`].
     Left { req: u64, seat: Seat },
@@ -343,7 +350,7 @@ pub enum Item {
     Replaced {
         seat: Seat,
         attachment: u64,
-        /// The other connection has resumed this one's session, which is over here.
+        /// Whether the new connection resumed the replaced connection's session, which therefore ends on this gateway.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_resumed: bool,
     },
@@ -363,7 +370,7 @@ pub enum Item {
         seq: u64,
         n: u64,
         values: Vec<PublishedValue>,
-        /// Who sits in the match.
+        /// The players who currently have a seat in the match.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         players: Vec<PlayerInfo>,
     },
@@ -372,9 +379,9 @@ pub enum Item {
     /// The next change of the match's synced state, as the crate `rookery-state` encodes it.
     #[serde(rename = "s")]
     Step(Bytes),
-    /// The whole synced state, whenever the gateway may have missed a step. It leads its frame.
+    /// A snapshot of the whole synced state, sent whenever the gateway may have missed an update. It is the first item of its frame.
     Snapshot(Bytes),
-    /// The only item of each frame in [`audience::STREAM`].
+    /// A batch of events for the match's watchers. It is the only item of each frame in [`audience::STREAM`].
     #[serde(rename = "w")]
     Audience(audience::Installment),
 }
@@ -398,13 +405,13 @@ pub enum Over {
 pub enum PeerRequest {
     /// Start this match: its row in the database has the status `starting` and names the receiver as owner. Answered when it runs, or cannot.
     Start { target: MatchId },
-    /// Live matches on the receiver.
+    /// List the receiver's live matches.
     List(ListQuery),
-    /// What the receiver contributes to `GET /v1/cluster`.
+    /// Get the receiver's summary of itself, for `GET /v1/cluster`.
     Summary,
-    /// A match on the receiver, as operators see it.
+    /// Get the operators' view of one match on the receiver.
     View { target: MatchId },
-    /// Matches on the receiver as operators see them, above the id `after`.
+    /// List the operators' views of the receiver's matches whose ids are above `after`.
     Views {
         after: Option<MatchId>,
         limit: u32,
@@ -430,7 +437,7 @@ pub enum PeerRequest {
     Upgrade {
         target: MatchId,
         digest: Digest,
-        /// Without a trial on a copy, and without a return if the match fails afterwards.
+        /// Skips the trial run on a copy of the match, and the rollback if the match fails after the upgrade.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
     },
@@ -451,29 +458,30 @@ pub enum PeerRequest {
         player: PlayerId,
         reason: String,
     },
-    /// The sessions of a player on the receiver.
+    /// List a player's sessions on the receiver.
     Sessions { player: PlayerId },
-    /// End the sessions of a player on the receiver. Answered with those that there were.
+    /// End a player's sessions on the receiver. The answer lists the sessions that were ended.
     Disconnect { player: PlayerId, reason: String },
-    /// A player was banned, unbanned or erased. A node that misses this reads it from the store within seconds.
+    /// A player was banned, unbanned or erased. A node that misses this reads it from the database within seconds.
     Access(players::PlayerAccess),
-    /// These sign-ins were revoked. A node that misses this reads it from the store within seconds.
+    /// These sign-ins were revoked. A node that misses this reads it from the database within seconds.
     SignedOut { families: Vec<String> },
-    /// These passwords were changed. A node that misses this reads it from the store within seconds.
+    /// These passwords were changed. A node that misses this reads it from the database within seconds.
     PasswordsChanged { changes: Vec<players::PasswordChange> },
     /// These players are out of their groups. Answered when their sessions on the receiver have left the groups' channels.
     OutOfGroups { removed: Vec<(PlayerId, GroupId)> },
     /// Drain: move everything away and leave the cluster within this time.
     Drain { deadline_ms: u64 },
-    /// Lines of a `dm:` channel whose players may be connected to the receiver. Answered when the lines are queued for them. May be repeated.
+    /// Deliver messages of a `dm:` channel whose players may be connected to the receiver. Answered once the messages are queued for them.
+    /// The request may be repeated.
     Lines { channel: String, lines: Vec<ChatLine> },
     /// Which of these zones the receiver runs, and how many players are in each.
     Zones { targets: Vec<MatchId> },
-    /// Whether this player has a seat in a match that the receiver runs, or where they were transferred from there.
+    /// Ask whether the player has a seat in a match that the receiver runs, or where they were transferred from it.
     Standing { target: MatchId, player: PlayerId },
     /// The seats that these players have in the receiver's matches.
     Seats { players: Vec<PlayerId> },
-    /// What a player who has the outputs up to `since` has missed of a match that has lately ended on the receiver.
+    /// Get what a player missed after the output `since`, in a match that recently ended on the receiver.
     LastView {
         target: MatchId,
         player: PlayerId,
@@ -481,9 +489,9 @@ pub enum PeerRequest {
     },
     /// Record a match that the receiver runs, or find the kept recording of one that failed, and keep it ready for [`PeerRequest::RecordPiece`].
     Record { target: MatchId },
-    /// One piece of a recording that is ready, counted from 0. The recording is dropped after the last one.
+    /// Fetch one piece, counted from 0, of a recording that `Record` has prepared. The recording is dropped after the last piece.
     RecordPiece { ticket: u64, piece: u32 },
-    /// Write into the store what the receiver has of a match's whole recording. The answer comes when that is done.
+    /// Write the receiver's buffered part of a match's whole recording to the database. Answered when it is written.
     WriteRecording { target: MatchId },
     /// Which node runs this match. Asked of a node that stores the match's directory entry.
     WhereIs { target: MatchId },
@@ -491,43 +499,47 @@ pub enum PeerRequest {
     WhoIs { name: String },
     /// Which modules the receiver has compiled.
     Compiled,
-    /// What the receiver knows of a modder. The lines of the log are those after this time; none without it.
+    /// Get the receiver's report on a modder. It includes the log lines after `after_us`, or no lines if that is `None`.
     Modder { name: String, after_us: Option<u64> },
     /// How many players are connected to the receiver's matches of each mod.
     ModPlayers,
-    /// The sender cannot renew its lease, and asks a witness to vouch for it. `renewal` is the number of its last one.
+    /// The sender cannot renew its lease in the database, and asks the receiver to vouch for it, so that its matches can keep running.
+    /// `renewal` is the number of its last lease renewal.
     Vouch { life: NodeLife, renewal: u64 },
-    /// How far the writes of this life of the receiver have got, and if wanted, which primary it reaches now.
+    /// Ask how far the receiver's database writes have progressed in its run `of`. With `with_primary`, also ask which PostgreSQL primary
+    /// it reaches now.
     Position {
         of: NodeLife,
         asker: Box<failover::Position>,
         with_primary: bool,
     },
-    /// A large operation on the database from a far node of the same version. The answer is a [`PeerAnswer::Piece`].
+    /// Run a large database operation on behalf of a node of the same version that has a high latency to the database. The answer is a
+    /// [`PeerAnswer::Piece`].
     Relayed(Bytes),
-    /// What the receiver has of matches, backups and sessions.
+    /// Ask how many matches, backups and sessions the receiver has.
     Holdings,
-    /// Give some of them to other nodes. Answered when that is done, as far as it was possible.
+    /// Hand some of the receiver's matches, backups or sessions to other nodes. Answered when as much as possible is done.
     Shed { orders: Vec<Shed> },
-    /// The lines of a match's log that the receiver has not written to the store yet.
+    /// Get the lines of a match's log that the receiver has not written to the database yet.
     Log { target: MatchId, after_us: u64 },
-    /// Sample a match that the receiver runs for so long, and answer then.
+    /// Profile a match that the receiver runs for `for_ms`, then answer with the result.
     Profile { target: MatchId, for_ms: u64 },
     /// The synced state of a match that the receiver runs.
     State { target: MatchId },
-    /// The matches of a module on the receiver that ask for players, in the order of their ids, after this one and then from the start.
+    /// List the receiver's matches of a module that want more players, for backfill. They are in id order, starting after `after` and
+    /// wrapping around.
     Vacancies { module: String, after: Option<MatchId> },
     /// Reserve seats in a match that the receiver runs. Answered when its backup knows of them.
     Reserve(backfill::Reservation),
-    /// The trouble of each module on the receiver.
+    /// Get the error and warning counts of each module on the receiver.
     Trouble,
-    /// Compile the module that these stored chunks make up: a release with it is about to be activated.
+    /// Compile the module that these stored chunks make up: a game release that contains it is about to be activated.
     PrepareRelease {
         digest: Digest,
         chunks: Vec<Digest>,
         signature: Option<String>,
     },
-    /// The releases have changed. Answered when the receiver serves them.
+    /// Reload the game releases, which have changed. Answered when the receiver serves them.
     LoadReleases,
 }
 
@@ -537,17 +549,17 @@ pub enum PeerRequest {
 pub struct Holdings {
     pub matches: u64,
     pub sessions: u64,
-    /// How many of its matches have their backup on each other node.
+    /// For each other node, how many of this node's matches have their backup there.
     pub backups: Vec<(NodeName, u64)>,
     pub zone: Option<String>,
     pub region: Option<String>,
-    /// How many of its matches belong in each other region, and may be moved there.
+    /// For each other region, how many of this node's matches belong there and may be moved there.
     pub abroad: Vec<(String, u64)>,
-    /// Whether it takes more matches and copies.
+    /// Whether the node has capacity for more matches and backup replicas.
     pub has_room: bool,
-    /// Whether it takes players.
+    /// Whether the node accepts players.
     pub is_ready: bool,
-    /// Its `cluster.rebalance`.
+    /// The node's `cluster.rebalance` setting.
     pub rebalances: bool,
 }
 
@@ -558,7 +570,7 @@ pub enum Shed {
         to: NodeName,
         count: u64,
     },
-    /// Matches of the receiver that have their backup on `from` get one on `to`.
+    /// Move the backups of `count` of the receiver's matches from the node `from` to the node `to`.
     Backups {
         from: NodeName,
         to: NodeName,
@@ -568,14 +580,14 @@ pub enum Shed {
         to: NodeName,
         count: u64,
     },
-    /// Matches that belong in the region of `to`. Only a node that has reported such matches gets this order.
+    /// Move to `to` up to `count` matches that belong in its region. Only a node that has reported such matches gets this order.
     Abroad {
         to: NodeName,
         count: u64,
     },
 }
 
-/// Why a match goes to another node while both live.
+/// Why a match is moved between two running nodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MoveCause {
     Drain,
@@ -584,15 +596,15 @@ pub enum MoveCause {
     Operator,
 }
 
-/// A match on its way from its owner to the next one: its whole state between two events.
+/// A match's complete state between two events, sent from its owner to the next owner when the match moves.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Handover {
     pub target: MatchId,
     /// The epoch under which the sender owns the match. The receiver owns it under the next one.
     pub epoch: u64,
-    /// The version of the module that saved it.
+    /// The version of the module that saved `state`.
     pub saved_by: String,
-    /// What the match logic saved.
+    /// The state that the match logic saved.
     pub state: Bytes,
     /// The host's part of the state (seats, timers, published values, recent outputs), encoded.
     pub part: Bytes,
@@ -616,11 +628,11 @@ pub struct HandedStream {
 pub struct HandedSeat {
     pub seat: Seat,
     pub role: Role,
-    /// The number of the join request that attached it.
+    /// The number of the join request that attached the seat to the stream.
     pub req: u64,
-    /// The last `seq` before it was attached.
+    /// The last output `seq` before the seat was attached to the stream.
     pub since: u64,
-    /// The last `seq` that a seat gets that was given up: outputs up to there may still have to be sent.
+    /// If the seat was given up, the last `seq` that it gets. Outputs up to that one may still have to be sent.
     pub left_at: Option<u64>,
     /// The last input of a seat that was given up.
     #[serde(default)]
@@ -637,7 +649,7 @@ pub struct ListQuery {
     pub label: Vec<(String, String)>,
     pub after: Option<MatchId>,
     pub limit: u32,
-    /// Only those that `match.quick` may use: joinable, with room, of this digest.
+    /// If set, lists only matches that `match.quick` may use: joinable, with a free seat, and running this module digest.
     pub quick: Option<Digest>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joinable: Option<bool>,
@@ -648,7 +660,7 @@ pub struct ListQuery {
 pub enum PeerAnswer {
     Done,
     Holdings(Holdings),
-    /// How much of an order to shed was carried out.
+    /// The answer to `PeerRequest::Shed`: how many matches, backups and sessions were handed to other nodes.
     Shed {
         matches: u64,
         backups: u64,
@@ -671,7 +683,7 @@ pub enum PeerAnswer {
     Modder(Box<crate::mods::ModderReport>),
     ModPlayers(Vec<(String, u32)>),
     Position(Box<failover::Position>),
-    /// The recording is ready under this number.
+    /// The answer to `PeerRequest::Record`: the recording is ready to be fetched with `ticket`.
     Recorded {
         ticket: u64,
         bytes: u64,
@@ -679,12 +691,13 @@ pub enum PeerAnswer {
     Piece(Bytes),
     Log(Vec<insight::LogLine>),
     Profile(insight::MatchProfile),
-    /// None for a match without synced state.
+    /// The match's synced state, or `None` if it has none.
     State(Option<insight::HeldState>),
     Vacancies(Vec<backfill::Vacancy>),
     Sessions(Vec<players::PlayerSession>),
     Trouble(Vec<crate::trouble::ModuleTrouble>),
-    /// What the receiver does not take from the active release, in sentences for an operator.
+    /// The answer to `PeerRequest::LoadReleases`: messages for the operator about the parts of the active game release that the receiver
+    /// does not apply.
     ReleasesLoaded(Vec<String>),
 }
 
@@ -694,7 +707,7 @@ pub enum Standing {
     Seated,
     /// The player is being transferred to another match, which has not accepted or refused them yet.
     OnTheWay,
-    /// The player was transferred to this match.
+    /// The player was transferred to the match with the given id.
     Went(MatchId),
     Unknown,
 }
@@ -710,7 +723,7 @@ pub struct Whereabouts {
     pub incarnation: u64,
 }
 
-/// What a node with sessions of a player publishes of that player in the directory.
+/// A player's presence data, which each node that has sessions of the player publishes in the cluster's directory.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PresenceFact {
     #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
@@ -730,22 +743,22 @@ pub struct PresenceFact {
 pub struct NodeSummary {
     pub sessions: u64,
     pub matches: u64,
-    /// Its matches that should have a backup and have none.
+    /// How many of the node's matches should have a backup and have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
-    /// Its matches whose backup is in another region.
+    /// How many of the node's matches have their backup in another region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups_overseas: Option<u64>,
-    /// Its matches that have been over for seconds, and whose ends are not written.
+    /// How many of the node's matches have been over for seconds without their end being written to the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_overdue: Option<u64>,
-    /// Its zones and `stored` matches that are not being saved.
+    /// The node's zones and `stored` matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,
-    /// Its zones and `stored` matches of which images are stored in place of states.
+    /// The node's zones and `stored` matches that are saved as snapshots of guest memory instead of as saved state.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saved_as_images: Vec<AffectedMatches>,
-    /// Its matches whose mail, transfers or leaves have waited for long.
+    /// The node's matches whose mail, transfers or leaves have been pending for a long time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<AffectedMatches>,
     /// Players with a session here.
@@ -759,10 +772,10 @@ pub struct NodeSummary {
     /// Why the node is not ready, if it is not.
     #[serde(default)]
     pub why: Option<String>,
-    /// What the other nodes together lack to take over its matches, if anything.
+    /// The resource, such as memory, that the other nodes together would lack to take over this node's matches, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub others_lack: Option<String>,
-    /// Matches that it took over and has no room to run.
+    /// How many matches the node has taken over but lacks the capacity to run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaiting_room: Option<u64>,
     /// The time by the node's wall clock when it answered, in Unix milliseconds.
@@ -770,13 +783,13 @@ pub struct NodeSummary {
     pub unix_ms: Option<u64>,
 }
 
-/// The matches of one module on one node that have something in common.
+/// The matches of one module on one node that share a problem, such as not being saved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AffectedMatches {
     pub module: String,
     pub count: u64,
-    /// One of them, and its reason.
+    /// One of the affected matches. `why` has the reason for its problem.
     pub example: MatchId,
     pub why: String,
 }
@@ -786,10 +799,10 @@ pub struct AffectedMatches {
 pub struct ZonesHere {
     /// The zones that the node runs.
     pub zones: Vec<ZoneHere>,
-    /// From the leader: the names of zones that it is moving.
+    /// The names of the zones that the cluster leader is moving. Only the leader fills this in.
     #[serde(default)]
     pub moving: Vec<String>,
-    /// From the leader: zones that do not start, and why.
+    /// The zones that fail to start, each with the reason. Only the cluster leader fills this in.
     #[serde(default)]
     pub trouble: Vec<(String, String)>,
 }
@@ -812,25 +825,25 @@ pub struct MatchView {
     pub owner: Option<NodeName>,
     pub backup: Option<NodeName>,
     pub epoch: u64,
-    /// `starting`, `running`, `ended`, `failed` or `lost`.
+    /// The match's status: `starting`, `running`, `ended`, `failed` or `lost`.
     pub status: String,
     pub players: u32,
-    /// `memory`, `replicated` or `stored`.
+    /// The match's durability: `memory`, `replicated` or `stored`.
     pub durability: String,
     /// Why a zone or a `stored` match is not being saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved: Option<String>,
-    /// Why images of it are stored in place of its state.
+    /// Why the match is saved as snapshots of guest memory instead of as saved state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved_as_images: Option<String>,
     pub state_hash: Option<String>,
-    /// Why it failed, or its outcome as text, when it is over.
+    /// Once the match is over: its result as text, or why it failed.
     #[serde(default)]
     pub outcome: Option<String>,
     /// The latest failed calls of the match logic, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<MatchFailure>,
-    /// The counts that the store may lack. A list of views has none.
+    /// The match's error and warning counts that may not be in the database yet. Empty when the view is part of a list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trouble: Vec<crate::trouble::Trouble>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -838,7 +851,7 @@ pub struct MatchView {
     /// Why the match is paused, while it is: `store` or `backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
-    /// What keeps it awake, if its module sleeps.
+    /// What keeps the match from sleeping, if its module supports sleep.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awake: Option<String>,
     /// The version in the module's manifest.
@@ -859,7 +872,7 @@ pub struct LastUpgrade {
     /// The match time of the upgrade.
     pub at_ms: u64,
     pub state: UpgradeState,
-    /// How the match returned, or why it could not.
+    /// How the match was rolled back to the old version, or why it could not be.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The first warnings that the new version logged while it loaded the match, such as that fields keep old data.
@@ -872,12 +885,12 @@ pub struct LastUpgrade {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum UpgradeState {
-    /// The match would still return to the old version if the new one failed.
+    /// The upgrade is still being monitored: the match is rolled back if the new version fails.
     Watched,
     Kept,
     /// The new version failed, and the match runs the old one again.
     Returned,
-    /// The new version failed, and the match could not return.
+    /// The new version failed, and the match could not be rolled back to the old one.
     Stuck,
 }
 
@@ -891,32 +904,32 @@ pub struct MatchFailure {
     /// The export that was called, and the beginning of its input.
     pub call: String,
     pub input: String,
-    /// The trap's kind, as in metrics.
+    /// The kind of trap that aborted the call, as labelled in metrics.
     pub kind: String,
     pub message: String,
-    /// Where the match logic was, innermost first.
+    /// The match logic's stack frames, innermost first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backtrace: Vec<String>,
-    /// Which version of the module it was.
+    /// The digest of the module version that failed.
     pub digest: Digest,
     /// Whether the match was rolled back to before the call and went on.
     pub undone: bool,
-    /// Why it was not, and the match failed.
+    /// Why the call could not be undone, so that the match failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why_over: Option<String>,
 }
 
-/// What a match uses of its limits.
+/// A match's resource usage, compared with its limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MatchUsage {
-    /// Events so far, over all incarnations.
+    /// The number of events that the match has processed, including those before any restore.
     pub events: u64,
     pub budgets: Vec<Budget>,
 }
 
-/// One limit and its use. Budgets whose names begin with `call_` are of single calls: the most that one call has used since the match runs on its
-/// node.
+/// One resource limit and its usage. For names that begin with `call_`, the limit applies to a single call, and `used` is the most that one
+/// call has used since the match has been on its current node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Budget {
@@ -926,7 +939,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// One budget.
+    /// Creates a budget entry from its name, usage and limit.
     pub fn new(name: &str, used: u64, limit: u64) -> Self {
         Self {
             name: name.to_owned(),
@@ -940,7 +953,7 @@ impl Budget {
 /// versions with the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContentNews {
-    /// The version that content has now.
+    /// The current version of the shared content.
     pub version: u64,
 }
 
@@ -954,10 +967,10 @@ pub struct PlayersNews {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SocialNews {
     pub players: Vec<PlayerId>,
-    /// New blocks. They hold before anything is read.
+    /// New blocks between players. The receiver enforces them at once, before it reads the database.
     #[serde(default)]
     pub blocked: Vec<(PlayerId, PlayerId)>,
-    /// Players who are out of a group. They leave its channel before anything is read.
+    /// Players who are no longer in a group. The receiver removes them from its chat channel at once, before it reads the database.
     #[serde(default)]
     pub removed: Vec<(PlayerId, GroupId)>,
 }

@@ -1,4 +1,4 @@
-//! JSON schemas of the types that are serialised by hand.
+//! JSON schemas for the types that have a custom serde implementation.
 
 use std::borrow::Cow;
 

@@ -15,7 +15,7 @@ pub enum TrapKind {
 }
 
 impl TrapKind {
-    /// Every kind, for metrics that exist from the start.
+    /// All kinds, so that their metrics can be registered at start-up.
     pub const ALL: [TrapKind; 7] = [
         Self::Trap,
         Self::Time,

@@ -1,4 +1,5 @@
-//! Trouble: whatever a match drops, swallows or is cut off for. Its node counts it by kind and place, and all tools read these counts.
+//! Defines a match's "trouble": its errors and warnings, such as dropped inputs, exceptions and exceeded budgets. The match's node counts
+//! them by kind and source location, and all tools read these counts.
 
 use std::fmt;
 
@@ -8,10 +9,11 @@ use crate::MatchId;
 use crate::peer::MatchFailure;
 use crate::trap::TrapKind;
 
-/// Begins the log line by which match logic reports trouble. Kind, place and example follow, with tabs between them.
+/// The prefix of a log line by which match logic reports an error or warning. The kind, location and example follow, separated by tabs.
 const MARK: &str = "trouble:";
 
-/// Warnings that the Rust SDK and the scripts of 0.3.0 write without the mark: how each begins, and what it also has.
+/// Patterns for the warnings that the Rust SDK and scripts of 0.3.0 log without the `trouble:` prefix. Each has the line's start, a text
+/// that it contains, and the kind to count it as.
 const UNMARKED: [(&str, &str, TroubleKind); 4] = [
     ("an input of seat ", " is dropped: ", TroubleKind::InputMisfit),
     ("state", " clients get ", TroubleKind::ValueLost),
@@ -21,10 +23,10 @@ const UNMARKED: [(&str, &str, TroubleKind); 4] = [
 
 const PLACE_BYTES_MAX: usize = 200;
 
-/// The frames that follow the example of a failed call, besides the author's innermost one.
+/// The maximum number of stack frames appended to the example of a failed call, not counting the author's innermost frame.
 const FRAMES_MAX: usize = 8;
 
-/// The kinds that this version counts. docs/reference/trouble.md explains each.
+/// The kinds of match errors and warnings that this version counts. docs/reference/trouble.md explains each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TroubleKind {
     Exception,
@@ -80,7 +82,7 @@ impl TroubleKind {
     }
 }
 
-/// Trouble as it happens, before it is counted.
+/// An error or warning of a match as it is reported, before it is added to the counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Occurrence {
     pub kind: TroubleKind,
@@ -90,7 +92,7 @@ pub struct Occurrence {
 }
 
 impl Occurrence {
-    /// The place is the innermost frame of the author's own files that the example has, if any.
+    /// Creates a single occurrence. Its location is the innermost stack frame in `example` that is in the author's own files, if any.
     pub fn new(kind: TroubleKind, example: impl Into<String>) -> Self {
         let example = example.into();
         Self {
@@ -101,7 +103,7 @@ impl Occurrence {
         }
     }
 
-    /// The trouble that a line of match logic reports, if it does.
+    /// Parses a log line of match logic as an error or warning report. Returns `None` for an ordinary line.
     pub fn of_line(line: &str) -> Option<Self> {
         if let Some((.., kind)) = UNMARKED
             .iter()
@@ -179,25 +181,25 @@ fn kept_place(place: &str) -> Option<String> {
     (!place.is_empty()).then(|| place[..place.floor_char_boundary(PLACE_BYTES_MAX)].replace(char::is_control, " "))
 }
 
-/// All trouble of one kind at one place.
+/// The count of a match's errors or warnings of one kind at one location.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Trouble {
-    /// Such as `exception` or `input_misfit`. Later versions may have more kinds.
+    /// The kind of error or warning, such as `exception` or `input_misfit`. Later versions may have more kinds.
     pub kind: String,
     pub count: u64,
-    /// What happened the first time.
+    /// The message of the first occurrence.
     pub example: String,
-    /// A file and line, a field, or a method.
+    /// Where the problem occurred: a file and line, a field, or a method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
-    /// When it first happened, in Unix microseconds.
+    /// When the problem first occurred, in Unix microseconds.
     #[serde(default)]
     pub first_us: u64,
 }
 
 impl Trouble {
-    /// Whether both have the same kind and place.
+    /// Whether `self` and `other` have the same kind and location.
     pub fn is_like(&self, other: &Self) -> bool {
         self.kind == other.kind && self.place == other.place
     }
@@ -216,12 +218,12 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// The trouble of one kind at one place, over all matches of a module.
+/// The count of errors or warnings of one kind at one location, over all matches of a module.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ModuleTrouble {
     pub module: String,
-    /// A match that has had it lately. The example is that match's, and is empty if its log is gone.
+    /// A match in which the problem recently occurred. The example comes from that match, and is empty if its log is gone.
     #[serde(rename = "match")]
     pub match_id: MatchId,
     #[serde(flatten)]

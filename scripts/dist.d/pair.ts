@@ -1,5 +1,5 @@
-// For scripts/dist.d/train, which puts it beside a game's bot and writes nodes.ts. `rookery load game` speaks JSON, so each bot brings a
-// second one that speaks MessagePack.
+// Runs a game's bot twice, once with JSON and once with MessagePack, because `rookery load game` itself only uses JSON.
+// scripts/dist.d/train copies this file next to the game's bot and generates nodes.ts.
 
 import { Rookery } from "@rookery/client";
 import { play as playAlone } from "./bot.ts";

@@ -1,5 +1,5 @@
-// A bare relay on Bun's own server, whose WebSockets are those of uWebSockets, for `scripts/bench`: what `tests/src/bin/baseline.rs` is
-// in Rust. `/echo` sends back, in `/room/<name>` everyone hears everything.
+// A minimal WebSocket relay on Bun's own server (uWebSockets), for `scripts/bench`. It is the counterpart of `tests/src/bin/baseline.rs`.
+// `/echo` returns each message to its sender, and `/room/<name>` broadcasts it to the room.
 
 import type { Server, ServerWebSocket } from "bun";
 

@@ -21,7 +21,7 @@ type Operation = (turn: number) => Promise<unknown>;
 
 const PASSWORD = "a password of the benchmark";
 const TICK_US = 10_000;
-/** Matches end 4 s after their players have left, and their records are written. */
+/** How long to wait for trailing work: matches end 4 s after their players have left, and then their records are written. */
 const TAIL_MS = 6000;
 
 const [kind, described = "{}", seconds, rookery, players, ...options] = process.argv.slice(2);
@@ -43,7 +43,7 @@ async function account(turn: number, call: string, body: object): Promise<{ acce
   return response.json();
 }
 
-/** How many are begun in a second, and what prepares them. */
+/** The operations to measure, by name: how many are started each second, and a function that prepares the operation. */
 const OPERATIONS: Record<string, [number, () => Promise<Operation>]> = {
   guest: [80, async () => async (turn) => (await session(turn)).close()],
   returning: [
@@ -111,7 +111,7 @@ async function metric(name: string): Promise<number[]> {
   return texts.map((text) => Number(new RegExp(`^rookery_${name} (.*)$`, "m").exec(text)?.[1]));
 }
 
-/** Microseconds a second. */
+/** Measures the idle CPU use of the nodes and of the database, in microseconds a second. */
 async function idle(): Promise<{ nodes: number; database: number }> {
   await sleep(TAIL_MS);
   const before = read();

@@ -1,5 +1,6 @@
-// Colyseus for `scripts/bench`: a room that does what the module `echo` does. What begins with "all: goes to everyone, all else
-// back to its sender. On Node.js it has the transport of `ws`, on Bun that of Bun. All settings are the defaults of a server in production.
+// A Colyseus server for `scripts/bench`, with a room that behaves like the module `echo`. A message that begins with `"all:` is broadcast,
+// and any other goes back to its sender. It uses the `ws` transport on Node.js, and Bun's own on Bun. All settings are the defaults of a
+// server in production.
 //
 // For `scripts/bench scripts`, GAME=movers has the room move entities too, and GAME=measure prints what such rooms cost and ends.
 

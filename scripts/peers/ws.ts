@@ -1,5 +1,5 @@
-// A bare relay on Node.js with `ws` for `scripts/bench`: what `tests/src/bin/baseline.rs` is in Rust. `/echo` sends back, in
-// `/room/<name>` everyone hears everything.
+// A minimal WebSocket relay on Node.js with `ws`, for `scripts/bench`. It is the counterpart of `tests/src/bin/baseline.rs`. `/echo`
+// returns each message to its sender, and `/room/<name>` broadcasts it to the room.
 
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";

@@ -1,4 +1,5 @@
-// The template `physics`, by the commands of its README: prediction, a live upgrade and a killed owner in `rookery dev`, whose nodes share one compiled Rapier.
+// Tests the template `physics` in a browser, with the commands of its README: prediction, a live upgrade and a killed owner.
+// It runs in `rookery dev`, whose nodes share one compiled Rapier.
 // Usage: node ball.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync, cpSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// The template `cards`, by the commands of its README: served by a node behind nginx under a path, and then in `rookery dev --page`.
+// Tests the template `cards` in a browser, with the commands of its README.
+// The page is served by a node behind nginx under a path, and then by `rookery dev --page`.
 // Usage: node cards.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { readdirSync } from "node:fs";
@@ -13,7 +14,7 @@ import { Workshop } from "./workshop.mjs";
 const ECHO = path.resolve("examples/echo/echo.wasm");
 const CARD = /\b(?:[2-9JQKA]|10)[SHCD]\b/g;
 const SIZE = { viewport: { width: 440, height: 520 } };
-/** Takes the place of the port in the template, which may be in use. */
+/** A free port that replaces the template's fixed one, which may be in use. */
 const studioPort = await freePort();
 
 function shows(within, selector, pattern) {
@@ -27,7 +28,7 @@ const cardsIn = (within, selector) => within.locator(`${selector} [data-card]`).
 /** Access tokens that the test treats as expired, since the real ones last an hour. */
 const expired = new Set();
 
-/** A tab whose sockets pass through the test. */
+/** A browser tab whose WebSocket traffic the test intercepts. */
 class Visitor extends Tab {
   frames = [];
   urls = [];
@@ -132,7 +133,7 @@ async function online({ stage, shop, out }) {
   const [rook, wren] = [await visit("Rook"), await visit("Wren")];
   let owl;
   let code;
-  /** The tab that has Rook's seat, and all of Rook's tabs. */
+  /** The tab that holds the seat of the player Rook. `rooks` lists all of Rook's tabs. */
   let seated = rook;
   const rooks = [rook];
   const players = () => [seated.page, wren.page];
@@ -273,7 +274,7 @@ async function online({ stage, shop, out }) {
   });
 }
 
-/** Puts pictures of tabs side by side. */
+/** Saves screenshots of the tabs side by side in one image file. */
 async function picture(stage, tabs, file) {
   const { width, height } = SIZE.viewport;
   const { page } = await stage.tab("picture", { viewport: { width: tabs.length * (width + 4) - 4, height } });

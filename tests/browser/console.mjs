@@ -1,4 +1,4 @@
-// The console on three nodes, used as a moderator, an author and an operator would. node-1 wants a token, the others do not.
+// Tests the operators' console on three nodes, as a moderator, an author and an operator would use it. Only node-1 requires a token.
 // Usage: node console.mjs BINARY EMPTY_DIR OUT_DIR
 // With PICTURES set, every page is saved at two widths.
 
@@ -17,7 +17,7 @@ const SOURCE = readFileSync(new URL("console/match.ts", import.meta.url), "utf8"
 const FAILING_LINE = SOURCE.split("\n").findIndex((line) => line.includes("throw new Error")) + 1;
 const MARKUP = "<img src=x onerror=alert(1)>";
 const TOKEN = "the token of the console's test";
-/** A double would round it. */
+/** An integer that a double would round, to check that the console keeps it exact. */
 const LARGE = "18446744073709551615";
 
 const SETTINGS = {

@@ -1,5 +1,5 @@
-// The template `arena` over WebTransport on three nodes: loss, blocked UDP, a killed owner, a drain and a restart.
-// Then the loss slider of `rookery dev`.
+// Tests the template `arena` over WebTransport on three nodes: packet loss, blocked UDP, a killed owner, a drain and a restart.
+// Then tests the loss slider of `rookery dev`.
 // Usage: node datagrams.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { DatagramRelay } from "../rig/relay.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
-/** The only change to the template. */
+/** Code that exposes the page's objects to the test as globals. It is the only change to the template. */
 const EXPOSE = "Object.assign(globalThis, { game, match, synced, me });\n";
 const BACK_WITHIN_MS = 1500;
 
@@ -24,7 +24,7 @@ function watch() {
   for (const event of ["link", "transport"]) game.on(event, (what) => seen.changes.push(what));
 }
 
-/** Waits until the match has confirmed so many more inputs, and returns what the page has seen since the last time. */
+/** Waits until the match has confirmed `inputs` more inputs, and returns the page's observations since the last call. */
 async function playsOn(page, inputs = 60) {
   const before = await page.evaluate(() => me.predictions);
   await page.waitForFunction((count) => me.predictions >= count, before + inputs, { timeout: 3 * ARRIVE_MS });

@@ -1,4 +1,5 @@
-// Pages as engines export them, from a release, from a folder and in `rookery dev`: Unity's compressed builds, compression, and headers.
+// Tests serving pages as game engines export them: Unity's compressed builds, compression, and headers.
+// The pages come from a game release, from a folder, and from `rookery dev`.
 // Usage: node exports.mjs BINARY EMPTY_DIR OUT_DIR
 
 import assert from "node:assert/strict";

@@ -1,4 +1,5 @@
-// A mod whose texts have markup: a player starts it from the page of the template `arena`, and an operator suspends it in the console.
+// Tests a mod whose texts contain HTML. A player starts it from the page of the template `arena`.
+// An operator then suspends it in the console.
 // Usage: node mods.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// A tab in the arena, and how it is flown.
+// Test helpers that open the arena game in a browser tab and fly its ship.
 
 import { ARRIVE_MS, eventually, Tab } from "./stage.mjs";
 

@@ -1,4 +1,4 @@
-// Plays a duel in the playground of `rookery dev`, as two players in one tab, and puts another version under it meanwhile. Usage:
+// Plays a duel in the playground of `rookery dev`, as two players in one tab, and upgrades its module meanwhile. Usage:
 // node playground.mjs URL_OF_THE_PLAYGROUND FILE_OF_THE_MODULE OUT_DIR
 //
 // What the page shows is read from the data attributes of <body> (see playground.js) and from its elements, never from its variables.
@@ -23,7 +23,7 @@ class Playground extends Tab {
     await input.press("Enter");
   }
 
-  /** Waits for a line that this player is told. */
+  /** Waits until this player's feed shows a line with these words. */
   told(player, ...words) {
     const lines = () => this.card(player).locator(".feed li").allTextContents();
     return eventually(

@@ -1,5 +1,6 @@
-// The template `realtime` on a mock of a game portal: in a frame from another origin, below a path, without storage, and with a Content
-// Security Policy that allows only the node. It signs in by the blocks of docs/guides/games/platforms.md, with mocks of the platforms' SDKs.
+// Tests the template `realtime` on a mock game portal: in a frame from another origin, below a path, without storage, and with a
+// Content Security Policy that allows only the node.
+// It signs in with the code blocks of docs/guides/games/platforms.md, and mocks of the platforms' SDKs.
 // Usage: node portal.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { createHmac } from "node:crypto";

@@ -1,4 +1,4 @@
-// Pages that stay open through a deploy and a rollback: in two browsers, in two tabs of one, and in a frame of another site.
+// Tests pages that stay open through a deploy and a rollback: in two browsers, in two tabs of one, and in a frame of another site.
 // Usage: node releases.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";

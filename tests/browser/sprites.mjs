@@ -1,4 +1,4 @@
-// The template `realtime` through a slow and uneven connection: each animation frame draws one sprite for each row that it shows.
+// Tests the template `realtime` over a slow connection with jitter: each animation frame must draw one sprite for each visible row.
 
 import { appendFileSync, cpSync } from "node:fs";
 import path from "node:path";
@@ -8,7 +8,7 @@ import { ARRIVE_MS, eventually, expect } from "./stage.mjs";
 const [DELAY_MS, JITTER_MS] = [100, 40];
 /** How many cars must come and go before the owner is killed, and as many after the take-over. */
 const VISITS = 8;
-/** The only change to the template. */
+/** Code that exposes the page's objects to the test as globals. It is the only change to the template. */
 const EXPOSE = "Object.assign(globalThis, { game, match, synced, sprites, Sprite });\n";
 
 /** In the page: compares the sprites that each animation frame has drawn with the rows that `at` gave it. */

@@ -1,4 +1,4 @@
-// What the plays of this directory share: checks that are counted, a browser and its tabs.
+// Shared helpers of the browser tests in this directory: counted checks, a browser and its tabs.
 
 import { mkdir, readdir, readFile, readlink } from "node:fs/promises";
 import { chromium } from "playwright-core";
@@ -24,7 +24,7 @@ export async function killNode(url) {
   throw new Error(`no node listens on port ${port}`);
 }
 
-/** One tab, and what it has complained about. */
+/** One browser tab, with the errors and warnings that it has logged. */
 export class Tab {
   constructor(name, page) {
     this.name = name;
@@ -34,13 +34,13 @@ export class Tab {
     page.on("pageerror", (error) => this.complaints.push(String(error)));
   }
 
-  /** The browser complains of connections that fail. Where the test broke them that is no fault of the page. */
+  /** Discards the browser's logged errors about failed connections, for use where the test broke them on purpose. */
   forgiveNetwork() {
     this.complaints = this.complaints.filter((line) => !/net::ERR_|WebSocket connection to/.test(line));
   }
 }
 
-/** The browser of one play, its tabs, and the count of what held. */
+/** The browser of one test script, its tabs, and the counts of passed and failed checks. */
 class Stage {
   #browser;
   #kind;
@@ -55,13 +55,13 @@ class Stage {
     this.#height = height;
   }
 
-  /** Opens a tab that shares nothing with the others. `kind` is its class, if not that of the play. */
+  /** Opens a tab in a fresh browser context. `kind` overrides the test script's default tab class. */
   async tab(name, options, kind) {
     const context = await this.#browser.newContext({ viewport: { width: 1280, height: this.#height }, ...options });
     return this.take(name, await context.newPage(), kind);
   }
 
-  /** Takes a page that was opened by another one. */
+  /** Registers an open page as a tab of this test, such as a page that another page opened. */
   take(name, page, kind = this.#kind) {
     const made = new kind(name, page);
     this.tabs.push(made);
@@ -99,7 +99,7 @@ class Stage {
     console.log(`FAIL  the test itself: ${error.stack ?? error}`);
   }
 
-  /** The last line, and the exit code. */
+  /** Prints the counts of passed and failed checks, and returns the exit code. */
   verdict() {
     console.log(`${this.#passed} passed, ${this.#failed} failed`);
     return this.#failed ? 1 : 0;
@@ -107,7 +107,7 @@ class Stage {
 }
 
 /**
- * Runs a play in a browser of its own and ends the process. The arguments are URL_OF_A_NODE URL_OF_ANOTHER OUT_DIR; the last line
+ * Runs a test script in a browser of its own and ends the process. The arguments are URL_OF_A_NODE URL_OF_ANOTHER OUT_DIR; the last line
  * says how many checks passed, and the exit code is 1 if any failed. `kind` is the class of its tabs.
  */
 export async function play(title, kind, height, body) {
@@ -138,7 +138,7 @@ export async function play(title, kind, height, body) {
   process.exit(stage.verdict());
 }
 
-/** A page as a visitor sees it: nothing focused by the checks before, nothing scrolled. */
+/** Prepares a page for a screenshot by removing the focus and scrolling that earlier checks left. */
 export function compose({ page }) {
   return page.evaluate(() => {
     document.activeElement?.blur();

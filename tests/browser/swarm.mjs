@@ -1,4 +1,5 @@
-// The template `arena` on three nodes, 150 ms of round trip away: prediction, lag compensation, and a killed owner. Then sprites.mjs on the same nodes.
+// Tests the template `arena` on three nodes with a round trip of 150 ms: prediction, lag compensation, and a killed owner.
+// Then runs sprites.mjs on the same nodes.
 // Usage: node swarm.mjs BINARY EMPTY_DIR OUT_DIR
 // With LONG set it checks 3,000 predictions and 30 shots, and then the same shots in a version without lag compensation.
 
@@ -13,10 +14,10 @@ import { Workshop } from "./workshop.mjs";
 const ROUND_TRIP_MS = 150;
 const [PREDICTIONS, SHOTS] = process.env.LONG ? [3000, 30] : [240, 5];
 const TSC = path.resolve("clients/typescript/node_modules/.bin/tsc");
-/** The only change to the template. */
+/** Code that exposes the page's objects to the test as globals. It is the only change to the template. */
 const EXPOSE = "Object.assign(globalThis, { game, match, synced, me, shown: () => scene });\n";
 
-/** In the page: flies in changing directions with a turning gun, until the match has confirmed so many more predictions. */
+/** In the page: flies in changing directions with a turning gun, until the match has confirmed `count` more predictions. */
 async function roam(count) {
   const key = (type, code) => dispatchEvent(new KeyboardEvent(type, { code }));
   const [predictions, mispredictions] = [me.predictions, me.mispredictions];
@@ -34,9 +35,9 @@ async function roam(count) {
 }
 
 /**
- * In the page: points the mouse at the middle of a bot as it is drawn, and clicks while that bot crosses the line of fire. Returns for each
- * shot whether the match says that it hit that bot. A miss does not count if somebody else has wrecked either ship before it arrived,
- * or if the machine has held it up: the match keeps 500 ms of history, and a stalled page fires by an old aim.
+ * In the page: points the mouse at the middle of a bot as it is drawn, and clicks while that bot crosses the line of fire. Returns for
+ * each shot whether the match says that it hit that bot. A miss does not count if somebody else has wrecked either ship before it arrived,
+ * or if a stall delayed the shot: the match keeps 500 ms of history, and a stalled page fires with an outdated aim.
  */
 async function hunt([count, withinMs]) {
   // Units a second. In the round trip alone such a bot flies further than its radius of 20.

@@ -1,4 +1,5 @@
-// The timeline with its picture: `arena` in `rookery dev` and deployed behind a proxy, and what the frame cannot reach.
+// Tests a match's timeline with its embedded game view, for `arena` in `rookery dev` and deployed behind a proxy.
+// Also tests what the embedded frame cannot access.
 // Usage: node timeline.mjs BINARY EMPTY_DIR OUT_DIR
 // With PICTURES set, the timelines are saved at two widths, and that of `physics` too.
 
@@ -21,7 +22,10 @@ async function ask(ops, route, body) {
   return value;
 }
 
-/** Gives players and operators one origin, with the operators under `/ops/`. It notes each answer. */
+/**
+ * Starts a proxy that serves the players' and the operators' listeners from one origin, the latter under `/ops/`. It records each
+ * response.
+ */
 async function proxy(client, ops) {
   const answers = [];
   const server = createServer((asked, answer) => {
@@ -36,7 +40,7 @@ async function proxy(client, ops) {
   return { origin: `http://127.0.0.1:${server.address().port}`, answers };
 }
 
-/** In the frame: returns what it can reach of these. */
+/** Runs in the embedded frame. Tries to access the console's storage and token and these URLs, and returns those that it could reach. */
 async function reachable({ api, others, socket }) {
   const event = (target, name) => new Promise((resolve, reject) => Object.assign(target, { [name]: resolve, onerror: reject }));
   const tries = {
@@ -71,7 +75,10 @@ await play("timeline.mjs", ConsoleTab, 800, async (stage, { first: binary, secon
     const faults = await tab.inspect(name, out);
     expect(faults.length === 0, faults.join("\n"));
   };
-  /** Plays with a key held. Each of `turns` comes after 40 more inputs. Returns the match, which is over. */
+  /**
+   * Records a match by playing with a key held. Each callback of `turns` runs after 40 more inputs. Then ends the match and returns its
+   * id.
+   */
   const record = async (url, ops, ...turns) => {
     await page.goto(`${url}/?name=Rook`);
     const id = await soon("the page plays", () => page.evaluate(() => globalThis.match?.id));
@@ -93,7 +100,7 @@ await play("timeline.mjs", ConsoleTab, 800, async (stage, { first: binary, secon
     const [, client, ops, view] = await job.says(/client=(\S+) .* ops=(\S+)\nopen (\S+)\/dev/);
     return { job, client, ops, view };
   };
-  /** The browser logs what it refuses. */
+  /** Asserts that the embedded frame can reach none of `targets`. Discards the errors that the browser logs for the blocked attempts. */
   const confined = async (targets) => {
     const { length } = tab.complaints;
     const reached = await frame().evaluate(reachable, targets);

@@ -1,4 +1,4 @@
-// The templates that are steered, on a phone's screen with touch events.
+// Tests the touch controls of the templates that have steering, on a phone's screen.
 // Usage: node touch.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";

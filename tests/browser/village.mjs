@@ -16,7 +16,10 @@ const BACK = { north: "south", south: "north", east: "west", west: "east" };
 
 /** One tab in the village. */
 class Village extends Tab {
-  /** The page draws its guest's name from a few, and `tell` goes by name. Each `part`, from 0 to 2, draws from names of its own. */
+  /**
+   * Opens the village page, and waits until the player is in the square. The page picks its guest's name at random from a few, and `tell`
+   * addresses players by name. So each `part`, from 0 to 2, picks from different names.
+   */
   async open(url, part) {
     await this.page.addInitScript((part) => {
       const { random } = Math;
@@ -26,7 +29,7 @@ class Village extends Tab {
     return this.stands("square");
   }
 
-  /** Waits until this player is in a zone, and returns what the page says. */
+  /** Waits until this player is in `zone`, and returns the page's data attributes. */
   stands(zone) {
     return eventually(
       async () => `${this.name} in ${zone}: it is ${JSON.stringify(await this.data())} and says “${await this.page.locator("#status").textContent()}”`,
@@ -52,7 +55,7 @@ class Village extends Tab {
     return this.page.locator(`button[data-line="${line}"]`).first().click();
   }
 
-  /** Waits for a line in the log. */
+  /** Waits until the page's log has a line that contains `text`. */
   reads(text) {
     return eventually(
       async () => `${this.name} reads “${text}”; it read ${JSON.stringify(await this.log())}`,

@@ -1,5 +1,5 @@
-// A game whose client/ is a project of Vite, set up as docs/reference/bundlers.md says. It has the packages of the template `cards`, and
-// VITE_VERSIONS="5 6 7" also tries those versions.
+// Tests a game whose client/ is a Vite project, set up as docs/reference/bundlers.md says.
+// It uses the packages of the template `cards`. VITE_VERSIONS="5 6 7" also tries those versions of Vite.
 // Usage: node vite.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";

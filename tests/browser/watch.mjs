@@ -1,5 +1,5 @@
-// The templates `arena` and `physics` in `rookery dev`: each is watched by its link and replayed, with the controls of its own page.
-// The page of `realtime` is shown to a watcher, and that of `turn-based` between two rounds.
+// Tests watching and replaying the templates `arena` and `physics` in `rookery dev`, through each one's link and page controls.
+// Also shows a watcher the page of `realtime`, and that of `turn-based` between two rounds.
 // Usage: node watch.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync } from "node:fs";
@@ -33,7 +33,7 @@ class GameTab extends Tab {
     return this.page.getByRole("button", { name }).click();
   }
 
-  /** Waits until a pixel of the canvas has this colour. The place is in shares of its width and height. */
+  /** Waits until a pixel of the canvas has this colour. `x` and `y` are fractions of the canvas's width and height. */
   shows(what, x, y, colour) {
     const hasColour = ([x, y, colour]) => {
       // The browser warns of a canvas that is read often, so this reads a copy.

@@ -1,4 +1,4 @@
-// Plays the JavaScript of the Unity package's WebGL transport against a node, from a page of another origin. The page stands in for
+// Tests the JavaScript of the Unity package's WebGL transport against a node, from a page of another origin. The page stands in for
 // Emscripten and for the C# that calls it, so neither of those is tested.
 
 import { readFile } from "node:fs/promises";
@@ -7,7 +7,10 @@ import { expect } from "./stage.mjs";
 
 const FOLDER = "clients/csharp/Unity/WebGL";
 
-/** Runs in the page. As Emscripten does, it makes each member again from its text, so that nothing else of the file is in reach. */
+/**
+ * Runs in the page, and loads the JavaScript library as Emscripten would. Each member is recreated from its source text, so it cannot
+ * refer to anything else in the file.
+ */
 function link(source) {
   const library = {};
   new Function("mergeInto", "autoAddDeps", "LibraryManager", source)(Object.assign, () => {}, { library });

@@ -1,4 +1,4 @@
-// A directory in which commands run as an author types them, and the servers that they start.
+// A working directory in which tests run shell commands as a game author would type them, and the servers that those commands start.
 
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// The match of the shared cases. It repeats a part of what a player says, and does not mind where that part ends.
+// The match that the shared client test cases play. It echoes a slice of the player's text, even if the slice splits a character.
 
 import type { Context, Seat } from "rookery";
 

@@ -6,7 +6,7 @@ import type { Context, Manifest, Match, Seat } from "rookery";
 export default class Game implements Match {
   static manifest: Manifest = { name: "chess", minPlayers: 2, maxPlayers: 2 };
   board = new Chess();
-  /** White, then black. */
+  /** The seats of the white and the black player, in that order. */
   seats: Seat[] = [];
 
   join(ctx: Context, { seat }: { seat: Seat }): void {

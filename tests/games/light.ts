@@ -1,4 +1,4 @@
-// A neighbour of the heavy matches: it does next to nothing in a tick, so its lateness is theirs.
+// A match that runs beside the heavy test matches. It does almost nothing in a tick, so any lateness of its ticks is caused by them.
 
 import type { Context, Manifest, Match } from "rookery";
 

@@ -7,7 +7,7 @@ const STEP_MS = 1000 / 60;
 
 export default class Game implements Match {
   static manifest: Manifest = { name: "matter", durability: "stored", tickHz: 30 };
-  /** Another number in a match that was begun anew. */
+  /** A random number that identifies this run of the match. It changes if the match is restarted from scratch. */
   run = Math.random();
   steps = 0;
   engine = Engine.create();

@@ -7,11 +7,11 @@ const STEP_S = 1 / 30;
 
 export default class Game implements Match {
   static manifest: Manifest = { name: "planck", durability: "stored", tickHz: 30 };
-  /** Another number in a match that was begun anew. */
+  /** A random number that identifies this run of the match. It changes if the match is restarted from scratch. */
   run = Math.random();
   steps = 0;
   world = new World({ gravity: { x: 0, y: -10 } });
-  /** It turns by one radian a second. */
+  /** The paddle that stirs the bodies. It turns by one radian a second. */
   paddle = this.world.createBody({ type: "kinematic", position: { x: 0, y: 5 }, angularVelocity: 1 });
   bodies: Body[] = [];
 

@@ -18,9 +18,9 @@ const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true })
 const answered = waiter({ withinMs: 30_000, everyMs: 2 });
 
 const LATE_MS_MAX = 10;
-/** A session may have 64 seats. */
+/** How many light matches each test player joins. A session may have at most 64 seats. */
 const SEATS_A_PLAYER = 50;
-/** The simulated seconds of a step. */
+/** The simulated seconds of one step, for each physics match. */
 const PHYSICS = { planck: 1 / 30, matter: 1 / 60 };
 
 const text = (fallback) => ({ type: "string", default: fallback });
@@ -166,7 +166,8 @@ async function lateness(node) {
 }
 
 /**
- * Runs the simulations and the light matches on one node for a third of the time, or until `meanwhile` is done. Returns the p99 of lateness.
+ * Runs the simulations and the light matches on one node for a third of the test's time, or until `meanwhile` is done. Returns the p99 of
+ * tick lateness.
  * @param {string} title
  * @param {Node} node
  * @param {Simulation[]} simulations

@@ -1,4 +1,4 @@
-// A match that validates each input with zod, and answers with what it has understood or with the faults.
+// A match that validates each input with zod, and answers with the parsed value or the validation errors.
 
 import type { Context, Manifest, Match, Seat } from "rookery";
 import { z } from "zod";

@@ -48,7 +48,7 @@ function godot(script, words, { env = {}, hear = () => {}, through = [] } = {}) 
   return { child, lines, ended: once(child, "close") };
 }
 
-/** Starts an instance of a game, and returns it once it has said who it is. */
+/** Starts an instance of a game, and returns it once it has signed in and printed its player. */
 async function instance(...words) {
   const run = godot("instance", words);
   const said = await eventually("the instance has signed in", () => run.lines.find((line) => line.startsWith("=")));
@@ -68,7 +68,7 @@ async function test(name, work) {
   }
 }
 
-/** Does what a test asks for by a line that begins with `@`. */
+/** Carries out a command that a Godot test printed as a line beginning with `@`, such as a ban. */
 async function obey(cluster, [verb, subject, match]) {
   if (verb === "ban")
     return fetch(`http://${cluster.nodes[0].ops}/v1/players/${subject}/ban`, { method: "PUT", body: '{"reason":"a test"}' });
@@ -104,7 +104,10 @@ function startSecureNode() {
   return new Node("secure", { binary, dir, settings }).start();
 }
 
-/** Signs in through a proxy for TLS on the last of three addresses, and returns the names that each connection has asked for. */
+/**
+ * Signs in through a TLS proxy on the last of a host name's three addresses; the first two never answer. Returns the TLS server name and
+ * `Host` header of each connection.
+ */
 async function namesBehindSilence(secure) {
   const [cert, key, hosts] = [readFileSync(join(dir, "cert.pem")), readFileSync(join(dir, "key.pem")), join(dir, "hosts")];
   const [asked, port] = [[], await reservePort()];

@@ -1,5 +1,5 @@
-// Two players in Godot and one in Chromium race on three nodes, each over a slow and uneven line, through a live upgrade, a killed owner
-// and a killed gateway.
+// Two players in Godot and one in Chromium race on three nodes, each over a slow connection with jitter, through a live upgrade, a killed
+// owner and a killed gateway.
 //
 // Usage: GODOT=path/to/godot node tests/godot/cluster.mjs BINARY EMPTY_DIR OUT_DIR
 
@@ -13,7 +13,10 @@ import { eventually, expect, Game, WAIT_MS } from "./engine.mjs";
 
 const [DELAY_MS, JITTER_MS, PHASE_MS] = [100, 40, 30_000];
 const [EVEN_MIN, WRONG_MAX, BACKWARDS_MAX] = [0.97, 0.01, 0.1];
-/** The match and each client fold a player's inputs into a sum that depends on their order. */
+/**
+ * Returns the source of an expression that adds an input to an order-dependent checksum. The match and each client use it on a player's
+ * inputs.
+ */
 const fold = (sum, input) => `(${sum} * 31 + Math.round(${input}.turn * 100) + 101) % 1000003`;
 const COUNT_IN_PAGE = `
 import { autopilot } from "../shared/driving.ts";
@@ -27,7 +30,7 @@ function readAndCount(car) {
 Object.assign(globalThis, { match, synced, me, sent });
 `;
 
-/** Makes a race without an end, which counts each player's inputs. */
+/** Edits the template into an endless race that counts each player's inputs. */
 function prepare(game) {
   game.edit("match.ts", "LAPS = 3", "LAPS = 1000");
   game.edit("shared/state.ts", "wins: t.int(),", "wins: t.int(), inputs: t.int(), sum: t.int(),");
@@ -38,7 +41,10 @@ function prepare(game) {
   game.rookery("build");
 }
 
-/** Starts three nodes that players reach only over slow lines, also when they resume on another. Each has the URL of its `line`. */
+/**
+ * Starts three nodes that players reach only through slow relays, even when they resume on another node. Each node's `line` is the URL of
+ * its relay.
+ */
 async function startFarAway(game) {
   const settings = { "node.page_dir": join(game.dir, "dist"), "cluster.direct": "false" };
   const cluster = await Cluster.ofThree({ binary: game.binary, dir: game.work, settings });

@@ -20,7 +20,7 @@ export default class Crowd implements Match {
     for (let page = 0; page < pages; page++) this.state.pages.push(`${page}:`.padEnd(10_000, "abcdefg"));
   }
 
-  /** Answers where the sender saw a bird. */
+  /** Answers with the position of a bird as the sender saw it (lag compensation). */
   message(ctx: Context, from: Seat, input: unknown): void {
     const { key = 0, x } = (input ?? {}) as { key?: number; x?: number };
     ctx.send([from], { drawn: x, seen: ctx.asSeen("birds", key)?.x, now: this.state.birds.get(key)?.x });

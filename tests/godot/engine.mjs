@@ -1,4 +1,4 @@
-// What the plays in Godot share: a new game, running instances of it, and counted checks.
+// Shared helpers of the Godot tests: a new game, running instances of it, and counted checks.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -66,7 +66,7 @@ export class Instance {
     }
   }
 
-  /** Each error or warning, with the line after it. */
+  /** The errors and warnings in the instance's output, each with the line after it. */
   get complaints() {
     return this.lines.flatMap((line, at) => (COMPLAINT.test(line) ? [`${line}\n${this.lines[at + 1] ?? ""}`] : []));
   }
@@ -85,7 +85,7 @@ export class Instance {
   }
 
   /**
-   * Gives an order of checks/audit.gd, and waits until it is carried out.
+   * Sends a command to checks/audit.gd, and waits until it is carried out.
    * @param {string} order
    */
   async order(order) {
@@ -94,7 +94,7 @@ export class Instance {
     if (order !== "quit") await this.until(`the order "${order}" is taken`, (report) => report.order === order);
   }
 
-  /** Ends it as a player does, and expects that it has reported no error and no leak. */
+  /** Quits the instance as a player would, and expects that it has reported no error and no leak. */
   async quit() {
     await this.order("quit");
     await eventually("it has quit", () => this.child.exitCode !== null, WAIT_MS);
@@ -155,7 +155,7 @@ export class Game {
   }
 
   /**
-   * Starts `rookery dev`, and returns the argument that leads a game to it.
+   * Starts `rookery dev`, and returns the command-line argument that connects a game to it.
    * @param {string[]} modules
    */
   async dev(...modules) {
@@ -179,7 +179,7 @@ export class Game {
   }
 
   /**
-   * Runs the engine to its end, and returns its exit code and output. It must not complain.
+   * Runs the engine to its end, and returns its exit code and output. Fails if it prints an error or warning.
    * @param {string[]} words
    */
   async engine(...words) {

@@ -1,4 +1,4 @@
-// The template, exported for Linux, plays in a window outside the editor: without TLS and with it.
+// Tests the template as a Linux export, in a window outside the editor, with and without TLS.
 //
 // Usage: GODOT=… GODOT_TEMPLATE=… [GODOT_LOADER=…] node tests/godot/export.mjs BINARY EMPTY_DIR OUT_DIR
 

@@ -1,4 +1,4 @@
-// A short game of the template of `rookery new --client godot` under `rookery dev`, as its README says to play it.
+// Plays a short game of the template of `rookery new --client godot` under `rookery dev`, as its README says to play it.
 //
 // Usage: GODOT=path/to/godot node tests/godot/game.mjs BINARY EMPTY_DIR
 

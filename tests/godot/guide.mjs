@@ -15,7 +15,7 @@ const SCRIPTS = {
   RookeryPredictor: "nodes/predictor",
 };
 
-/** Returns the file of a scene that the page shows as a tree. */
+/** Converts a scene that the guide shows as a node tree into the text of a scene file. */
 function scene(tree, rootScript) {
   const [resources, nodes] = [[], []];
   const load = (path) =>
@@ -32,7 +32,7 @@ function scene(tree, rootScript) {
   return ["[gd_scene format=3]", ...resources, ...nodes, ""].join("\n");
 }
 
-/** Stands in for the player: walks to the right, uses the lobby, and reports where the squares are. */
+/** GDScript that simulates the player: it walks to the right, uses the lobby, and reports where the squares are. */
 const HANDS = `
 func _process(_delta: float) -> void:
 	var frames := Engine.get_process_frames()

@@ -18,7 +18,7 @@ import { check, verdict } from "./engine.mjs";
 const [binary, work] = process.argv.slice(2, 4).map((path) => resolve(path));
 const [project, checks] = [join(work, "project"), join(import.meta.dirname, "checks")];
 
-/** One player's browser, as a launcher of probes. */
+/** One player's simulated browser, which launches probes (the client programs that the shared test cases drive). */
 class Browser {
   keepsLoneSurrogates = false;
   /** @type {"" | "blocked" | "full"} What is wrong with the storage of the next tab. */

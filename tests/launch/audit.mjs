@@ -3,7 +3,7 @@
 import { MODULE } from "./game.mjs";
 import { goldOf } from "./players.mjs";
 
-/** The tables in which fill.sql and the bots leave something of a player, with the column of the id. */
+/** The tables in which fill.sql and the bots store a player's data, each with the column that holds the player's id. */
 const PERSONAL = {
   players: "id",
   credentials: "player",
@@ -14,7 +14,10 @@ const PERSONAL = {
   relations: "player",
 };
 
-/** The place of a rating as fill.sql makes it. If the nodes make another, they do not rank the stored players as their own. */
+/**
+ * Returns SQL that encodes a number as sortable bytes, for the rating's sort key as fill.sql builds it. If the nodes build a different
+ * key, they do not rank the pre-filled players like their own.
+ */
 const sorting = (number) => `int8send((${number})::bigint # (1::bigint << 63))`;
 const PLACE = `'cards\\000rating\\000'::bytea || ${sorting(0)} || '\\x00'::bytea || ${sorting("~score")} || ${sorting("at")} || convert_to(owner, 'utf8')`;
 

@@ -1,6 +1,6 @@
-// The honest players. They use the TypeScript client, and ask what the template's page asks.
+// The well-behaved players of the launch test. They use the TypeScript client, and send the same requests as the template's page.
 //
-// Pairs at tables wait for each answer, so they ask less while the cluster is slow. Visitors arrive on time, whatever happens.
+// Pairs at card tables wait for each answer, so they send less while the cluster is slow. Visitors arrive on schedule, whatever happens.
 
 import { sleep } from "../rig/waiting.mjs";
 import { CallRefused, connect, signIn, sync } from "./client.mjs";
@@ -31,12 +31,12 @@ function moveOf({ top, suit }, hand) {
   return card ? { type: "play", card, suit: suitOf(hand.find((other) => other !== card) ?? card) } : { type: "draw" };
 }
 
-/** What both players see of a table. Every move changes it. */
+/** Summarizes the state of a card table that both players see. Every move changes the summary. */
 function summary({ turn, top, stock, players }) {
   return JSON.stringify([turn, top, stock, [...players].map(([seat, { cards, wins, isReady }]) => [seat, cards, wins, isReady]).sort()]);
 }
 
-/** Resolves when both seats see the same table, and another than `before`. */
+/** Resolves when both seats see the same state of the card table, and it differs from `before`. */
 export function agreement(seats, before) {
   const ends = [];
   return new Promise((resolve, reject) => {
@@ -68,7 +68,7 @@ export class Bots {
   #tasks = [];
   #games = new Set();
 
-  /** `stored` hands out the returning players. */
+  /** Creates the bots. `stored` is an iterator over existing accounts, which are used for returning players. */
   constructor({ cluster, record, stored, thinkMs }) {
     Object.assign(this, { cluster, record, stored, thinkMs });
     /** Visitors who have left, for the operator to erase. */
@@ -80,7 +80,7 @@ export class Bots {
     this.#tasks.push(this.#admitVisitors(random.fork("visitors"), visitsPerSecond));
   }
 
-  /** Lets the rounds and visits end. */
+  /** Stops starting new rounds and visits, and waits for the current ones to end. */
   async finish() {
     this.#isOpen = false;
     while (this.#tasks.length > 0) await this.#tasks.pop();

@@ -18,7 +18,10 @@ const client = await loadClient();
 
 export const { CallRefused, sync } = client;
 
-/** `guest` resolves with the tokens. The sign-in is over when the session answers, and only then does the client know the other nodes. */
+/**
+ * Signs in as a guest, and waits until the session answers. `guest` resolves earlier, with the tokens, when the client does not know the
+ * other nodes yet.
+ */
 export async function signIn(game, device) {
   await game.guest(undefined, { device });
   await game.ping();

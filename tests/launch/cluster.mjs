@@ -3,12 +3,15 @@
 import { loopbackNetwork, onHost } from "../rig/addresses.mjs";
 import { Cluster } from "../rig/cluster.mjs";
 
-/** The first upgraded node migrates before it is ready. */
+/** The timeout for a node's start. It is long because the first upgraded node migrates the database before it is ready. */
 const START_MS = 1_200_000;
 const BALANCER_MS = 250;
 
 export class CardsCluster extends Cluster {
-  /** The other fields are those of a node's setup. */
+  /**
+   * Creates a cluster of `size` nodes on `database` that sends its webhooks to `webhooks`. The other fields are passed on as the nodes'
+   * setup.
+   */
   constructor({ database, webhooks, size = 3, ...setup }) {
     const network = loopbackNetwork();
     const settings = {

@@ -1,4 +1,4 @@
-// What is done to the cluster, at seeded times: first the upgrade, and then the bad hour.
+// Schedules the launch test's disruptions at seeded times: first the upgrade, and then the "bad hour" of faults.
 
 import { fork } from "node:child_process";
 import { adopt } from "../rig/node.mjs";
@@ -7,15 +7,15 @@ import { buy } from "./bots.mjs";
 import { connect, signIn } from "./client.mjs";
 import { GOLD, MODULE } from "./game.mjs";
 
-/** The purchases that are aimed at the stopped node. */
+/** How many purchases are sent to the node that the test has paused. */
 const PROBES = 4;
-/** A pause ends this long after the cluster is whole again, when the requests that have piled up are answered. */
+/** How long a disruption still counts after the cluster has recovered, so that the piled-up requests are answered. */
 const AFTER_PAUSE_MS = 2000;
-/** A recovery that takes longer is no pause any more, and its requests count. */
+/** The longest recovery that is excused as part of a disruption. Requests after that count towards the results. */
 const RECOVERY_MS = 30_000;
 
 export class Director {
-  /** The counts of the greedy player. */
+  /** The request and session counts that the greedy player reports. */
   greed = { answered: 0, refused: 0, sessions: 0 };
   #greedy;
 
@@ -35,7 +35,10 @@ export class Director {
     }
   }
 
-  /** A publish, a stop and a kill, in a seeded order, each in its third of the time or when the one before is over. */
+  /**
+   * Runs a publish, a node pause and a node kill in a seeded order. Each starts in its own third of the run, or when the previous one is
+   * over.
+   */
   async badHour(random) {
     const { record, options } = this;
     const began = record.now();
@@ -80,8 +83,8 @@ export class Director {
   }
 
   /**
-   * Stops a node, and makes purchases through it that the buyers cannot afford. Their clients repeat them on another node, which refuses.
-   * Then the buyers get the gold, and the node wakes up with the first attempts.
+   * Pauses a node, and sends it purchases that the buyers cannot afford. Their clients retry on another node, which refuses them. Then the
+   * buyers get the gold, and the node resumes with the first attempts still queued.
    */
   async #stop(random) {
     const { cluster, record, options } = this;

@@ -1,4 +1,4 @@
-// What the launch adds to the template `cards`. It is copied into the project, beside shop.ts.
+// The functions that the launch test adds to the template `cards`. This file is copied into the project, beside shop.ts.
 
 import type { Functions, Gates } from "rookery";
 import { checked, EDITION } from "./edition.ts";
@@ -9,12 +9,12 @@ export const functions = {
   wear: (ctx, back: unknown) => shop.wear(ctx, checked(back)),
   edition: () => EDITION,
 
-  /** A purchase that only the floor of the counter guards. The ledger has its order as the reason. */
+  /** A purchase of 100 gold, guarded only by the counter's lower bound. `order` is recorded as the reason in the ledger. */
   pack(ctx, order: string) {
     ctx.commit.add(ctx.player.id, "gold", -100, { reason: order });
   },
 
-  /** Computes for some tens of milliseconds. */
+  /** A deliberately slow function, which computes for some tens of milliseconds. */
   ponder() {
     let hands = Array.from({ length: 500 }, (_, seat) => ({ seat, cards: ["8S", "QH"] }));
     for (let turn = 0; turn < 20; turn++) hands = JSON.parse(JSON.stringify(hands));

@@ -15,7 +15,10 @@ const WITH_ZOD = `import { z } from "zod";
 const Back = z.enum(["red", "blue", "plum", "night"]);
 export const checked = (back) => Back.parse(back);`;
 
-/** The short form has no zod, and leaves its scripts to the interpreter: three nodes on busy cores compile one for half a minute. */
+/**
+ * Builds both editions of the game. With `isShort` it leaves out zod and keeps the scripts interpreted, because three nodes on busy cores
+ * take half a minute to compile one.
+ */
 export async function buildGame(dir, { released, binary, isShort, durability = "stored" }) {
   const project = join(dir, MODULE);
   const run = (program, ...words) => promisify(execFile)(program, words, { cwd: dir, env: environment() });

@@ -1,10 +1,11 @@
-// Decides from the record, the database's books and the webhooks whether a seed has passed. It is pure, and judge.test.mjs fails each check.
+// Decides whether a seed has passed, from the recorded requests, the database's contents and the webhooks. It is pure, and judge.test.mjs
+// shows that each check can fail.
 
 import { GOLD } from "./game.mjs";
 
 export const SUCCESS_MIN = 0.999;
 export const SLOWER_MAX = 3;
-/** The spans in which requests may fail or wait. */
+/** The kinds of disruption during which requests may fail or wait. */
 const PAUSES = ["stop", "kill"];
 
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
@@ -20,15 +21,18 @@ export function groupBy(items, keyOf) {
   return groups;
 }
 
-/** The time within which this share of the requests was over. */
+/** Returns the request duration at the quantile `share`, from 0 to 1. */
 export function percentile(requests, share) {
   return requests.map(({ from, to }) => to - from).sort((a, b) => a - b)[Math.ceil(requests.length * share) - 1] ?? 0;
 }
 
-/** The operator's requests must succeed too, but the quiet time has none to compare their times with. */
+/**
+ * Whether a request was a player's and not the operator's. Only those are timed, because the quiet phase has no operator requests to
+ * compare with. The operator's must still succeed.
+ */
 export const isPlayers = ({ kind }) => !kind.startsWith("operator");
 
-/** Says of each request what was going on, and works out the figures that have limits. */
+/** Labels each request with the disruptions that it overlapped, and computes the success rate and latencies that have limits. */
 export function measure({ requests, spans }) {
   const [quietSpan, launch] = ["quiet", "launch"].map((name) => spans.find(({ what }) => what === name));
   const quiet = quietSpan ? requests.filter(({ from, to }) => from >= quietSpan.from && to <= quietSpan.to) : [];
@@ -68,7 +72,7 @@ export function* totals(record, { totals, uneven, lines, erased, filledGold }) {
   if (totals.scores !== totals.counted) yield ["books", `the ranks count ${totals.counted} scores of ${totals.scores}`];
 }
 
-/** Every line of the ledger that is no prize has its cause in the record, and every cause has its line. */
+/** Checks that every ledger line other than a prize has a recorded cause, and that every recorded cause has its line. Yields the faults. */
 export function* payments(record, { lines, backs }) {
   const isKept = ({ player }) => !record.erased[player];
   const unexplained = groupBy(
@@ -101,7 +105,7 @@ export function* payments(record, { lines, backs }) {
   }
 }
 
-/** Each round that the players saw end has one prize, one win on the board and one webhook. */
+/** Checks that each round that the players saw end has exactly one prize, one leaderboard win and one webhook. Yields the faults. */
 export function* prizes(record, { lines, wins, jobs }, webhooks) {
   const won = lines.filter(({ reason }) => reason === "won");
   for (const { owner, amount } of won) if (amount !== GOLD.won) yield ["prize", `${owner} has won ${amount} gold in a round`];
@@ -148,7 +152,7 @@ function* erasures(record, { erased, remains }) {
   for (const { player, table } of remains) if (record.erased[player]?.isDone) yield ["erasure", `${player} is still in ${table}`];
 }
 
-/** A run in which nothing happened would pass every other check. */
+/** Checks that the run exercised each scenario, because a run in which nothing happened would pass every other check. Yields the faults. */
 function* coverage(record, { lines }, webhooks) {
   const answered = (order, wanted) => record.purchases.some(({ reason, answer }) => reason.startsWith(order) && answer === wanted);
   const seen = {
@@ -165,7 +169,7 @@ function* coverage(record, { lines }, webhooks) {
   for (const [text, isSeen] of Object.entries(seen)) if (!isSeen) yield ["run", text];
 }
 
-/** Returns what is wrong, as `{ check, text }`. Without `isTimed` the share of successes and the times are not judged. */
+/** Runs all checks, and returns the faults as `{ check, text }`. Without `isTimed`, the success rate and the latencies are not checked. */
 export function judge({ record, books, webhooks, isTimed }) {
   const checks = [totals, payments, prizes, matches, erasures, coverage, ...(isTimed ? [service] : [])];
   return [...record.faults, ...checks.flatMap((check) => [...check(record, books, webhooks)]).map(([check, text]) => ({ check, text }))];

@@ -1,4 +1,4 @@
-// Each check of judge.mjs fails on a run that has its fault, and on nothing else.
+// Tests that each check of judge.mjs fails on a run with its fault, and on no other run.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,10 @@ const many = (count, request) => Array.from({ length: count }, () => ({ kind: "m
 const roundWon = JSON.stringify({ type: "round.won", data: { winner: "ana" } });
 const matchEnded = JSON.stringify({ type: "match.ended", data: { match: "m" } });
 
-/** Ana has won a round and bought a back. Ben's first purchase was refused. Cy was erased. */
+/**
+ * Returns the data of a run that passes all checks. Ana has won a round and bought a card back. Ben's first purchase was refused. Cy was
+ * erased.
+ */
 const goodRun = () => ({
   isTimed: true,
   webhooks: { w1: [roundWon, roundWon], w2: [matchEnded] },

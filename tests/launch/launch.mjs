@@ -19,7 +19,10 @@ process.on("SIGINT", () => process.exit(130)).on("SIGTERM", () => process.exit(1
 const logs = options.logs ?? mkdtempSync(join(tmpdir(), "rookery-launch-logs."));
 const say = (text) => console.error(`${(performance.now() / 1000).toFixed(0).padStart(5)} s  ${text}`);
 
-/** A released node makes the tables and takes the first edition, and fill.sql adds the players. */
+/**
+ * Fills the template database. A node of the last release creates the tables and gets the game's first edition, and then fill.sql adds the
+ * players.
+ */
 async function fill(template, game) {
   const place = { dir: join(dir, "fill"), logs: join(logs, "fill"), config: game.config, compiled: { engines: SHARED_CODE.engines } };
   // Nothing is played, so no webhook is sent.

@@ -1,4 +1,4 @@
-// The operator, who pages through the routes that the console reads, and erases players.
+// The launch test's simulated operator, who pages through the routes that the console reads, and erases players.
 
 import { sleep } from "../rig/waiting.mjs";
 import { MODULE } from "./game.mjs";
@@ -30,7 +30,9 @@ export class Operator {
     return Promise.all(this.#tasks);
   }
 
-  /** A node that has left under a request is no answer of the cluster: another one is asked. */
+  /**
+   * Sends and records an operator's request. If it fails because its node has left the cluster meanwhile, it is retried on another node.
+   */
   #ask(kind, random, method, path) {
     return this.record.request(`operator: ${kind}`, async () => {
       const node = this.cluster.any(random);

@@ -4,7 +4,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
-/** Each number's default, its value in the short form, and its range. */
+/** For each numeric option: its default, its value with `--short`, its minimum and its maximum. */
 const NUMBERS = {
   scale: [1, 0.002, 0.001, 10],
   seconds: [60, 1, 1, 3000],
@@ -30,7 +30,7 @@ function program(option, path) {
   return refuse(`--${option}: ${path} is no program`);
 }
 
-/** With `--check` it only refuses wrong options, before anything is built. */
+/** Parses and validates the command line. With `--check` the program only validates the options, before anything is built. */
 export function readOptions() {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = typed("string", ["seed", "seeds", "binary", "released", "logs", ...Object.keys(NUMBERS)]);

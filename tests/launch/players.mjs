@@ -1,8 +1,11 @@
-// The players of fill.sql, as the bots and the audit know them.
+// The players that fill.sql creates, as the bots and the audit need them.
 
 import { createHash } from "node:crypto";
 
-/** Above any number of players here, and prime: multiples of it visit each player once. */
+/**
+ * The step between the stored players that are handed out. It is a prime above any number of players here, so its multiples visit each
+ * player once.
+ */
 const STRIDE = 15_485_863;
 
 export const goldOf = (number) => 10 + (number % 5) * 20;
@@ -12,7 +15,7 @@ export function storedPlayer(number) {
   return { id, device: `device-of-player-${number}`, gold: goldOf(number) };
 }
 
-/** Hands out each stored player at most once, so that nobody is erased who plays. */
+/** Yields each stored player at most once, so that no active player is erased. */
 export function* storedPlayers(count, random) {
   let number = random.below(count);
   for (let left = count; left > 0; left--) {

@@ -1,4 +1,4 @@
-// Seeded chance. Each actor has a stream of its own, so that its draws do not depend on the timing of the others.
+// Seeded random numbers. Each actor has its own stream, so that its draws do not depend on the timing of the others.
 
 import { createHash } from "node:crypto";
 

@@ -1,4 +1,4 @@
-// The studio's receiver of webhooks. It fails some first attempts, so that there are repeats to compare.
+// A mock of the studio's webhook receiver. It fails some first attempts, so that there are retries to compare.
 
 import { EventEmitter, once } from "node:events";
 import { createServer } from "node:http";
@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 
 const FAILS_EVERY = 10;
 
-/** Emits each attempt under the type of its event, with its data. */
+/** A mock webhook receiver. For each delivery attempt it emits an event named after the webhook's type, with the webhook's data. */
 export class Receiver extends EventEmitter {
   /** The bodies of all attempts, by `webhook-id`. */
   bodies = {};

@@ -1,28 +1,31 @@
-// What the players and the operator have asked and heard, and what was going on meanwhile. It judges nothing: judge.mjs does.
+// Records the requests and answers of the players and the operator, and the disruptions at the time. It checks nothing: judge.mjs does.
 
 import { inTime, sleep } from "../rig/waiting.mjs";
 
-/** Longer than the client's own 40 s. */
+/** The timeout of a recorded request. It is longer than the client's own 40 s. */
 const ANSWER_MS = 60_000;
-/** What docs/reference/operating.md tells a client to repeat during a drain. */
+/** The error codes that docs/reference/operating.md tells a client to retry during a drain. */
 const REPEATED = ["draining", "unavailable"];
 
 export class Record {
-  /** `{ kind, from, to, error?, message? }`, with times in milliseconds since the start. */
+  /** All recorded requests, as `{ kind, from, to, error?, message? }`, with times in milliseconds since the start. */
   requests = [];
-  /** `{ what, from, to }` */
+  /** The run's phases and disruptions, as `{ what, from, to }`. */
   spans = [];
-  /** By id: `{ wins, isUnsure, losses }`. `wins` is by player. After a reset or an abandoned round they are unsure. */
+  /**
+   * What the players saw of each match, by id: `{ wins, isUnsure, losses }`. `wins` counts rounds by player, and `isUnsure` marks them
+   * uncertain after a reset or an abandoned round. `losses` lists signs that the match was lost.
+   */
   matches = {};
-  /** `{ player, reason, price, answer }`. The answer is `bought`, `refused` or `unknown`. */
+  /** All attempted purchases, as `{ player, reason, price, answer }`. The answer is `bought`, `refused` or `unknown`. */
   purchases = [];
-  /** `{ player, amount }`, by the operator. */
+  /** The gold that the operator has credited to players, as `{ player, amount }`. */
   credits = [];
-  /** The players whose accounts were opened. */
+  /** The players whose accounts were created during the run. */
   newcomers = [];
-  /** By id: `{ gold, isDone }`, where `gold` is what fill.sql gave them. */
+  /** The players that the operator erases, by id: `{ gold, isDone }`, where `gold` is what fill.sql gave them. */
   erased = {};
-  /** `{ check, text }`: what an actor has seen to be wrong. */
+  /** The faults that the actors themselves have noticed, as `{ check, text }`. */
   faults = [];
   #began = performance.now();
 
@@ -44,7 +47,7 @@ export class Record {
     }
   }
 
-  /** Notes a request with its time. An error that it throws has `isNoted`. */
+  /** Runs a request, and records its times and outcome. An error that it throws is marked with `isNoted`. */
   async request(kind, work) {
     const request = { kind, from: this.now() };
     const meetsDrain = () => this.spans.some(({ what, to }) => what === "drain" && to > request.from);
@@ -69,7 +72,10 @@ export class Record {
     }
   }
 
-  /** Runs an actor's errand, which ends at its first failed request. Any other exception fails the run. */
+  /**
+   * Runs one task of an actor, which ends at its first failed request, and returns whether it succeeded. Any other exception fails the
+   * run.
+   */
   async errand(work) {
     try {
       await work();

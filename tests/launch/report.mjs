@@ -26,7 +26,7 @@ export function verdict(faults) {
   return faults.length > 0 ? `FAILED: ${[...new Set(faults.map(({ check }) => check))].join(", ")}` : "ok";
 }
 
-/** The first faults of each check. scripts/test repeats the lines that begin with FAIL at the end of its output. */
+/** Formats the first few faults of each check as lines that begin with FAIL. scripts/test repeats such lines at the end of its output. */
 export function faultLines(faults) {
   return [...groupBy(faults, ({ check }) => check)].flatMap(([check, found]) => [
     ...found.slice(0, FAULTS_SHOWN).map(({ text }) => `FAIL ${check}: ${text}`),

@@ -1,4 +1,5 @@
-// One seed, on its own copy of the database. The seed fixes the schedule and what the players want, but not the nodes' timing.
+// Runs one seed of the launch test on its own copy of the database. The seed fixes the schedule and the players' actions, but not the
+// nodes' timing.
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +18,7 @@ import { Random } from "./random.mjs";
 import { Receiver } from "./receiver.mjs";
 import { Record } from "./record.mjs";
 
-/** The time for the last rounds, and again for their prizes and webhooks. */
+/** How long to wait for the last rounds to end, and again for their prizes and webhooks. */
 const WIND_DOWN_MS = 120_000;
 const LAG_EVERY_MS = 10;
 

@@ -1,4 +1,4 @@
-// Each block of code is checked by the means that its language has. Those in TypeScript and JavaScript are left to scripts.mjs.
+// Checks each code block of the manual in a way that suits its language. scripts.mjs checks those in TypeScript and JavaScript.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -31,7 +31,8 @@ function excerptFault(text, file) {
 }
 
 /**
- * An example may lack keys, and name files that are not here. The binary names the file only in faults of what it does hold.
+ * Returns the errors that `rookery config check` finds in an example. Only errors that name the example's file count, since an example may
+ * lack keys or refer to missing files.
  * @param {string} text @param {string} binary @param {string} folder @returns {string | undefined}
  */
 function configurationFault(text, binary, folder) {

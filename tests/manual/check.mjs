@@ -39,7 +39,7 @@ const complain = (page, line, message) => {
   console.log(`FAIL  ${page.path}:${line}: ${message}`);
 };
 
-/** A check that finds nothing to check is broken. @param {string} what @param {number[]} counts */
+/** Prints how many items a check covered, and complains if that is suspiciously few. @param {string} what @param {number[]} counts */
 function report(what, counts) {
   const sum = counts.reduce((sum, count) => sum + count, 0);
   console.log(`checked ${sum} ${what}`);

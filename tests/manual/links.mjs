@@ -1,4 +1,4 @@
-// Links between pages lead somewhere, and the files and pages that others name exist.
+// Checks that links between pages resolve, and that the files and pages named in texts exist.
 
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -31,7 +31,7 @@ function fault(file, fragment) {
   if (fragment && file.endsWith(".md") && !anchors(file).has(fragment)) return "no such heading";
 }
 
-/** Returns how many links it has followed. @param {Page} page @param {Complain} complain @returns {number} */
+/** Checks a page's relative links, and returns their number. @param {Page} page @param {Complain} complain @returns {number} */
 export function checkLinks(page, complain) {
   const links = [...page.prose.matchAll(/\]\(([^) ]+)/g)].filter(([, link]) => !/^(\w+:\/\/|mailto:)/.test(link));
   for (const { 1: link, index } of links) {
@@ -42,7 +42,10 @@ export function checkLinks(page, complain) {
   return links.length;
 }
 
-/** Messages, templates and comments name pages by their paths. @param {string} file @param {Complain} complain @returns {number} */
+/**
+ * Checks that the pages that a file's messages, templates or comments name by path exist. @param {string} file @param {Complain} complain
+ * @returns {number}
+ */
 export function checkPagesNamedIn(file, complain) {
   const prose = readFileSync(file, "utf8");
   const named = [...prose.matchAll(/(?<![\w/])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)];
@@ -54,7 +57,7 @@ export function checkPagesNamedIn(file, complain) {
 }
 
 /**
- * A map of the code names a file or folder by its path, or by the end of it: `owner/room.rs`.
+ * Checks that the files and folders that a page names exist. A name is a path or the end of one, such as `owner/room.rs`.
  * @param {Page} page @param {string[]} files @param {Complain} complain @returns {number}
  */
 export function checkFilesNamedIn(page, files, complain) {

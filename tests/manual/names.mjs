@@ -1,5 +1,5 @@
-// The commands, flags, keys, variables, routes, metrics and members that a page names exist.
-// Commands, keys and metrics are read from their reference pages, which other tests hold equal to the binary.
+// Checks that the commands, flags, keys, variables, routes, metrics and members that a page names exist.
+// Commands, keys and metrics are read from their reference pages, which other tests keep in sync with the binary.
 
 import { existsSync, readFileSync } from "node:fs";
 import { inlineCode } from "./page.mjs";
@@ -24,7 +24,9 @@ function readCommands() {
   return commands;
 }
 
-/** Whether `parts` are the first parts of `pattern`, in which `<name>` and `{id}` stand for any. @param {string[]} parts @param {string[]} pattern */
+/**
+ * Whether `parts` is a prefix of `pattern`, in which `<name>` and `{id}` match any part. @param {string[]} parts @param {string[]} pattern
+ */
 const begins = (parts, pattern) =>
   parts.length <= pattern.length &&
   parts.every((part, index) => part === pattern[index] || /^[<{]/.test(pattern[index]) || /[*…]/.test(part));
@@ -54,7 +56,10 @@ export class Names {
     this.#members = new Set(all(/^(wasm-sdk\/typescript\/sdk|clients\/typescript\/src|clients\/rust\/src|wasm-sdk\/src)\//).match(/\w+/g));
   }
 
-  /** Returns how many lines and spans it has read. @param {import("./page.mjs").Page} page @param {import("./page.mjs").Complain} complain */
+  /**
+   * Checks the names in a page's shell lines and inline code, and returns how many lines and spans it has read. @param
+   * {import("./page.mjs").Page} page @param {import("./page.mjs").Complain} complain
+   */
   check(page, complain) {
     const typed = page.blocks.filter(({ language }) => ["sh", "powershell"].includes(language));
     const lines = typed.flatMap(({ text, line }) => [...text.replaceAll("\\\n", " ").matchAll(/.+/g)].map(([text]) => ({ text, line })));

@@ -13,7 +13,7 @@ import path from "node:path";
 const MODULES = path.join(import.meta.dirname, "../../docs/site/node_modules");
 const TSC = path.join(import.meta.dirname, "../../clients/typescript/node_modules/.bin/tsc");
 
-/** What a fragment may use without declaring it. A whole file may not. */
+/** Declarations that a code fragment in the manual may use without declaring them. A block that is a whole file may not. */
 const GIVEN = {
   game: 'declare const game: import("@rookery/client").Rookery;',
   match: 'declare const match: import("@rookery/client").Match<any>;',
@@ -68,7 +68,7 @@ function writeProject(page, root, origins) {
 }
 
 /**
- * Returns how many blocks it has checked.
+ * Type-checks the pages' script blocks and runs their tests. Returns how many blocks it has checked.
  * @param {Page[]} pages @param {string} binary @param {string} root an empty folder @param {import("./page.mjs").Complain} complain
  */
 export function checkScripts(pages, binary, root, complain) {

@@ -1,4 +1,4 @@
-// Reads the built site in a browser: its search, its dark mode, and its pages on a desktop and on a phone.
+// Tests the built site in a browser: its search, its dark mode, and its pages on a desktop and on a phone.
 //
 //     node tests/manual/site.mjs SITE_DIR - OUT_DIR
 

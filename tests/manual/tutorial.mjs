@@ -46,7 +46,7 @@ async function follow(stage) {
 }
 
 /**
- * Each chapter builds on the one before, so a reader stops at the first failure.
+ * Checks the tutorial's chapters in order. It stops at the first failure, since each chapter builds on the one before.
  * @param {Stage} stage
  * @param {Reader} reader
  * @param {string[]} names
@@ -65,7 +65,7 @@ async function readThrough(stage, reader, names) {
 }
 
 /**
- * Makes a check that names its page, and returns whether it has passed.
+ * Runs `body` as a check labelled with the tutorial page and `claim`, and returns whether it has passed.
  * @param {Stage} stage
  * @param {string} name
  * @param {string} claim

@@ -1,4 +1,4 @@
-// All cases, by names such as `platforms/swarm`.
+// Collects all network test cases under names such as `platforms/swarm`.
 
 import { addresses } from "./cases/addresses.mjs";
 import { mistakes } from "./cases/mistakes.mjs";
@@ -15,7 +15,7 @@ export const CASES = new Map(
   ),
 );
 
-/** The short form has each platform, and the cases of each other group that differ most. */
+/** The cases of a short run: each platform, and the most distinct cases of each other group. */
 export const SHORT = [
   "addresses/all-change",
   "addresses/own-name-on-loopback",

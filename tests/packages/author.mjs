@@ -1,4 +1,4 @@
-// Somebody with a new home directory, Node.js and a shell, and no other program.
+// Simulates a game author with a new home directory, Node.js and a shell, and no other program.
 
 import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -39,7 +39,7 @@ export class Author {
     return job.output;
   }
 
-  /** Returns the number of the line. */
+  /** Replaces `old` with `replacement` in a file of the home directory, and returns the number of the changed line. */
   edit(file, old, replacement) {
     const text = readFileSync(path.join(this.home, file), "utf8");
     expect(text.includes(old), `${file} has no ${old}`);

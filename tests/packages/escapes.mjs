@@ -1,4 +1,4 @@
-// Paths that try to leave a page's folder, or to reach what is hidden in it. The same table runs on every system.
+// Tests request paths that try to leave a page's folder, or to reach hidden files in it. The same table runs on every system.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
@@ -7,7 +7,7 @@ import { expect } from "../rig/waiting.mjs";
 
 const SECRET = "do not serve this";
 
-/** What is planted, relative to the folder. The first is beside it. */
+/** The files that the test creates and that must not be served, relative to the page's folder. The first is outside it. */
 const HIDDEN = ["../secret.txt", ".env", ".git/config", "art/.keys.json"];
 const PUBLIC = ["art/a b ü.txt", "art/a~1.txt", "console.txt"];
 
@@ -39,7 +39,7 @@ const WITHIN = [
   "art%5c..%5c.git%5cconfig",
 ];
 const SHORT = ["ENV~1", "env~1", "GIT~1/config", "art/KEYS~1.JSO"];
-/** Other spellings of a public file, which get past rules that go by its name. */
+/** Alternative spellings of a public file's path, which could bypass rules that match on its name. */
 const RESPELT = [
   "console.txt.",
   "console.txt%20",
@@ -58,7 +58,7 @@ export function plant(folder) {
   }
 }
 
-/** `fetch` would resolve dots and backslashes before it sends a path. */
+/** Requests a path exactly as given. `fetch` would normalize dots and backslashes before sending it. */
 function ask(port, asked) {
   return new Promise((resolve, reject) => {
     const request = get({ host: "127.0.0.1", port, path: `/${asked}`, agent: false, timeout: 10000 }, async (response) =>
@@ -69,8 +69,8 @@ function ask(port, asked) {
 }
 
 /**
- * Asks the server of a planted folder, and returns how many paths were refused. `folder` is as the server's system spells it, and
- * `shortNames` are further paths that this system has for hidden files.
+ * Sends the escape attempts to the server of a prepared folder, and returns how many paths were refused. `folder` is as the server's
+ * system spells it, and `shortNames` are further paths that this system has for hidden files.
  */
 export async function tryEscapes(port, folder, shortNames = []) {
   for (const file of PUBLIC) {

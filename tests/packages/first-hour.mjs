@@ -1,4 +1,4 @@
-// From the npm packages alone to a game in two windows, and what an author does next. Times are printed, not judged.
+// Tests an author's first hour: from the npm packages alone to a game in two windows, and the next steps. Times are only printed.
 // Usage: node first-hour.mjs DIR_OF_PACKAGES EMPTY_DIR OUT_DIR
 
 import { readdirSync, readFileSync, rmSync } from "node:fs";

@@ -11,7 +11,7 @@ import { eventually, expect } from "../rig/waiting.mjs";
 import { plant, tryEscapes } from "./escapes.mjs";
 import { serveRegistry } from "./registry.mjs";
 
-/** The first command compiles the engine of scripts. */
+/** The timeout of commands. It is long because the first one compiles the script engine. */
 const SLOW_MS = 180000;
 
 const packages = path.resolve(process.argv[2]);

@@ -1,5 +1,5 @@
-// From the .deb and a name to a game over HTTPS and datagrams, which lives through an upgrade and a reboot. scripts/checks/online runs it
-// on the machines of online/machines.
+// Tests going from the .deb and a host name to a game over HTTPS and datagrams, which survives an upgrade and a reboot.
+// scripts/checks/online runs it on the machines of online/machines.
 // Usage: node online.mjs BINARY DIR OUT_DIR
 
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
-// `scripts/release publish` with the workflow's npm, against a mock of the registry and of GitHub's identities. `gh`, `docker` and `dotnet`
-// only note what they are asked. The packages have the names and manifests of real ones, and no contents.
+// Tests `scripts/release publish` with the workflow's npm, against mocks of the registry and of GitHub's identities.
+// `gh`, `docker` and `dotnet` only record their calls. The packages have the names and manifests of real ones, and no contents.
 // Usage: node publishing.mjs PACKAGES NEW_DIR
 
 import assert from "node:assert/strict";
@@ -92,7 +92,10 @@ async function publishesNothing(why, changes) {
   assert.deepEqual([asked, registry.packages.size], ["", 0]);
 }
 
-/** Returns what the other programs were asked. @param {object} tags @returns {Promise<string>} */
+/**
+ * Publishes, and checks that all packages got these dist-tags. Returns the recorded calls of the mock programs. @param {object} tags
+ * @returns {Promise<string>}
+ */
 async function publishesAll(tags) {
   const { error, asked } = await publish();
   assert.ifError(error);

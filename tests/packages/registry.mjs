@@ -1,11 +1,14 @@
-// A registry of npm on loopback that has the packed files of one directory, and nothing else.
+// An npm registry on loopback that serves only the package tarballs of one directory.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { gunzipSync } from "node:zlib";
 
-/** A tar file has a header of 512 bytes before each file, with its name at 0 and its size at 124. Wine has no `tar`. */
+/**
+ * Extracts package.json from a package tarball. It parses the tar format itself, because Wine has no `tar`. Each file has a 512-byte
+ * header, with its name at 0 and its size at 124.
+ */
 function manifestOf(packed) {
   const tar = gunzipSync(packed);
   for (let at = 0; at < tar.length;) {
@@ -16,7 +19,7 @@ function manifestOf(packed) {
   throw new Error("a package has no package.json");
 }
 
-/** Returns its URL. */
+/** Starts an npm registry on loopback for the packages in `dir`, and returns its URL. */
 export async function serveRegistry(dir) {
   const answers = new Map();
   const server = createServer((request, response) => {

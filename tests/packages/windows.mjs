@@ -1,4 +1,5 @@
-// The package for Windows under Wine, from `npm create` to Chromium, and what moves between it and Linux. `scripts/test windows` runs it.
+// Tests the Windows package under Wine, from `npm create` to Chromium, and what can move between Windows and Linux.
+// `scripts/test windows` runs it.
 // Usage: node windows.mjs DIR_OF_PACKAGES EMPTY_DIR OUT_DIR
 
 import { execFileSync } from "node:child_process";
@@ -102,7 +103,7 @@ async function develop({ stage, check, game, systems, npm, out }) {
   });
 }
 
-/** Wine makes them of a hash, and not as `ENV~1`. */
+/** Returns the 8.3 short names of the hidden files. It asks Wine, which derives them from a hash instead of using names like `ENV~1`. */
 async function shortNames(windows, folder) {
   const short = async (file) => {
     const said = await start(folder, ["winepath", "--short", windows.path(path.join(folder, file))]).succeeds();

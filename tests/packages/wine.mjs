@@ -1,4 +1,4 @@
-// Runs programs of Windows under the Wine of WINEPREFIX: with pipes, or in a terminal that gives them a console.
+// Runs Windows programs under the Wine of WINEPREFIX: with pipes, or in a terminal that gives them a console.
 
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -6,10 +6,10 @@ import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { eventually, expect } from "../rig/waiting.mjs";
 
-/** The first command compiles the engine of scripts. */
+/** The timeout of commands. It is long because the first one compiles the script engine. */
 export const SLOW_MS = 180000;
 
-/** Wine's drive Z: is the root. */
+/** Converts a Linux path to its Windows form under Wine, where drive Z: is the root. */
 export const onWindows = (path) => `Z:${path.replaceAll("/", "\\")}`;
 
 /** Starts a program of this machine. `raw` is all that it has written, and `output` the same without a terminal's escapes. */
@@ -37,8 +37,8 @@ export function start(cwd, [program, ...words], env = {}) {
 }
 
 /**
- * Starts a command of Windows in a terminal, where `pressCtrlC` reaches every process of its console. It stays open a little
- * longer, since cmd returns at Ctrl-C before what it has started.
+ * Starts a Windows command in a terminal, where `pressCtrlC` reaches every process of its console. The terminal stays open a little
+ * longer, since on Ctrl-C cmd exits before the programs that it started.
  */
 export function inTerminal(cwd, command, env) {
   const quoted = command.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");

@@ -1,4 +1,4 @@
-// Where a node listens. Each address is `host:port`.
+// Helpers that choose the addresses on which test nodes listen. Each address is `host:port`.
 
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
@@ -7,16 +7,16 @@ import { createServer } from "node:net";
 /** @typedef {{ client: string, peer: string, ops: string }} Addresses */
 
 /**
- * Ports that the node draws at its first start. They are unknown until it is ready.
+ * Addresses with port 0, so that the node gets free ports at its first start. They are unknown until it is ready.
  * @type {Addresses}
  */
 export const ANY_PORTS = { client: "127.0.0.1:0", peer: "127.0.0.1:0", ops: "127.0.0.1:0" };
 
-/** Draws three bytes of an address on loopback. */
+/** Returns the first three bytes of a random loopback address, such as `127.80.12`. */
 export const loopbackNetwork = () => `127.${randomInt(64, 255)}.${randomInt(256)}`;
 
 /**
- * Fixed ports of a host that the node has to itself. Long runs need these: a drawn port can be taken while its node restarts.
+ * Returns fixed ports on a host that only this node uses. Long runs need these: a random port can be taken while its node restarts.
  * @param {string} host
  * @returns {Addresses}
  */
@@ -38,7 +38,7 @@ export async function freePorts(count) {
 export const freePort = async () => Number((await freePorts(1))[0]);
 
 /**
- * Splits an IPv4 address, as `connect` takes it.
+ * Splits an IPv4 `host:port` address into the options that `connect` takes.
  * @param {string} address
  * @returns {{ host: string, port: number }}
  */

@@ -1,4 +1,4 @@
-// Nodes that share a secret and a database, and are each other's seeds.
+// A test cluster: nodes that share a secret and a database, and are each other's seeds.
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ export class Cluster {
   }
 
   /**
-   * Makes three nodes on 127.0.0.1, which leave matches where a test puts them. None runs yet.
+   * Makes three nodes on 127.0.0.1 that do not rebalance matches, so those stay where a test puts them. None runs yet.
    * @param {import("./node.mjs").Setup} setup
    */
   static async ofThree(setup) {
@@ -36,7 +36,7 @@ export class Cluster {
   }
 
   /**
-   * Starts three such nodes.
+   * Creates a cluster of three nodes with `ofThree`, and starts it.
    * @param {import("./node.mjs").Setup} setup
    */
   static async startThree(setup) {
@@ -45,7 +45,7 @@ export class Cluster {
 
   /**
    * Starts these nodes, or else all that do not run. Then it waits until the listed nodes see each other, and no others.
-   * @param {Node[]} [nodes] Without them a node that has crashed is an error, which a new start would hide.
+   * @param {Node[]} [nodes] If omitted, a crashed node causes an error, because restarting it would hide the crash.
    */
   async start(nodes) {
     const [crash] = this.nodes.flatMap(({ crashes }) => crashes);

@@ -1,4 +1,4 @@
-// One `rookery node` as a child process, with its faults and its operators' HTTP. The faults have the names of the Rust tests.
+// Runs one `rookery node` as a child process, injects faults, and calls its operators' API. Faults are named as in the Rust tests.
 // A node never outlives this process. Tests of what users type, such as `rookery dev`, start their commands themselves.
 
 import { spawn } from "node:child_process";
@@ -28,7 +28,7 @@ import { sleep, waiter } from "./waiting.mjs";
  */
 
 /**
- * The engines of scripts that the commands have compiled for this user, and the modules of a short run of `scripts/test`.
+ * Caches of compiled code that test nodes share: this user's script engines, and the modules of a short run of `scripts/test`.
  * Only this build may use these modules, because each build rewrites a module before it compiles it.
  * @type {Compiled}
  */
@@ -46,7 +46,7 @@ process.on("exit", () => {
 });
 
 /**
- * Has a child process end with this one.
+ * Registers a child process to be killed when this process exits.
  * @param {ChildProcess} child
  */
 export function adopt(child) {
@@ -72,7 +72,7 @@ export class Node {
   #child;
 
   /**
-   * The node does not run yet.
+   * Creates a node without starting it.
    * @param {string} name
    * @param {Setup} setup
    * @param {import("./addresses.mjs").Addresses} [addresses]
@@ -93,7 +93,7 @@ export class Node {
     return `http://${this.ops}`;
   }
 
-  /** It is `undefined` unless the node runs. */
+  /** The node's process id, or `undefined` if it is not running. */
   get pid() {
     return this.#child?.pid;
   }
@@ -112,7 +112,7 @@ export class Node {
   }
 
   /**
-   * Starts the process, and waits for nothing.
+   * Starts the node's process without waiting until it is ready.
    * @param {string} [binary]
    */
   spawn(binary = this.setup.binary) {
@@ -158,7 +158,7 @@ export class Node {
     this.#child?.kill("SIGSTOP");
   }
 
-  /** Lets a frozen process go on. The caller decides when it is listed again. */
+  /** Resumes a frozen process with SIGCONT. The caller decides when to set `isListed` again. */
   cont() {
     this.#child?.kill("SIGCONT");
   }
@@ -200,7 +200,7 @@ export class Node {
   }
 
   /**
-   * Waits until this node has heard that the other is ready. Before that its clients are not told of it.
+   * Waits until this node sees `other` as ready. Until then, this node does not tell its clients about `other`.
    * @param {Node} other
    */
   async knows(other) {

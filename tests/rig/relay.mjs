@@ -1,4 +1,4 @@
-// Relays on loopback that stand for a distance, a bad connection, a cable that is cut, or a proxy whose target changes.
+// Relays on loopback that simulate latency, a bad connection, a cut cable, or a proxy whose target changes.
 // They run in this process, so they stall while it blocks, as in `execFileSync`. Only open connections keep it alive.
 
 import { createSocket } from "node:dgram";
@@ -12,16 +12,16 @@ import { split } from "./addresses.mjs";
 /**
  * What a relay does to its traffic. Each field may change at any time.
  * @typedef {object} Link
- * @property {number} [rttMs] Each direction takes half of it.
- * @property {number} [jitterMs] Each direction takes up to so much longer, at random.
+ * @property {number} [rttMs] The round-trip time. Each direction takes half of it.
+ * @property {number} [jitterMs] Each direction takes up to this much longer, at random.
  * @property {number} [loss] The share of datagrams that is dropped, from 0 to 1. TCP loses nothing.
- * @property {boolean} [isCut] Datagrams are dropped. What TCP sends arrives after the cut, as if it were repeated.
+ * @property {boolean} [isCut] Datagrams are dropped. What TCP sends arrives after the cut, as if retransmitted.
  */
 
 /** @typedef {{ host?: string, port?: number }} Place Where a relay listens; a free port of 127.0.0.1 by default. */
 
 const MEND_CHECK_MS = 50;
-/** With so many chunks on their way the sender has to wait, as with a full window. */
+/** The most chunks in flight in one direction. Beyond this the sender has to wait, as with a full TCP window. */
 const CHUNKS_MAX = 256;
 
 /** @param {Link} link */
@@ -88,7 +88,8 @@ export class Relay {
   }
 
   /**
-   * No handshake passes a cut, so the target must not see this connection. It is silent, and ends with the cut.
+   * Holds a connection that was opened during a cut, and closes it when the cut ends. No handshake would pass, so the target never sees
+   * it.
    * @param {Socket} client
    */
   #ignore(client) {

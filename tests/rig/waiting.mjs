@@ -1,4 +1,4 @@
-// Checks, and waits that have a deadline. A test waits for what it expects, and not for a fixed time.
+// Assertions and polling waits with a deadline, so that a test waits for what it expects instead of a fixed time.
 
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -11,8 +11,8 @@ export { sleep };
  */
 
 /**
- * Makes a wait with this usual deadline and this pause between two tries. An exception of `ask` ends the wait, unless `skipsErrors`
- * counts it as no answer.
+ * Creates a polling wait function with this default deadline and this interval between tries. An exception of `ask` ends the wait, unless
+ * `skipsErrors` counts it as no answer.
  * @param {{ withinMs: number, everyMs: number, skipsErrors?: boolean }} patience
  * @returns {Wait}
  */
@@ -33,10 +33,10 @@ export function waiter({ withinMs: usualMs, everyMs, skipsErrors = false }) {
   };
 }
 
-/** The wait for a running system, in which an exception is a failure. */
+/** Polls until a condition holds, for up to 10 s by default. It is for a running system, so an exception fails the wait. */
 export const eventually = waiter({ withinMs: 10_000, everyMs: 50 });
 
-/** The wait for servers that start or recover, and whose requests fail until then. */
+/** Polls until a condition holds, for up to 120 s by default, ignoring exceptions. It is for servers that are starting or recovering. */
 export const until = waiter({ withinMs: 120_000, everyMs: 200, skipsErrors: true });
 
 /**

@@ -1,4 +1,4 @@
-// A WebAssembly module of any size, which stands in for an engine's. Its function `answer` returns 42.
+// Generates a WebAssembly module of any size, as a stand-in for a game engine's. Its function `answer` returns 42.
 
 const CODE = "0061736d010000000105016000017f03020100070a0106616e7377657200000a06010400412a0b";
 const WORD_BYTES = 6;

@@ -1,8 +1,8 @@
-//! What a cluster test is written in: nodes that are real processes of the real binary, clients that speak the contract over
-//! real sockets, and the operators' HTTP.
+//! The harness of the cluster tests: nodes that are real processes of the real binary, clients that speak the protocol over real sockets,
+//! and the operators' HTTP API.
 //!
-//! It knows no part of the server but its outward contract. Nodes are ended by their process id when they are dropped, and a
-//! test that fails prints what its nodes logged.
+//! It uses only the server's public interfaces. Nodes are killed by their process id when they are dropped, and a failing test prints their
+//! logs.
 
 mod binary;
 mod client;

@@ -1,3 +1,3 @@
-//! The server as a library of its own tests: a harness that starts real nodes and breaks them.
+//! The harness of the server's integration tests. It starts real nodes and injects faults into them.
 
 pub mod harness;

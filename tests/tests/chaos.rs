@@ -1,6 +1,6 @@
-//! Replicated matches under load while their nodes are killed, stopped, cut off and restarted. The tests assert what players hear, at a size
-//! that suits CI. `scripts/chaos` runs them at full size, and makes a report of the times. `random` has seeded schedules of overlapping
-//! faults, and matches of every kind.
+//! Replicated matches under load while their nodes are killed, stopped, cut off and restarted. The tests assert what players receive, at a
+//! size that suits CI. `scripts/chaos` runs them at full size, and makes a report of the times. `random` has seeded schedules of
+//! overlapping faults, and matches of every kind.
 
 mod chaos {
     mod balance;
@@ -12,6 +12,7 @@ mod chaos {
     mod upkeep;
 }
 
-/// The players share the cores with the nodes, and spent a quarter of their time in the system's allocator.
+/// A faster allocator. The simulated players share the cores with the nodes, and would spend a quarter of their time in the system
+/// allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

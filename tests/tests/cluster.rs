@@ -1,4 +1,4 @@
-//! What the server promises, checked on real processes: each module is one promise.
+//! Tests the server's guarantees on real node processes, with one module for each guarantee.
 
 mod cluster {
     mod addresses;

@@ -1,5 +1,5 @@
-//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no
-//! circle of files grows too large.
+//! Checks the structure of the code: the server's crates form layers, all crates share one set of features, and no import cycle has too
+//! many files.
 
 mod layers {
     pub(crate) mod boxing;
@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 use layers::graph::Graph;
 use toml::Table;
 
-/// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
+/// The crates below `node/`, lowest layer first. Cargo rejects dependency cycles; this order also rejects any upward dependency that could
+/// lead to one.
 const LAYERS: [&str; 26] = [
     "platform",
     "ownership",
@@ -43,7 +44,8 @@ const LAYERS: [&str; 26] = [
     "cli",
 ];
 
-/// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.
+/// The layers whose public async functions must be `#[boxed]`. The executor and the gateway are left out, since they are on the hot path of
+/// a message.
 const BOXED: [&str; 14] = [
     "database",
     "store",
@@ -61,7 +63,7 @@ const BOXED: [&str; 14] = [
     "server",
 ];
 
-/// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.
+/// The most files that one import cycle may have. This allows for a type and the few files that implement its methods.
 const CIRCLE_MAX: usize = 6;
 
 fn path(below_root: &str) -> PathBuf {

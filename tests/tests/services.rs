@@ -1,4 +1,4 @@
-//! What the server promises around matches, checked on real processes: accounts, the backend, chat, queues and the like.
+//! Tests the services around matches on real node processes: accounts, the backend, chat, queues and so on.
 
 mod services {
     mod accounts;

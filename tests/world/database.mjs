@@ -17,9 +17,12 @@ import { buildGames } from "./rig/games.mjs";
 import { readOptions } from "./rig/options.mjs";
 import { say } from "./rig/site.mjs";
 
-/** No CPU time or wait may be longer than the released build's. The tenth is for noise. */
+/**
+ * The largest allowed ratio of this build's CPU time or latency to the released build's. It must not be slower; the extra 10 % allows for
+ * noise.
+ */
 const RATIO_MAX = 1.1;
-/** Two renewals of a node's lease. */
+/** The length of an idle period, which covers two renewals of a node's lease. */
 const IDLE_MS = 5000;
 const PACES = { "one at a time": 1, [`${AT_ONCE} at a time`]: AT_ONCE };
 
@@ -29,7 +32,7 @@ const { matches } = options;
 const builds = { ...(!options.statements && { released: options.released() }), current: options.binary };
 const games = await buildGames({ ...options, binary: builds.released ?? builds.current });
 
-/** By the name of a row: its limit, and each build's samples. */
+/** The results by row name: each row's limit, and each build's samples. */
 const figures = new Map();
 
 function note({ name }, row, value, limit) {

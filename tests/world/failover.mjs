@@ -1,9 +1,9 @@
-// Fails a PostgreSQL over under three nodes, with and without lost writes. docs/internals/chaos.md says what is checked.
+// Tests PostgreSQL failovers under three running nodes, with and without lost writes. docs/internals/chaos.md says what is checked.
 //
 //     scripts/chaos failover [OPTION...]
 //
 //     --only LIST        of these scenarios:
-//                          lag-0.5, lag-5, lag-20   an asynchronous standby that lacks so many seconds is promoted
+//                          lag-0.5, lag-5, lag-20   an asynchronous standby that lags this many seconds is promoted
 //                          lag-pooled               the same with 5 s, behind PgBouncer
 //                          two-primaries            the old primary stays writable, and one node's connections stay there
 //                          two-hosts                the same, and that node's URL names the old primary first

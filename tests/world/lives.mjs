@@ -1,5 +1,5 @@
-// Plays the lives of players on three nodes. At each stage a page reloads, opens twice, aborts or goes offline, or a node is killed or
-// drained, or the game is upgraded. docs/internals/chaos.md says what is checked.
+// Simulates players on three nodes, each from sign-in to the end of a match (called a life). At each stage a page reloads, opens twice,
+// aborts or goes offline, or a node is killed or drained, or the game is upgraded. docs/internals/chaos.md says what is checked.
 //
 //     scripts/chaos lives --seed N | --seeds A..B [OPTION...]
 //

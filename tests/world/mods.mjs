@@ -20,7 +20,10 @@ const modules = await buildModules(options);
 
 const rows = [];
 const shown = (number) => (typeof number === "number" ? number.toFixed(number < 100 && number % 1 ? 2 : 0) : (number ?? ""));
-/** With `without`, the limit is a ratio to it. A limit is the most, unless `isLeast`. */
+/**
+ * Adds a measurement to the report. If the baseline `without` is given, `limit` applies to the ratio to it. `limit` is a maximum, unless
+ * `isLeast`.
+ */
 function note(what, value, { without, limit, isLeast } = {}) {
   const compared = without === undefined ? value : value / without;
   const held = limit === undefined ? "" : (isLeast ? compared >= limit : compared <= limit) ? "yes" : "**no**";

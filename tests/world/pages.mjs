@@ -38,7 +38,7 @@ async function read() {
 }
 
 /**
- * Adds what the metrics gain during some work to `sum`.
+ * Runs `work`, and adds each metric's increase during it to `sum`.
  * @param {Series} sum
  * @param {() => Promise<unknown>} work
  */

@@ -13,7 +13,8 @@
 //
 //     scripts/chaos realm --doors [OPTION...]
 //
-// Measures how long a door takes, how late ticks are, and the load on PostgreSQL, without `consistent` and with it.
+// Measures how long a transfer through a door between zones takes, how late ticks are, and the load on PostgreSQL, without `consistent`
+// and with it.
 //
 //     --against PATH            another server to measure first, such as the released one
 //     --players 500             each passes a door every 10 s

@@ -51,7 +51,7 @@ async function startCluster(site, binary) {
   return { nodes: cluster.nodes, postgres };
 }
 
-/** Returns the figures of one node in one second, and the warnings of all. */
+/** Measures one round of a build. Returns the CPU time and wake-ups per node and second, and all nodes' warnings. */
 async function turn(part, build, round) {
   const site = new Site(join(options.logs, `${part}-${build}-${round}`));
   const { nodes, postgres } = await (part === "alone" ? startAlone : startCluster)(site, builds[build]);

@@ -26,9 +26,9 @@ import { Site, say } from "./rig/site.mjs";
 import { Studio } from "./rig/studio.mjs";
 
 const SAMPLE_MS = 2000;
-/** Nodes that start together while the cluster grows, and tables that are opened together. */
+/** How many nodes start at once while the cluster grows, and how many matches are opened at once. */
 const AT_ONCE = 5;
-/** How long after a node is back a verdict on its earlier life may still be logged. */
+/** How long after a node's restart other nodes may still log that its previous process is dead. */
 const VERDICT_MS = 1000;
 const LIVE_MATCHES = "select id, owner, backup from matches where ended_at is null";
 
@@ -65,7 +65,7 @@ const absences = [];
 /** The matches whose owner and backup were both killed. */
 const doomed = new Set();
 
-/** Runs a phase until the moves that it held up are through, and samples the machine meanwhile. */
+/** Runs a phase of the benchmark, and waits for the players' moves that it delayed. Samples the machine's load meanwhile. */
 async function phase(name, work) {
   say(name);
   const noted = { name, from: Date.now(), connections: 0, load: 0, nodesMs: 0 };

@@ -21,7 +21,7 @@ import { buildModules, Subject } from "./sleep/subject.mjs";
 
 const COPIES = 100;
 const STARTS = 15;
-/** The live matches play alone for so long before the first zone is woken. */
+/** How long the live matches run alone before the first zone wakes. */
 const QUIET_MS = 30_000;
 
 const numbers = { games: [100_000, 2000, 1_000_000], zones: [10_000, 100, 100_000], seconds: [120, 1, 3600] };

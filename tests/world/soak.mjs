@@ -1,4 +1,4 @@
-// An hour of play with worlds, sleepers, mods and deploys, in which nothing may grow without a documented bound.
+// A soak test: an hour of play with worlds, sleeping matches, mods and deploys, in which nothing may grow without a documented bound.
 // docs/internals/chaos.md says what is measured.
 //
 //     scripts/chaos soak [OPTION...]
@@ -27,7 +27,7 @@ import { Venue } from "./soak/venue.mjs";
 const options = readOptions({ numbers: { minutes: [60, 6, 720] }, parts: SETUPS });
 const runMs = 60_000 * options.minutes;
 const editionMs = Math.min(120_000, runMs / 12);
-/** It does not divide the time between deploys or sweeps, so the samples meet all their phases. */
+/** The interval between samples. It does not divide the interval of deploys or cleanup sweeps, so the samples cover all their phases. */
 const sampleMs = Math.min(19_000, runMs / 53);
 
 say(`starting the nodes; the logs are in ${options.logs}`);

@@ -1,5 +1,5 @@
-//! The backend of a game: rewards that count once, counters, leaderboards, relations, functions, jobs and HTTP. A module that does not
-//! use it does not contain it, and runs on nodes that lack it.
+//! The backend of a game: rewards that are granted exactly once, counters, leaderboards, relations, functions, jobs and HTTP. A module that
+//! does not use the backend contains none of its code, and also runs on nodes without one.
 //!
 //! - A match changes things by a [`Commit`], and reads by numbered requests whose answers [`decode`] reads. The calls are those of
 //!   [`Context`](crate::Context::commit).

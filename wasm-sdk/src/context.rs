@@ -30,11 +30,12 @@ pub(crate) trait Imports {
     fn random_below(&mut self, limit: u32) -> u32;
     fn random_unit(&mut self) -> f64;
     fn log(&mut self, level: Level, line: &str);
-    /// Is no import: each side keeps its match's [`Misfits`](crate::inputs::misfits::Misfits).
+    /// Records a kind of invalid input, and returns whether to log it. This is not a real import: each implementation keeps its match's
+    /// [`Misfits`](crate::inputs::misfits::Misfits).
     fn is_new_misfit(&mut self, kind: &str) -> bool;
-    /// Is no import: each side keeps the id from the match's setup.
+    /// Returns the match's id. This is not a real import: each implementation keeps the id from the match's setup.
     fn match_id(&self) -> String;
-    /// Is no import: each side keeps the number from the signal `audience`.
+    /// Returns the number of watchers. This is not a real import: each implementation keeps the number from the `audience` signal.
     fn watchers(&self) -> u32;
     fn tell(&mut self, request: u32, target: &str, data: &[u8]);
     fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]);
@@ -82,21 +83,22 @@ pub struct Context {
     pub(crate) scan_cursor: Option<String>,
     pub(crate) refusal_reason: Option<String>,
     pub(crate) sender_module: Option<String>,
-    /// Whether this call syncs even a ticking match.
+    /// Whether the state is synced after this call, even in a match that normally syncs only after ticks.
     pub(crate) is_sync_due: bool,
 }
 
-/// The cursor of a scan, as `match.wit` has it: what precedes it in a prefix, and the key of the entry that brings it.
+/// The markers for a scan's cursor in `match.wit`. `SCAN_AFTER` separates the prefix from the cursor in a request. `SCAN_MORE` is the key
+/// of the extra entry that returns the next cursor.
 pub(crate) const SCAN_AFTER: &str = "\0>";
 pub(crate) const SCAN_MORE: &str = "\0";
 
-/// What precedes the target of lossy mail, as `match.wit` has it.
+/// The prefix on a mail's target that marks the mail as lossy, as defined in `match.wit`.
 pub(crate) const LOSSY: &str = "\0~";
 
-/// What precedes the reason in the error of a refused transfer, as `match.wit` has it.
+/// The prefix before the reason in the error of a refused transfer, as defined in `match.wit`.
 pub(crate) const REFUSED_FOR: &str = "refused\0";
 
-/// Takes the reason out of the answer to a refused transfer, and leaves [`Failure::Refused`].
+/// Extracts the reason from the answer to a refused transfer, and replaces the error with [`Failure::Refused`].
 pub(crate) fn take_reason(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<String> {
     let Err(Failure::Other(error)) = outcome else {
         return None;
@@ -106,7 +108,7 @@ pub(crate) fn take_reason(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<S
     Some(reason)
 }
 
-/// Takes the cursor out of the answer to a scan.
+/// Removes the extra cursor entry from the answer to a scan, and returns the cursor.
 pub(crate) fn take_cursor(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<String> {
     let entries = outcome.as_mut().ok().filter(|entries| entries.len() > 1)?;
     entries.pop_if(|last| last.key == SCAN_MORE).map(|more| more.version)
@@ -199,8 +201,8 @@ impl Context {
         self.host.set_joinable(joinable);
     }
 
-    /// Sets the label that match lists show and filter by. More than 16 keys, or 256 bytes in a text, fail the whole call: for texts that
-    /// players type, use [`try_set_label`](Context::try_set_label).
+    /// Sets the label that match lists show and filter by. More than 16 keys, or a key or value of over 256 bytes, fails the whole call.
+    /// For texts that players type, use [`try_set_label`](Context::try_set_label).
     pub fn set_label(&mut self, label: &[(&str, &str)]) {
         self.host.set_label(label);
     }
@@ -270,7 +272,7 @@ impl Context {
         self.is_sync_due = true;
     }
 
-    /// Has the next sync include a table with `#[sync(manual)]`. Its name is the path of its field: `"walls"`, or `"level.walls"`.
+    /// Includes a `#[sync(manual)]` table in the next sync. `table` is the path of its field: `"walls"`, or `"level.walls"`.
     ///
     /// # Panics
     /// When the state has no such table.
@@ -278,8 +280,9 @@ impl Context {
         self.host.touch(table);
     }
 
-    /// Makes the row with this key a new one: clients hear of a removal and an addition and do not blend between the two, and it has no
-    /// past. Call it when you insert a row under a key that another may have had at the last sync, such as a ball that is served again.
+    /// Marks the row with this key as a new row. Clients see a removal and an addition and do not interpolate between them, and the row has
+    /// no history. Call it when you insert a row under a key that another row may have had at the last sync, such as a ball that is served
+    /// again.
     ///
     /// # Panics
     /// When the state has no such map, or the map is in another map or a list.
@@ -287,7 +290,7 @@ impl Context {
         self.host.renew(table, key.key());
     }
 
-    /// Returns the smooth fields of a row as the sender of the current input was showing them, so that a shot hits what the player
+    /// Lag compensation: returns a row's smooth fields as the sender of the current input saw them, so that a shot hits what the player
     /// saw. Returns `None` if the row did not exist then.
     ///
     /// # Panics
@@ -296,8 +299,8 @@ impl Context {
         self.host.as_seen(table, key.key())
     }
 
-    /// Returns the match time that the sender of the current input was showing, within the longest history. In other calls it is
-    /// the current time. Only a match with synced state may call it.
+    /// Returns the match time that the sender of the current input was displaying, limited to the longest history that the state keeps. In
+    /// other calls it is the current time. Only a match with synced state may call it.
     pub fn seen_at_ms(&self) -> f64 {
         self.host.seen_at()
     }
@@ -329,7 +332,7 @@ impl Context {
 
 /// The match's log, which its author and the operator read.
 impl Context {
-    /// Writes a line.
+    /// Writes a line to the match's log.
     pub fn log(&mut self, level: Level, line: &str) {
         self.host.log(level, line);
     }
@@ -345,7 +348,7 @@ impl Context {
     }
 }
 
-/// The other services.
+/// Random numbers, mail, storage, shared content and backfill.
 impl Context {
     /// Returns the match's random number generator. It is seeded, so a replay draws the same numbers.
     pub fn random(&mut self) -> Random<'_> {
@@ -385,8 +388,8 @@ impl Context {
         self.host.content_read(request, collection, key);
     }
 
-    /// Asks that this many more players join from the queue, in place of an earlier request. Each is announced by a signal that
-    /// [`Signal::invitee`](crate::Signal::invitee) reads, and one who stays away is replaced.
+    /// Asks the matchmaking queue for `seats` more players, replacing any earlier request. Each player is announced by a signal that
+    /// [`Signal::invitee`](crate::Signal::invitee) reads. A player who does not show up is replaced.
     pub fn open_backfill(&mut self, seats: u32) {
         self.host.backfill_open(seats);
     }
@@ -549,7 +552,8 @@ impl<'a> If<'a> {
     }
 }
 
-/// Durable values. Requests happen once and in order, also after `finish`, and are answered in [`Match::answer`](crate::Match::answer).
+/// Reads and writes a collection of durable values. Each request is executed once and in order, even after `finish`, and is answered in
+/// [`Match::answer`](crate::Match::answer).
 pub struct Storage<'a> {
     host: &'a mut Host,
     place: Place<'a>,

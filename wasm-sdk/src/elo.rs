@@ -17,7 +17,7 @@
 
 use std::cmp::Ordering;
 
-/// The usual factor: the most that one match changes a rating.
+/// The usual Elo K-factor: the most that one match can change a rating.
 pub const K: f64 = 32.0;
 
 /// A player or a team in a result.
@@ -45,8 +45,8 @@ impl Side {
     }
 }
 
-/// Returns the change of each side: `k` times its mean surprise against every other side, rounded. With two sides the changes add up to
-/// 0; with more, rounding may leave a rest. A side without members gets 0 and is nobody's opponent.
+/// Returns each side's rating change: `k` times its actual minus its expected result, averaged over all opponents and rounded. With two
+/// sides the changes sum to 0; with more, rounding may leave a remainder. A side without members gets 0 and does not count as an opponent.
 pub fn changes(sides: &[Side], k: f64) -> Vec<i64> {
     let means: Vec<Option<f64>> = sides.iter().map(Side::mean).collect();
     let opponents = means.iter().flatten().count().saturating_sub(1).max(1);

@@ -1,5 +1,5 @@
-//! The node's side of the SDK, compiled for wasm32 only: the generated bindings, the conversions between them and our types, and
-//! the place where a component keeps its one match. It holds no rules of a game.
+//! Connects the SDK to a real node, and is compiled only for wasm32. It has the generated bindings, the conversions between them and the
+//! SDK's types, and the storage for a component's single match. It contains no game rules.
 
 pub mod functions;
 mod requests;
@@ -18,8 +18,8 @@ use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, 
 
 use bindings::rookery::game as wit;
 
-/// What `wit-bindgen` makes of `wit/match.wit`. Its glue to the component model's memory layout is unsafe by nature, and it is the
-/// only unsafe code in this crate.
+/// The bindings that `wit-bindgen` generates from `wit/match.wit`. Their glue for the component model's memory layout is inherently unsafe
+/// code.
 #[allow(unsafe_code, unreachable_pub, missing_docs, clippy::all)]
 pub mod bindings {
     wit_bindgen::generate!({
@@ -39,10 +39,10 @@ thread_local! {
 
 /// Where a component keeps its match. `export!` implements it, because a static cannot be generic.
 pub trait Slot {
-    /// The rules.
+    /// The type that implements the match logic.
     type Game: Match;
 
-    /// Calls `f` with the place.
+    /// Calls `f` with the cell that holds the component's match.
     fn with<R>(f: impl FnOnce(&RefCell<Option<Self::Game>>) -> R) -> R;
 
     /// Returns the manifest.
@@ -53,7 +53,8 @@ pub trait Slot {
     /// Called before `start` and `load`.
     fn prepare() {}
 
-    /// Called after each call but `save`. `is_due` says that even a ticking match syncs now.
+    /// Called after each call except `save`, to sync the state. `is_due` forces a sync even in a match that normally syncs only after
+    /// ticks.
     fn end_call(_game: &Self::Game, _is_due: bool) {}
 
     /// Adds the declarations of the backend to the manifest.
@@ -61,21 +62,21 @@ pub trait Slot {
         manifest
     }
 
-    /// Begins a function, and returns `true`, if this signal calls one.
+    /// If the signal is a call of a backend function, starts the function and returns `true`.
     fn call(_topic: &str, _data: &str) -> bool {
         false
     }
 
-    /// Returns where answers go if this instance runs a function.
+    /// Returns the callback for answers to requests, if this instance runs a backend function rather than a match.
     fn called() -> Option<Answer> {
         None
     }
 }
 
-/// Takes the answer to a request of a function.
+/// A callback that passes the answer to a request to the running backend function.
 pub type Answer = fn(u32, Result<Vec<Entry>, Failure>);
 
-/// The methods of the [`Slot`] of a synced match.
+/// Implements the [`Slot`] methods for a match with synced state.
 impl<M: Match> Root<M> {
     pub fn manifest(&self) -> Manifest {
         self.declare(M::manifest())
@@ -92,7 +93,7 @@ impl<M: Match> Root<M> {
     }
 }
 
-/// The imports as the node provides them.
+/// Implements `Imports` by calling the real node.
 pub(crate) struct Node;
 
 fn context() -> Context {
@@ -106,7 +107,7 @@ fn context() -> Context {
     }
 }
 
-/// Calls a method of the running match, and syncs it.
+/// Calls a method of the running match, then syncs its state if that is due.
 fn play<S: Slot, R>(mut context: Context, f: impl FnOnce(&mut S::Game, &mut Context) -> R) -> R {
     running::<S, _>(|game| {
         let result = f(game, &mut context);
@@ -122,7 +123,7 @@ fn running<S: Slot, R>(f: impl FnOnce(&mut S::Game) -> R) -> R {
     })
 }
 
-/// Puts a fresh match into its place, or says why there is none.
+/// Stores a newly started or loaded match in its slot, or returns the reason why it refused.
 fn begin<S: Slot>(made: Result<S::Game, Refusal>) -> Result<(), String> {
     match made {
         Ok(game) => {
@@ -134,7 +135,7 @@ fn begin<S: Slot>(made: Result<S::Game, Refusal>) -> Result<(), String> {
     }
 }
 
-/// A panic traps, and a trap has no words: they go to the match's log, where the author finds them.
+/// Installs a panic hook that writes the panic message to the match's log. A panic becomes a WebAssembly trap, which carries no message.
 fn tell_panics() {
     std::panic::set_hook(Box::new(|panic| Node.log(Level::Error, &panic.to_string())));
 }

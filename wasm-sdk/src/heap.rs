@@ -1,5 +1,5 @@
-//! The allocator of [`compact_heap!`](crate::compact_heap): that of the standard library, with another source of memory.
-//! It begins right behind the module's data, in the memory that an instance has from its start, and advances in small steps.
+//! The allocator behind [`compact_heap!`](crate::compact_heap): the standard library's dlmalloc, with a different source of memory. The
+//! heap starts right after the module's data, inside the instance's initial memory, and grows in small steps.
 
 #![allow(unsafe_code)]
 
@@ -12,18 +12,19 @@ use dlmalloc::{Allocator, Dlmalloc};
 
 const WASM_PAGE_BYTES: usize = 64 << 10;
 
-/// The allocator writes a mark at the end of its memory, which should lie in a page that is written anyway.
+/// The granularity by which the heap grows. It is small because the allocator writes a marker at the end of its memory, which should fall
+/// in a page that is written anyway.
 const STEP_BYTES: usize = 256;
 
 unsafe extern "C" {
-    /// Set by the linker: the first address behind stack and data, and the end of the initial memory.
+    /// Linker symbols: `__heap_base` is the first address after the stack and data, and `__heap_end` is the end of the initial memory.
     static __heap_base: u8;
     static __heap_end: u8;
 }
 
 /// Hands out linear memory in order, and never takes it back.
 struct Source {
-    /// The start and the end of what is left; none before the first use.
+    /// The start and end addresses of the memory not handed out yet. `None` before the first allocation.
     left: Cell<Option<(usize, usize)>>,
 }
 
@@ -90,7 +91,7 @@ static STATE: State = {
     State(UnsafeCell::new(heap))
 };
 
-/// Owns the initial memory behind the module's data.
+/// The global allocator that `compact_heap!` installs. It owns the initial memory after the module's data.
 pub struct Heap;
 
 // SAFETY: the caller's promises are those that the allocator needs. It calls nothing that allocates, so it is never

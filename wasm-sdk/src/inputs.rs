@@ -1,4 +1,5 @@
-//! Inputs by a schema: the match declares what clients may send, and gets only what fits. Clients pack such inputs into a few bytes.
+//! Schema-checked inputs: the match declares what clients may send, and gets only the inputs that match. Clients pack such inputs into a
+//! few bytes.
 //!
 //! ```
 //! use rookery_sdk::prelude::*;
@@ -110,7 +111,7 @@ use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::types::Seat;
 
-/// The key of a manifest's `extra` with the schema.
+/// The key in a manifest's `extra` that holds the input schema.
 pub(crate) const MANIFEST_KEY: &str = "packed-inputs";
 
 impl Manifest {
@@ -132,8 +133,8 @@ impl Manifest {
 }
 
 impl Context {
-    /// Returns an input if it fits the [schema](crate::inputs) of `T`. Otherwise the log names the field, once for each field and 32 times
-    /// at most.
+    /// Decodes an input if it matches the [schema](crate::inputs) of `T`. Otherwise it returns `None` and logs the offending field, once
+    /// for each field and at most 32 times.
     pub fn input<T: Input>(&mut self, from: Seat, input: &Payload) -> Option<T> {
         let variants = const { T::SHAPE.variants() };
         if let Some(checked) = packed::read::<T>(variants, input) {
@@ -164,7 +165,8 @@ impl Context {
         }
     }
 
-    /// A node counts the line as trouble, and logs it unless its level is debug. The mock host has only a log.
+    /// Logs a problem with an input. A node counts it among the match's errors and warnings, and logs it unless its level is debug. The
+    /// mock host only logs it.
     fn report(&mut self, kind: &str, place: &str, level: Level, line: &str) {
         match cfg!(target_arch = "wasm32") {
             true => self.log(level, &format!("trouble:{kind}\t{}\t{line}", place.replace('\t', " "))),

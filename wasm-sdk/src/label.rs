@@ -2,9 +2,9 @@
 
 use crate::types::Refusal;
 
-/// Keys of the label.
+/// The maximum number of keys in a match's label.
 pub(crate) const LABEL_KEYS_MAX: usize = 16;
-/// A key or a value of the label.
+/// The maximum length of a key or a value in a match's label, in bytes.
 pub(crate) const LABEL_TEXT_BYTES_MAX: usize = 256;
 
 /// A label that exceeds a limit. In `start` and `join`, `?` turns it into a [`Refusal`].

@@ -89,7 +89,7 @@ pub use serde_json::{Value, json};
 pub use synced::Synced;
 pub use types::{Entry, Failure, Invitee, LeaveReason, Notice, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
-/// What almost every match needs.
+/// Re-exports the items that almost every match needs.
 pub mod prelude {
     pub use crate::context::{Context, If, Level};
     pub use crate::manifest::{Accepts, Durability, Manifest};
@@ -252,8 +252,8 @@ macro_rules! export {
     };
 }
 
-/// Sets a global allocator with which a small match takes less of a node's memory, and is cheaper to create: it uses the
-/// memory that an instance begins with before it asks for more, and a node reuses only instances that never asked.
+/// Sets a global allocator with which a small match takes less of a node's memory, and is cheaper to create: it fills the instance's
+/// initial memory before growing it, and a node reuses only instances whose memory never grew.
 ///
 /// Leave it out if the crate uses any other allocator, [`std::alloc::System`] included. Natively it does nothing.
 ///

@@ -12,7 +12,7 @@ pub enum Codec {
     Binary,
 }
 
-/// What a match survives; each level includes the one before.
+/// Which failures a match survives. Each level includes the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Durability {
     /// The match is lost when its node dies. It still moves when its node is drained.
@@ -23,13 +23,13 @@ pub enum Durability {
     Stored,
 }
 
-/// Whose mail and transfers a match takes.
+/// Which other matches a match accepts mail and transferred players from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Accepts {
-    /// Those of any module.
+    /// Accepts mail and transfers from matches of any module.
     Any,
-    /// Those of its own module, of the modules that share its namespace, and of the zones of its own world.
+    /// Accepts mail and transfers only from the same module, from modules that share its namespace, and from zones of the same world.
     Namespace,
 }
 
@@ -85,17 +85,17 @@ impl Manifest {
         self
     }
 
-    /// Sets the name that players see in the list of mods. It is plain text, for a mod of up to 64 characters.
+    /// Sets the name that players see in the list of mods. It is plain text, limited to 64 characters for a mod.
     pub fn title(self, title: &str) -> Self {
         self.extra("title", title)
     }
 
-    /// Sets who made the module, as players see it. It is plain text, for a mod of up to 64 characters.
+    /// Sets who made the module, as players see it. It is plain text, limited to 64 characters for a mod.
     pub fn author(self, author: &str) -> Self {
         self.extra("author", author)
     }
 
-    /// Sets what the module is about, as players see it. It is plain text on one line, for a mod of up to 500 characters.
+    /// Sets what the module is about, as players see it. It is plain text on one line, limited to 500 characters for a mod.
     pub fn description(self, description: &str) -> Self {
         self.extra("description", description)
     }
@@ -125,19 +125,19 @@ impl Manifest {
         self
     }
 
-    /// Lets a player belong to the match after the grace period too. They get a free seat although the match is not joinable, and quick
-    /// play and queues lead them back to it.
+    /// Lets players return to the match even after their grace period. They get a free seat even if the match is not joinable, and quick
+    /// play and queues send them back to it.
     pub fn come_back(self) -> Self {
         self.extra("come-back", "true")
     }
 
-    /// Keeps a match for this long while nobody is in it, up to what the operator allows (a day by default), which `u32::MAX` asks for.
-    /// Without it that is a minute.
+    /// Sets how long a match is kept while it is empty; the default is a minute. It is capped by the operator's limit, a day by default.
+    /// Pass `u32::MAX` to get that limit.
     pub fn empty_ms(self, ms: u32) -> Self {
         self.extra("empty-ms", &ms.to_string())
     }
 
-    /// Keeps watchers and replays this far behind the running match, up to 900,000.
+    /// Delays what watchers and replays see of a running match by `ms` milliseconds, up to 900,000.
     pub fn watch_delay_ms(self, ms: u32) -> Self {
         self.extra("watch-delay-ms", &ms.to_string())
     }
@@ -183,7 +183,7 @@ impl Manifest {
         self.extra("start-timer", &id.to_string())
     }
 
-    /// Sets what a match survives.
+    /// Sets which failures a match survives.
     pub fn durability(mut self, durability: Durability) -> Self {
         self.durability = durability;
         self
@@ -201,8 +201,8 @@ impl Manifest {
         self
     }
 
-    /// Sets whose mail and transfers its matches take. Other senders get [`Failure::Refused`](crate::Failure::Refused). Without it they
-    /// take any.
+    /// Sets which matches may send mail and transfer players to this module's matches. Other senders get
+    /// [`Failure::Refused`](crate::Failure::Refused). By default any match may.
     pub fn accepts(self, accepts: Accepts) -> Self {
         match accepts {
             Accepts::Any => self.extra("accepts", "any"),
@@ -210,25 +210,27 @@ impl Manifest {
         }
     }
 
-    /// Removes a player on whose inputs the match logic keeps failing, with the reason `failing_inputs`. Without it they are only slowed down.
+    /// Removes a player whose inputs keep making the match logic fail, with the reason `failing_inputs`. By default such a player is only
+    /// slowed down.
     pub fn remove_failing_players(self) -> Self {
         self.extra("failing-players", "remove")
     }
 
-    /// Applies each seat's inputs evenly, `hz` a second, which is a multiple of the tick rate. They wait in a buffer and reach `message`
-    /// just before a tick, so the others see the seat's row move smoothly, and nobody is faster for sending more. JSON inputs whose `type`
-    /// is in `except` take no step.
+    /// Paces each seat's inputs evenly at `hz` a second, which must be a multiple of the tick rate. Inputs wait in a buffer and reach
+    /// `message` just before a tick. So other players see smooth movement, and sending more inputs makes nobody faster. JSON inputs whose
+    /// `type` is in `except` do not count against the rate.
     pub fn pace(self, hz: u32, except: &[&str]) -> Self {
         let except = serde_json::Value::from(except).to_string();
         self.extra("paced-hz", &hz.to_string()).extra("paced-except", &except)
     }
 
-    /// Sets the CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Without it that is 250.
+    /// Sets the CPU time after which a call is aborted and undone; the default is 250 ms. It is capped by the operator's limit, 5,000 ms by
+    /// default.
     pub fn cpu_ms(self, ms: u32) -> Self {
         self.extra("cpu-ms", &ms.to_string())
     }
 
-    /// The same for `start`, `save` and `load`, which have 2,000 without it.
+    /// Sets the CPU time limit for `start`, `save` and `load`, as `cpu_ms` does for other calls. The default is 2,000 ms.
     pub fn state_cpu_ms(self, ms: u32) -> Self {
         self.extra("state-cpu-ms", &ms.to_string())
     }
@@ -269,7 +271,7 @@ impl Manifest {
         faults
     }
 
-    /// Returns a property of [`extra`](Self::extra). As on a node, the last value counts.
+    /// Returns a property of [`extra`](Self::extra). If it was set more than once, the last value wins, as on a node.
     pub fn property(&self, name: &str) -> Option<&str> {
         let (_, value) = self.extra.iter().rfind(|(key, _)| key == name)?;
         Some(value)

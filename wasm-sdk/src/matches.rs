@@ -1,5 +1,5 @@
-//! The trait that match logic implements. It is not the driver: `guest` calls it on the node, `mock` in tests, and both keep
-//! the same order: `manifest` at any time, `start` or `load` once, then everything else, one call at a time.
+//! Defines the trait that match logic implements. `guest` calls it on a node, and `mock` in tests. Both keep the same order: `manifest` at
+//! any time, `start` or `load` once, then everything else, one call at a time.
 
 use crate::context::Context;
 use crate::manifest::Manifest;
@@ -38,7 +38,8 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, seat, reason);
     }
 
-    /// Applies one input of a client. It may be anything: [`Context::input`] checks it against a schema, and [`Context::input_json`] by serde.
+    /// Applies one input of a client. The input is untrusted: [`Context::input`] checks it against a schema, and [`Context::input_json`] by
+    /// serde.
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
         let _ = (ctx, from, input);
     }
@@ -81,8 +82,8 @@ pub trait Match: Sized + 'static {
         Vec::new()
     }
 
-    /// Restores the match from a saved state, instead of [`start`](Match::start). The default refuses, so a match that
-    /// cannot load its state keeps its old version.
+    /// Restores the match from a saved state, instead of [`start`](Match::start). The default implementation refuses, so such a match keeps
+    /// its old version in an upgrade.
     fn load(ctx: &mut Context, setup: &Setup, saved: Saved) -> Result<Self, Refusal> {
         let _ = (ctx, setup, saved);
         Err(Refusal::new(

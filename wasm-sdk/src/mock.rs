@@ -88,7 +88,8 @@ pub(crate) use recorder::Recorder;
 #[doc(hidden)]
 pub use {inventory::submit, tables::SyncedMatch};
 
-/// More answers than this in a row are taken for a match that meets each answer with the next request.
+/// The maximum number of consecutive answers. Beyond it, the mock assumes that the match is in an endless loop, making a new request after
+/// each answer.
 const ANSWERS_MAX: u32 = 100_000;
 
 /// Why a player did not get a seat.
@@ -110,7 +111,7 @@ pub struct Host<M: Match> {
     game: M,
     ctx: Context,
     beginning: Beginning,
-    /// What the test has done since, so that the match can be played again up to a call that failed.
+    /// The test's actions since the match started, so that the match can be replayed up to a call that failed.
     steps: Vec<Step>,
     last_tick_ms: u64,
     ticks: u64,
@@ -119,11 +120,11 @@ pub struct Host<M: Match> {
     link: Link,
     /// The players whom the matchmaker invited after the start.
     added: Vec<Invitee>,
-    /// Whether the seats of a consistent zone are leaving before its end.
+    /// Whether a consistent zone is ending, and `leave` is being called for each of its seats.
     is_ending: bool,
 }
 
-/// Everything that a match begins from.
+/// Everything needed to start the mock match, or to replay it from the start.
 #[derive(Debug, Clone)]
 struct Beginning {
     seed: u64,
@@ -131,19 +132,19 @@ struct Beginning {
     unix_ms: u64,
     setup: Setup,
     cluster: Option<Cluster>,
-    /// The other modules of its namespace or world.
+    /// The other modules in the match's namespace or world.
     kin: Vec<String>,
     is_consistent: bool,
 }
 
-/// A match that sends mail or a player.
+/// Identifies the match that sends mail or transfers a player.
 #[derive(Debug, Clone)]
 struct Sender {
     id: String,
     module: String,
 }
 
-/// What a test did.
+/// One action of a test, recorded so that the match can be replayed.
 #[derive(Debug, Clone)]
 enum Step {
     Join {
@@ -209,13 +210,14 @@ impl<M: Match> Builder<M> {
         self
     }
 
-    /// Sets the registered name.
+    /// Sets the match's registered name, such as `world/zone`.
     pub fn name(mut self, name: &str) -> Self {
         self.beginning.setup.name = Some(name.to_owned());
         self
     }
 
-    /// Adds a module of the match's namespace or world, which [`Accepts::Namespace`](crate::Accepts::Namespace) lets in.
+    /// Declares another module as part of the match's namespace or world, so that [`Accepts::Namespace`](crate::Accepts::Namespace) accepts
+    /// its mail and transfers.
     pub fn kin(mut self, module: &str) -> Self {
         self.beginning.kin.push(module.to_owned());
         self
@@ -240,8 +242,8 @@ impl<M: Match> Builder<M> {
         self
     }
 
-    /// Runs the match on a cluster, from the cluster's time on. The cluster answers the match's requests to the backend, to storage
-    /// and for content right after each call. The match gets an [id](Host::id) of its own.
+    /// Runs the match on a mock cluster, starting at the cluster's current time. The cluster answers the match's requests to the backend,
+    /// to storage and for content right after each call. The match gets an [id](Host::id) of its own.
     pub fn on(mut self, cluster: &Cluster) -> Self {
         self.beginning.unix_ms = cluster.unix_ms();
         self.beginning.cluster = Some(cluster.clone());
@@ -347,18 +349,18 @@ impl<M: Match> Host<M> {
     }
 
     /// Seats a player with a role and join `data`. A player who is already seated gets the same seat, and `join` is not
-    /// called. A match that runs [on](Builder::on) a cluster with the gate `join` has that asked first.
+    /// called. If the match runs [on](Builder::on) a cluster that has a `join` gate, the gate is called first.
     pub fn join_as(&mut self, name: &str, role: Role, data: impl Into<Payload>) -> Result<Seat, JoinError> {
         let data = self.pass_gate(name, role, data.into())?;
         self.admit(name, role, data, None)
     }
 
-    /// Seats a player whom the match `from`, of the same module, transfers with `ctx`.
+    /// Seats a player who is transferred with `ctx` from the match `from`, which has the same module.
     pub fn transfer(&mut self, name: &str, from: &str, ctx: impl Into<Payload>) -> Result<Seat, JoinError> {
         self.transfer_from(name, from, &M::manifest().name, ctx)
     }
 
-    /// Seats a player whom the match `from` of this module transfers, if the manifest accepts the module.
+    /// Seats a player who is transferred from the match `from` of `module`, if the manifest accepts that module.
     pub fn transfer_from(
         &mut self,
         name: &str,
@@ -383,7 +385,7 @@ impl<M: Match> Host<M> {
         Err(format!("the match accepts only its namespace, and {module} is not its `kin`").into())
     }
 
-    /// Returns a player whose transfer the match `from` refused, on a new seat, with the `ctx` of the transfer.
+    /// Seats a player again whose transfer the match `from` refused. The player gets a new seat, and `join` gets the transfer's `ctx`.
     ///
     /// # Panics
     /// When the match refuses the player, which is not allowed here.
@@ -488,7 +490,7 @@ impl<M: Match> Host<M> {
         self.settle();
     }
 
-    /// Sends an input without a number. With a [pace](crate::Manifest::pace), a step waits for its tick.
+    /// Sends an input without a number. With a [pace](crate::Manifest::pace), a paced input waits for its tick.
     ///
     /// # Panics
     /// When the seat is empty, the match has ended, or the payload does not fit the codec. A node would not deliver
@@ -505,8 +507,8 @@ impl<M: Match> Host<M> {
         self.input(from, n, None, data.into());
     }
 
-    /// Sends an input of a player who was showing the match time `seen_at_ms`, for [`Context::as_seen`]. As on a node, that time is
-    /// kept within the longest history.
+    /// Sends an input from a player whose client was displaying the match time `seen_at_ms`, for [`Context::as_seen`]. As on a node, that
+    /// time is clamped to the longest history that the state keeps.
     ///
     /// # Panics
     /// As [`message`](Host::message), and when the match has no synced state.
@@ -589,7 +591,7 @@ impl<M: Match> Host<M> {
         }
     }
 
-    /// Passes one tick's time.
+    /// Advances the clock to the next tick, and runs it.
     ///
     /// # Panics
     /// When the manifest has no ticks.
@@ -604,7 +606,7 @@ impl<M: Match> Host<M> {
         self.deliver(Sender { id, module }, data.into());
     }
 
-    /// Delivers mail from a match of this module, if the manifest accepts the module.
+    /// Delivers mail from a match of `module`, if the manifest accepts that module.
     pub fn receive_from(&mut self, sender: &str, module: &str, data: impl Into<Payload>) -> Result<(), Refusal> {
         let sender = self.accepted(sender, module)?;
         self.deliver(sender, data.into());
@@ -638,8 +640,7 @@ impl<M: Match> Host<M> {
         self.ctx.host.travellers.failed = None;
     }
 
-    /// Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a
-    /// cursor if more remain.
+    /// Answers a scan as a node would if `stored` were the whole collection: with the matching values, and a cursor if more remain.
     ///
     /// # Panics
     /// When the match has made no scan with this number.
@@ -659,7 +660,7 @@ impl<M: Match> Host<M> {
         self.call_last(reason);
     }
 
-    /// Answers the open requests, and then has each seat leave.
+    /// Answers the pending requests, then calls `leave` for each seat.
     fn vacate(&mut self) {
         self.is_ending = true;
         self.settle();
@@ -670,7 +671,7 @@ impl<M: Match> Host<M> {
         }
     }
 
-    /// No call follows this one, so it transfers nobody.
+    /// Makes the match's last call, the signal `match.ending`. Transfers requested in it are dropped, because no call follows.
     fn call_last(&mut self, reason: &str) {
         if self.beginning.is_consistent {
             self.vacate();
@@ -732,7 +733,7 @@ impl<M: Match> Host<M> {
         self.settle();
     }
 
-    /// Asks the match for its logical state.
+    /// Calls the match's `save`, and returns the serialized state.
     ///
     /// # Panics
     /// When the state is larger than a node takes.
@@ -866,7 +867,7 @@ impl<M: Match> Host<M> {
         budget::words(&*panic)
     }
 
-    /// Does again what went well before.
+    /// Replays a test action that succeeded before, as part of an undo.
     fn repeat(&mut self, step: Step) {
         match step {
             Step::Join { name, role, data, from } => {
@@ -993,7 +994,7 @@ impl<M: Match> Host<M> {
             .map(|data| data.msgpack().expect("the value is not this type in MessagePack"))
     }
 
-    /// Returns how often anything was published.
+    /// Returns how many times the match has published a value.
     pub fn publishes(&self) -> usize {
         self.ctx.host.publishes
     }
@@ -1064,13 +1065,14 @@ impl<M: Match> Host<M> {
         &self.ctx.host.dropped
     }
 
-    /// Ticks are counted from the start, so that 60 a second are 60 and not 62 (a tick each 16 ms).
+    /// Returns the match time of the next tick, if the match ticks. Ticks are computed from the start, so that 60 Hz gives 60 ticks a
+    /// second, and not 62 as with a fixed 16 ms.
     fn next_tick_ms(&self) -> Option<u64> {
         let tick_hz = u64::from(self.ctx.host.manifest.tick_hz);
         (tick_hz > 0).then(|| (self.ticks + 1) * 1_000 / tick_hz)
     }
 
-    /// Plays what the last call brought about.
+    /// Runs everything that the last call caused: follow-up calls, and the cluster's answers to its requests.
     fn settle(&mut self) {
         for _ in 0..ANSWERS_MAX {
             self.follow_call();
@@ -1096,7 +1098,7 @@ impl<M: Match> Host<M> {
         (number, outcome)
     }
 
-    /// Plays the leavings, the refusals and the end that follow the last call at once.
+    /// Runs the calls that immediately follow the last one: leaves, answers to refused requests, and the end of the match.
     fn follow_call(&mut self) {
         self.end_call();
         while let Some((depth, follow_up)) = self.ctx.host.follow_ups.pop_front() {
@@ -1108,7 +1110,7 @@ impl<M: Match> Host<M> {
         }
     }
 
-    /// Syncs the match if it has a synced state, and the call is one that does.
+    /// Syncs the match's synced state, if it has one and a sync is due after this call.
     fn end_call(&mut self) {
         let is_due = std::mem::take(&mut self.ctx.is_sync_due);
         let Recorder {

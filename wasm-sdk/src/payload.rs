@@ -115,7 +115,7 @@ impl From<serde_json::Value> for Payload {
     }
 }
 
-/// JSON text as it is.
+/// Uses the string's bytes unchanged, for example as JSON text.
 impl From<&str> for Payload {
     fn from(text: &str) -> Self {
         Self(text.as_bytes().to_vec())

@@ -1,4 +1,4 @@
-//! Matches that sleep while nobody needs them, and seats and timers that last for longer than `match.wit` counts.
+//! Lets matches sleep while nobody needs them, and adds grace periods and timers longer than the 32-bit milliseconds of `match.wit`.
 
 use serde::Deserialize;
 
@@ -21,9 +21,10 @@ impl Manifest {
 }
 
 impl Context {
-    /// Sets a timer for this time of [`now_ms`](Self::now_ms), unless that has come. Returns whether it has set one.
+    /// Sets a timer for the match time `due_ms` (see [`now_ms`](Self::now_ms)), unless that time has already come. Returns whether it set
+    /// the timer.
     ///
-    /// A timer reaches 49 days, so for a later time it fires early. Keep the time in the state, and call this again in
+    /// A timer can be at most 49 days long, so for a later time it fires early. Keep the time in the state, and call this again in
     /// [`timer`](crate::Match::timer):
     ///
     /// ```

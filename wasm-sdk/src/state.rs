@@ -5,8 +5,8 @@
 //! (MessagePack would add about 100 KB). A MessagePack module uses `serde_state!(msgpack)` for the same reason. Both
 //! formats write field names, so a newer version may add fields.
 //!
-//! What is written is read as it was. For anything else writing panics with the path, which is how `save` refuses: the
-//! match plays on, and is stored as an image.
+//! Whatever is written reads back unchanged. If a value would not, writing panics with its path, which is how `save` refuses. The match
+//! then keeps running, and is stored as a snapshot of its memory.
 
 mod check;
 
@@ -19,8 +19,8 @@ use crate::types::Refusal;
 /// Returns the state as JSON.
 ///
 /// # Panics
-/// When the type's own `Serialize` fails, or the state holds what JSON would not bring back: NaN, an infinity, a map
-/// with keys that are neither strings nor numbers, `Some(None)`, or more than 127 levels.
+/// When the type's own `Serialize` fails, or the state holds a value that would not survive a round trip through JSON: NaN, an infinity, a
+/// map with keys that are neither strings nor numbers, `Some(None)`, or more than 127 levels.
 pub fn write<T: Serialize>(state: &T) -> Vec<u8> {
     check::<true>(state);
     serde_json::to_vec(state).expect("the state cannot be written as JSON")
@@ -45,7 +45,7 @@ pub fn read_msgpack<T: DeserializeOwned>(saved: &[u8]) -> Result<T, Refusal> {
     rmp_serde::from_slice(saved).map_err(|error| Refusal::new(format!("the saved state does not fit: {error}")))
 }
 
-/// Returns `saved` after `read` has taken it. A type's attributes, such as `skip_serializing_if` without `default`, can
+/// Checks that `read` can load `saved`, and returns `saved`. A type's attributes, such as `skip_serializing_if` without `default`, can
 /// make it write what it does not read.
 ///
 /// # Panics
@@ -63,11 +63,11 @@ fn check<const JSON: bool>(state: &impl Serialize) {
     }
 }
 
-/// Implements [`Match::save`](crate::Match::save) and [`Match::load`](crate::Match::load) for a state that is `serde::Serialize` and `serde::Deserialize`.
-/// Place it inside the `impl Match` block. The state is saved as JSON, so a newer version may add fields (with
-/// `#[serde(default)]`), drop some, and reorder them. Map keys must be strings or integers, and numbers must be finite;
-/// otherwise use `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module
-/// smaller. A state that would not load as it is makes `save` panic with the path.
+/// Implements [`Match::save`](crate::Match::save) and [`Match::load`](crate::Match::load) for a state that is `serde::Serialize` and
+/// `serde::Deserialize`. Place it inside the `impl Match` block. The state is saved as JSON, so a newer version may add fields (with
+/// `#[serde(default)]`), drop some, and reorder them. Map keys must be strings or integers, and numbers must be finite; otherwise use
+/// `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module smaller. A state that would not
+/// load as it is makes `save` panic with the path.
 ///
 /// This is not a derive macro, because both methods belong in the one `impl Match` block.
 ///
@@ -102,7 +102,7 @@ fn check<const JSON: bool>(state: &impl Serialize) {
 /// assert!(host.load("0.1.0", "{}").is_err(), "a state without gold is no shop's");
 /// ```
 ///
-/// A state that serde cannot write is told by the compiler:
+/// A state that serde cannot serialize is a compile error:
 ///
 /// ```compile_fail,E0277
 /// # use rookery_sdk::prelude::*;

@@ -143,9 +143,10 @@ pub use {
     note = "the state is a struct with `#[derive(Synced)]`"
 )]
 pub trait Synced: Part {
-    /// Applies an input to the row as clients have it, and rounds the fields that it changes; the others stay exact. A client that
-    /// predicts this row rounds likewise after each input, so both arrive at the same numbers. Use `f64` fields if the client is written
-    /// in JavaScript. The match's log names a field whose changes are rounded away again and again.
+    /// Runs `drive`, which applies one input, on the row rounded to the values that clients have. The fields that it changes are rounded
+    /// again; the others keep their exact values. A client that predicts this row rounds likewise after each input, so both arrive at the
+    /// same numbers. Use `f64` fields if the client is written in JavaScript. The match's log names a field whose changes are rounded away
+    /// again and again.
     ///
     /// ```
     /// # use rookery_sdk::prelude::*;

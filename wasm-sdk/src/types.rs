@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::payload::{BadPayload, Payload};
 
-/// A player's place in one match; small, and never reused within the match.
+/// The number of a player's seat in one match. It is small, and never reused within the match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Seat(pub u32);
@@ -71,7 +71,7 @@ pub enum LeaveReason {
     Kicked,
     /// The player went to another match.
     Transferred,
-    /// The zone of a consistent world ends. Other matches get only [`Notice::Ending`].
+    /// The match is a zone of a consistent world, and is ending. Other matches get only [`Notice::Ending`].
     Ended,
 }
 
@@ -108,17 +108,17 @@ impl Player {
         self.from_module.as_deref()
     }
 
-    /// Returns the seat that the player had until their grace period ran out. They have its team again.
+    /// Returns the seat that a returning player had before their grace period ran out. They are in that seat's team again.
     pub fn previous_seat(&self) -> Option<Seat> {
         let (_, seat) = self.extra.iter().find(|(name, _)| name == PREVIOUS_SEAT)?;
         seat.parse().ok().map(Seat)
     }
 }
 
-/// The property of a player who was transferred.
+/// The key in `Player::extra` that holds the id of the match that transferred the player.
 pub(crate) const FROM: &str = "from";
 
-/// The property of a player who has come back after the grace period.
+/// The key in `Player::extra` that holds the previous seat of a player who came back after the grace period.
 pub(crate) const PREVIOUS_SEAT: &str = "previous-seat";
 
 /// A player for whom the matchmaker reserved a seat.
@@ -155,7 +155,7 @@ pub struct Setup {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Saved {
-    /// The version of the module that saved it.
+    /// The version of the module that saved the state.
     pub by: String,
     /// What [`Match::save`](crate::Match::save) returned.
     pub state: Vec<u8>,
@@ -208,7 +208,7 @@ pub struct Entry {
     pub key: String,
     /// The value; empty in the answer to a write.
     pub data: Payload,
-    /// What [`If::Version`](crate::context::If::Version) compares.
+    /// The value's version, to pass to [`If::Version`](crate::context::If::Version) in a conditional write.
     pub version: String,
 }
 
@@ -219,7 +219,7 @@ pub enum Failure {
     Conflict,
     /// There is no such value.
     NotFound,
-    /// The value is larger than the store takes.
+    /// The value exceeds the storage's size limit.
     TooLarge,
     /// The mail's or transfer's target does not exist or has ended.
     NoTarget,
@@ -229,7 +229,7 @@ pub enum Failure {
     Taken,
     /// Too many requests of this match are under way.
     Busy,
-    /// The node runs without this service. Nothing happened. A database that is away only delays the answer.
+    /// The node runs without this service, and the request had no effect. A database outage does not cause this; it only delays the answer.
     Unavailable,
     /// A reason that this version of the SDK does not know.
     Other(String),
@@ -268,30 +268,30 @@ pub enum Notice {
     Away(Seat),
     /// The seat's player reconnected within the grace period.
     Back(Seat),
-    /// A JSON value from an operator, by `rookery match signal`.
+    /// A JSON value from an operator, by `rookery match signal`, or from a commit's `signal` operation.
     Operator(serde_json::Value),
     /// The match continues after a [`load`](crate::Match::load).
     Resumed {
-        /// Why the match was loaded: `restored`, `moved` or `upgrade`.
+        /// Why the match was loaded: `restored`, `moved`, `upgrade` or `woken`.
         reason: String,
     },
-    /// The last call of the match. Its messages and writes count, but it gets no answers.
+    /// The match is ending, and this is its last call. Its messages and writes take effect, but it gets no answers.
     Ending {
-        /// `finished`, `empty`, `operator`, `failed` or `draining`.
+        /// Why the match ends: `finished`, `empty`, `operator`, `failed` or `draining`.
         reason: String,
     },
     /// Shared read-only data changed.
     ContentChanged {
         /// The collection of the changed value.
         collection: String,
-        /// Its key.
+        /// The key of the changed value.
         key: String,
     },
     /// An invited player did not join, and their seat is free for others.
     Absent {
         /// The player's id, as in [`Setup::invited`].
         player_id: String,
-        /// `timed_out`, `left` (the player cancelled the ticket) or `kicked`.
+        /// Why the player did not join: `timed_out`, `left` (the player cancelled the ticket) or `kicked`.
         reason: String,
     },
     /// An unknown topic, or data that this version of the SDK cannot decode. Ignore it.

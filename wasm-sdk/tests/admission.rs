@@ -1,4 +1,4 @@
-//! Who gets a seat on the mock host: the gate `join`, and what a player has heard whom `join` turns away.
+//! Tests who gets a seat on the mock host: the `join` gate, and what a player receives when the match's `join` refuses them.
 
 use rookery_sdk::Value;
 use rookery_sdk::backend::{Backend, Call, Commit, Error, Joining};

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Does what its input names, and sends each answer and signal to everyone.
+/// A test match that executes the command in each input, and sends each answer and signal to everyone.
 #[derive(Serialize, Deserialize)]
 struct Desk;
 
@@ -136,7 +136,7 @@ async fn hang(_ctx: &mut Call, (): ()) -> Result<(), Error> {
     std::future::pending().await
 }
 
-/// Fails before this attempt, and refuses for 0.
+/// A job that fails until it is run for the attempt number `attempt`. If `attempt` is 0, it refuses.
 async fn tidy(ctx: &mut Call, attempt: u32) -> Result<(), Error> {
     ctx.commit.add(None, "tidied", 1);
     match attempt {
@@ -201,7 +201,7 @@ fn desk(cluster: &Cluster) -> Host<Desk> {
     host
 }
 
-/// Returns what the match sends after these words.
+/// Sends `words` as an input from seat 1, and returns what the match sends to that seat.
 fn say(host: &mut Host<Desk>, words: &str) -> Value {
     host.take_outputs();
     host.message(Seat(1), json!(words));

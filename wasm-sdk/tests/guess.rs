@@ -1,4 +1,4 @@
-//! The match that README.md shows, so that what it shows compiles and works.
+//! The example match from README.md, so that the example is known to compile and work.
 
 use rookery_sdk::prelude::*;
 

@@ -1,4 +1,5 @@
-//! Inputs by a schema on the mock host. wasm-sdk/typescript/test/input-cases.test.ts holds the same declaration in TypeScript to the same cases.
+//! Tests inputs that are declared by a schema, on the mock host. wasm-sdk/typescript/test/input-cases.test.ts checks the same declaration
+//! in TypeScript against the same cases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,7 +79,7 @@ enum Next {
     Wait { ms: i32 },
 }
 
-/// Keeps the last input that fits, and the bytes that came.
+/// A test match that keeps the last input that matched the schema, and the bytes that it received.
 #[derive(Default)]
 struct Echo {
     got: Option<Value>,
@@ -100,7 +101,7 @@ impl Match for Echo {
     }
 }
 
-/// Gets whatever bytes a test sends, as no module with a schema does.
+/// A test match that receives a test's bytes unchecked, which a module with an input schema never does.
 struct Raw(usize);
 
 impl Match for Raw {
@@ -127,7 +128,8 @@ fn played<M: Match>(inputs: impl IntoIterator<Item = impl Into<Payload>>) -> moc
     host
 }
 
-/// Without what only one language tells apart: whole numbers from others, `None` from a missing field, and the tag 7 from "7".
+/// Normalises away the differences that only one of Rust and TypeScript has: integer or float, `None` or a missing field, and the tag 7 or
+/// "7".
 fn plain(value: &Value) -> Value {
     match value {
         Value::Number(number) => json!(number.as_f64()),

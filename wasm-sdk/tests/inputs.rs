@@ -12,7 +12,7 @@ enum Input {
     Pass,
 }
 
-/// Sends back each input that fits.
+/// A test match that sends back each valid input.
 struct Echo<const IS_JSON: bool>;
 
 impl<const IS_JSON: bool> Match for Echo<IS_JSON> {
@@ -33,7 +33,7 @@ impl<const IS_JSON: bool> Match for Echo<IS_JSON> {
     }
 }
 
-/// Returns what has fitted, and the log.
+/// Sends the inputs to a test match. Returns those that passed validation, and the match's log.
 fn play<const IS_JSON: bool>(inputs: impl IntoIterator<Item = Payload>) -> (Vec<Value>, Vec<String>) {
     let mut host = mock::Host::<Echo<IS_JSON>>::start(json!(null)).unwrap();
     let ana = host.join("ana").unwrap();

@@ -7,7 +7,7 @@ use rookery_sdk::prelude::*;
 
 const LOADING: u32 = 7;
 
-/// Loads a map, and closes behind each join.
+/// A test match that loads a map at its start, and closes itself after each join.
 struct Room<const OPTS_IN: bool = true> {
     joins: Vec<(Option<u32>, Option<Seat>)>,
 }

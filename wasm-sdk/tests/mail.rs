@@ -1,4 +1,4 @@
-//! Whose mail and transfers a match takes on the mock host, and what it is told of the sender.
+//! Tests on the mock host which senders a match accepts mail and transfers from, and what it learns about the sender.
 
 use rookery_sdk::prelude::*;
 

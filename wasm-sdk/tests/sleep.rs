@@ -1,4 +1,4 @@
-//! A match that sleeps on the mock host, with a timer that is longer than `match.wit` counts.
+//! Tests a sleeping match on the mock host, with a timer that is longer than `match.wit` can represent.
 
 use rookery_sdk::mock::Host;
 use rookery_sdk::prelude::*;

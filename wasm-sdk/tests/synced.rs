@@ -6,7 +6,7 @@ use rookery_sdk::Value;
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// Makes a match `Game` around a `State`. The closure gets each input.
+/// Defines a match `Game` that holds a synced `State`. The closure is called with each input.
 macro_rules! game {
     ($tick_hz:expr, |$state:ident, $ctx:ident, $input:ident| $rules:expr) => {
         struct Game {

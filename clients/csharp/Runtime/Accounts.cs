@@ -27,7 +27,9 @@ namespace Rookery
         private bool isHeld;
         private int logouts;
 
-        /// <summary><paramref name="replaced"/> hears that a new guest is stored in the place of another player.</summary>
+        /// <summary>
+        /// Creates the account manager. <paramref name="replaced"/> is called when a new guest replaces another player's stored account.
+        /// </summary>
         public Accounts(AuthCalls calls, Loop loop, ITokenStore? store, string key, Action<Identity, Identity, string> replaced) =>
             (this.calls, this.loop, this.store, this.key, this.replaced) = (calls, loop, store, key, replaced);
 
@@ -42,7 +44,7 @@ namespace Rookery
             }
         }
 
-        /// <summary>Replaces the kept account if it still has the tokens of <paramref name="old"/>.</summary>
+        /// <summary>Replaces the stored account with <c>next</c>, but only if it still has the tokens of <paramref name="old"/>.</summary>
         public void Swap(Identity old, Identity? next)
         {
             if (old.RefreshToken != null && Kept?.RefreshToken == old.RefreshToken) Kept = next;
@@ -50,7 +52,10 @@ namespace Rookery
 
         public void Resume(Action<Identity?> done) => InTurn(() => EndTurn(done, Kept));
 
-        /// <summary>Finds the kept guest, or makes one. That takes the place of another account only if it is still wanted by then.</summary>
+        /// <summary>
+        /// Returns the stored guest account, or creates a guest. A new guest replaces another stored account only if
+        /// <c>isWanted</c> is still true when the server answers.
+        /// </summary>
         public void Guest(Json who, Func<bool> isWanted, Action<Identity> done, Action<RookeryException> failed)
         {
             var (logoutsBefore, device) = (logouts, who["device"].AsStringOrNull());
@@ -76,7 +81,10 @@ namespace Rookery
             }
         }
 
-        /// <summary>Gets a guest back by their device. That leads to another player, who is not kept, once a new password has removed the device.</summary>
+        /// <summary>
+        /// Signs a guest in again with their device id. If a password change has unlinked the device, the server returns a
+        /// different player: that account is not stored, and <c>gone</c> is called.
+        /// </summary>
         public void Regain(Identity old, Action<Identity> done, Action gone, Action<RookeryException> failed)
         {
             var logoutsBefore = logouts;
@@ -96,14 +104,18 @@ namespace Rookery
             }
         }
 
-        /// <summary>Uses a reset code. The kept account stays: it may be another player's.</summary>
+        /// <summary>
+        /// Resets a password with a reset code. The stored account is left unchanged, because it may belong to another player.
+        /// </summary>
         public void Reset(Json body, Action<Json> done, Action<RookeryException> failed) => calls.Post("reset", body, null, done, failed);
 
         /// <summary>Signs in with a password or a provider.</summary>
         public void Named(string call, Json body, Action<Identity, Json> done, Action<RookeryException> failed) =>
             calls.Post(call, body, null, answer => done(new Identity(answer, answer["name"].AsStringOrNull() ?? body["name"].AsStringOrNull()), answer), failed);
 
-        /// <summary>Makes a call with the holder's access token, which is renewed once if it has expired.</summary>
+        /// <summary>
+        /// Makes an account call with the signed-in player's access token. If the token has expired, renews it and retries once.
+        /// </summary>
         public void Authorized(SignedIn holder, string call, Json body, Action<Json> done, Action<RookeryException> failed)
         {
             void Post(Action<RookeryException> refused) => calls.Post(call, body, holder.Identity.AccessToken, done, refused);
@@ -133,7 +145,7 @@ namespace Rookery
             }
         }
 
-        /// <summary>Notes the name that the holder has taken.</summary>
+        /// <summary>Saves the signed-in player's new name in their identity and in the stored account.</summary>
         public void Renamed(SignedIn holder, string name, Action<string> done) => InTurn(() =>
         {
             holder.Identity = new Identity(holder.Identity.ToJson(), name, holder.Identity.Guest);
@@ -141,7 +153,9 @@ namespace Rookery
             EndTurn(done, name);
         });
 
-        /// <summary>Gives the holder a fresh access token. An account that the server does not know any more is forgotten.</summary>
+        /// <summary>
+        /// Renews the signed-in player's access token. If the server no longer knows the account, it is removed from the token store.
+        /// </summary>
         public void Renew(SignedIn holder, Action<Identity> done, Action<RookeryException> failed) => InTurn(() =>
         {
             var old = Kept is { } kept && kept.Player == holder.Identity.Player ? kept : holder.Identity;
@@ -161,7 +175,10 @@ namespace Rookery
             }
         });
 
-        /// <summary>Forgets the kept account, unless it is another player's than <paramref name="own"/>, and revokes the tokens of both.</summary>
+        /// <summary>
+        /// Logs out: revokes the tokens of <paramref name="own"/>, and removes and revokes the stored account unless it belongs
+        /// to a different player.
+        /// </summary>
         public void Logout(Identity? own, Action done, Action<RookeryException> failed)
         {
             logouts++;

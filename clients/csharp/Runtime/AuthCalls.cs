@@ -23,7 +23,9 @@ namespace Rookery
 
         public AuthCalls(Places places, IHttp http, Loop loop) => (this.places, this.http, this.loop) = (places, http, loop);
 
-        /// <summary>Calls one of the two callbacks, later and inside Poll.</summary>
+        /// <summary>
+        /// Sends an HTTP request to <c>/v1/auth/CALL</c>. Either <c>done</c> or <c>failed</c> is called later, inside Poll.
+        /// </summary>
         public void Post(string call, Json body, string? token, Action<Json> done, Action<RookeryException> failed)
         {
             var (text, left) = (body.ToString(), new Queue<string>(places.All));

@@ -6,7 +6,7 @@ using System.Collections.Generic;
 
 namespace Rookery
 {
-    /// <summary>Where the player is. Join one of the matches to take the seat.</summary>
+    /// <summary>The player's current seats, reservations and matchmaking tickets. Join one of the matches to take its seat.</summary>
     public sealed class CurrentPlaces
     {
         internal CurrentPlaces(Json json)

@@ -34,7 +34,10 @@ namespace Rookery
         private double wakeAt = double.PositiveInfinity;
         private bool isBusy;
 
-        /// <summary><paramref name="hear"/> takes the effects for the client at once, also outside of Poll.</summary>
+        /// <summary>
+        /// Creates the driver that does the session's IO. <paramref name="hear"/> receives the effects meant for the client
+        /// immediately, even outside Poll.
+        /// </summary>
         public Driver(Session session, Loop loop, ISocketFactory sockets, FrameEncoding encoding, Action<Effect> hear)
         {
             (Session, this.loop, this.sockets, this.encoding, this.hear) = (session, loop, sockets, encoding, hear);
@@ -51,7 +54,7 @@ namespace Rookery
         /// <summary>The access token with which the session was opened last.</summary>
         public string? OpenedWith { get; private set; }
 
-        /// <summary>Resumes the session on a new socket with this access token, whose sign-in it then belongs to.</summary>
+        /// <summary>Reconnects and resumes the session with this access token. The session then belongs to that token's sign-in.</summary>
         public void Reopen(string token)
         {
             Feed(new Input.Token(token));
@@ -75,7 +78,10 @@ namespace Rookery
             }
         }
 
-        /// <summary>Feeds what the application asks for. The outcome is told inside Poll, before anything that came after it.</summary>
+        /// <summary>
+        /// Feeds an application request to the session, and returns its call id. One of the callbacks runs inside Poll, before
+        /// any event that came after the outcome.
+        /// </summary>
         public long Ask(Func<long, Input> input, Action<Effect.Answer> answered, Action<RookeryException> refused)
         {
             var call = ++lastCall;
@@ -84,7 +90,9 @@ namespace Rookery
             return call;
         }
 
-        /// <summary>Asks on behalf of a task, which gets what <paramref name="read"/> makes of the answer.</summary>
+        /// <summary>
+        /// Feeds an application request to the session, and completes <c>pending</c> with the answer, converted by <paramref name="read"/>.
+        /// </summary>
         public void Ask<T>(Func<long, Input> input, Func<Effect.Answer, T> read, Pending<T> pending)
         {
             var call = Ask(input, Answered, pending.Reject);
@@ -108,7 +116,10 @@ namespace Rookery
             }
         }
 
-        /// <summary>Reads what has arrived, and only then looks at the time: after a pause the answer may be waiting in the socket.</summary>
+        /// <summary>
+        /// Reads the sockets, and then runs the timers that are due. The order matters: after a pause, an answer that seems
+        /// overdue may be waiting in the socket.
+        /// </summary>
         public void Poll()
         {
             if (loop.Now >= current?.OpensAt) Use(Open(current!.Number, current.Url));
@@ -320,7 +331,7 @@ namespace Rookery
             if (unreadable.Note(loop.Now, cause) is { } why) Feed(new Input.SignedOut(why));
         }
 
-        /// <summary>A socket with the session's number for it. Nothing is heard of it once it is closed.</summary>
+        /// <summary>A socket together with the number by which the session identifies it. It reports no events once it is closed.</summary>
         private sealed class Line
         {
             public const int Probe = -1;
@@ -332,7 +343,7 @@ namespace Rookery
             public ISocket? Socket { get; set; }
             public bool IsOpen { get; private set; }
 
-            /// <summary>When the socket is to be opened, if it has to wait.</summary>
+            /// <summary>The time at which to open the socket, if the connection attempt is delayed.</summary>
             public double? OpensAt { get; set; }
 
             public bool TryReceive(out SocketEvent received)

@@ -12,13 +12,15 @@ namespace Rookery
             (Name, Guest) = (name, guest is { HasValue: true } ? guest : null);
         }
 
-        /// <summary>Empty for an external token.</summary>
+        /// <summary>The player's id. Empty when the player signed in with an external token.</summary>
         public string Player { get; }
         public string? Name { get; }
         public string AccessToken { get; }
         public string? RefreshToken { get; }
 
-        /// <summary>The name and the device with which the guest was made; none after a sign-in with a password or a provider.</summary>
+        /// <summary>
+        /// The name and device id with which the guest account was created. <c>null</c> after a sign-in with a password or a provider.
+        /// </summary>
         public Json? Guest { get; }
 
         public string? Device => Guest?["device"].AsStringOrNull();

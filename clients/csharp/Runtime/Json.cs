@@ -17,7 +17,7 @@ namespace Rookery
         Null,
         /// <summary><c>true</c> or <c>false</c>.</summary>
         Bool,
-        /// <summary>A number. Whole ones are exact as far as a <c>long</c> holds them.</summary>
+        /// <summary>A number. Integers are exact within the range of a <c>long</c>.</summary>
         Number,
         /// <summary>A text.</summary>
         String,
@@ -48,7 +48,7 @@ namespace Rookery
             this.contents = contents;
         }
 
-        /// <summary>No value. To assign it removes a field.</summary>
+        /// <summary>The absent value. Assigning it to a field removes the field.</summary>
         public static Json Absent { get; } = new Json(JsonKind.Absent);
 
         /// <summary>JSON's <c>null</c>.</summary>
@@ -72,8 +72,11 @@ namespace Rookery
         /// <summary>The fields of an object; otherwise none.</summary>
         public IReadOnlyDictionary<string, Json> Fields => contents as Dictionary<string, Json> ?? new Dictionary<string, Json>();
 
-        /// <summary>A field of an object. To assign C#'s <c>null</c> removes it; <see cref="Null"/> is JSON's.</summary>
-        /// <exception cref="InvalidOperationException">A field is assigned to a value that is no object.</exception>
+        /// <summary>
+        /// Gets or sets a field of an object. Assigning C#'s <c>null</c> removes the field; assign <see cref="Null"/> for a JSON
+        /// null.
+        /// </summary>
+        /// <exception cref="InvalidOperationException">A field is set on a value that is not an object.</exception>
         [System.Diagnostics.CodeAnalysis.AllowNull]
         public Json this[string name]
         {
@@ -89,26 +92,30 @@ namespace Rookery
         /// <summary>An item of an array.</summary>
         public Json this[int index] => index >= 0 && index < Items.Count ? Items[index] : Absent;
 
-        /// <summary>Makes a text; of <c>null</c> an absent value.</summary>
+        /// <summary>Converts a string to a JSON string. <c>null</c> becomes the absent value.</summary>
         public static implicit operator Json(string? text) => text is null ? Absent : new Json(JsonKind.String, 0, text);
 
         /// <summary>Makes a number.</summary>
         public static implicit operator Json(double number) => new Json(JsonKind.Number, number);
 
-        /// <summary>Makes a number; of <c>null</c> an absent value.</summary>
+        /// <summary>Converts a nullable double to a JSON number. <c>null</c> becomes the absent value.</summary>
         public static implicit operator Json(double? number) => number is null ? Absent : new Json(JsonKind.Number, number.Value);
 
-        /// <summary>Makes a number with all its digits, such as an id of a store or a platform.</summary>
+        /// <summary>
+        /// Converts a <c>long</c> to a JSON number without loss of precision, as needed for the ids of stores and platforms.
+        /// </summary>
         public static implicit operator Json(long number) =>
             new Json(JsonKind.Number, number, Math.Abs((double)number) < 9.2e18 && (long)(double)number == number ? null : (object)number);
 
-        /// <summary>Makes a number with all its digits; of <c>null</c> an absent value.</summary>
+        /// <summary>
+        /// Converts a nullable <c>long</c> to a JSON number without loss of precision. <c>null</c> becomes the absent value.
+        /// </summary>
         public static implicit operator Json(long? number) => number is null ? Absent : (Json)number.Value;
 
         /// <summary>Makes <c>true</c> or <c>false</c>.</summary>
         public static implicit operator Json(bool truth) => new Json(JsonKind.Bool, truth ? 1 : 0);
 
-        /// <summary>Makes bytes, without copying them; of <c>null</c> an absent value.</summary>
+        /// <summary>Wraps a byte array without copying it. <c>null</c> becomes the absent value.</summary>
         public static implicit operator Json(byte[]? bytes) => bytes is null ? Absent : new Json(JsonKind.Bytes, 0, bytes);
 
         /// <summary>Makes an array.</summary>
@@ -133,7 +140,7 @@ namespace Rookery
         /// <summary>Returns the number without its fraction, or the fallback for another kind or a number out of range.</summary>
         public long AsLong(long fallback = 0) => Digits ?? (Kind == JsonKind.Number && Math.Abs(number) < 9.2e18 ? (long)number : fallback);
 
-        /// <summary>The whole number, if a double does not hold it.</summary>
+        /// <summary>The exact integer, if a double cannot represent it; otherwise <c>null</c>.</summary>
         internal long? Digits => contents as long?;
 
         /// <summary>Returns the number without its fraction, or the fallback for another kind or a number out of range.</summary>
@@ -143,14 +150,16 @@ namespace Rookery
         /// <summary>Returns the truth value, or the fallback for another kind.</summary>
         public bool AsBool(bool fallback = false) => Kind == JsonKind.Bool ? number != 0 : fallback;
 
-        /// <summary>Returns the bytes, or none for another kind.</summary>
+        /// <summary>Returns the bytes, or an empty array if the value is of another kind.</summary>
         public byte[] AsBytes() => contents as byte[] ?? System.Array.Empty<byte>();
 
-        /// <summary>Returns a copy that shares nothing that could change.</summary>
+        /// <summary>Returns a deep copy, which shares no mutable state with this value.</summary>
         /// <exception cref="ArgumentException">The value is nested too deeply, or contains itself.</exception>
         public Json Clone() => Clone(0);
 
-        /// <summary>Returns an object with the same fields, and this one set or removed.</summary>
+        /// <summary>
+        /// Returns a shallow copy of this object with the field <c>name</c> set, or removed if the value is <c>null</c> or absent.
+        /// </summary>
         public Json With(string name, Json? value)
         {
             var copy = new Json();

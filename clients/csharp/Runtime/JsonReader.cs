@@ -21,7 +21,10 @@ namespace Rookery
 
         public static Json Read(string text) => Read(text, false);
 
-        /// <summary>Reads what a node has sent. Any player may have written a part of it, so an array or object that is too deep is null.</summary>
+        /// <summary>
+        /// Parses JSON received from a node. Parts of it may come from any player, so an array or object that is nested too
+        /// deeply is read as null instead of failing.
+        /// </summary>
         public static Json ReadRelayed(string text) => Read(text, true);
 
         private static Json Read(string text, bool cutsDeepValues)

@@ -20,7 +20,7 @@ namespace Rookery
 
         public KeptEvents(Loop loop) => this.loop = loop;
 
-        /// <summary>Whether the oldest events of the last wait were dropped.</summary>
+        /// <summary>Whether the event buffer overflowed during the last wait, so that its oldest events were dropped.</summary>
         public bool HasOverflowed { get; private set; }
 
         public void Begin()
@@ -28,7 +28,9 @@ namespace Rookery
             if (keepers++ == 0) HasOverflowed = false;
         }
 
-        /// <summary>Returns what raises the kept events for the handlers that are attached from now on.</summary>
+        /// <summary>
+        /// Ends a wait. If it was the last, returns actions that replay the buffered events to the handlers attached from now on.
+        /// </summary>
         public List<Action> End()
         {
             var late = new List<Action>();
@@ -37,7 +39,9 @@ namespace Rookery
             return late;
         }
 
-        /// <summary><paramref name="handlers"/> reads the event's field.</summary>
+        /// <summary>
+        /// Raises an event, and also buffers it if a wait is in progress. <paramref name="handlers"/> returns the event's current handlers.
+        /// </summary>
         public void Raise<T>(Func<T?> handlers, Action<T> call) where T : Delegate
         {
             if (keepers > 0) Keep(handlers, call);

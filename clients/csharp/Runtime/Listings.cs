@@ -35,7 +35,7 @@ namespace Rookery
         /// <summary>The matches.</summary>
         public IReadOnlyList<ListedMatch> Matches { get; }
 
-        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        /// <summary>The cursor for requesting the next page; <c>null</c> on the last page.</summary>
         public string? Cursor { get; }
     }
 
@@ -63,13 +63,13 @@ namespace Rookery
         /// <summary>How many players it has.</summary>
         public int Players { get; }
 
-        /// <summary>How many players it takes.</summary>
+        /// <summary>The maximum number of players in the match.</summary>
         public int MaxPlayers { get; }
 
-        /// <summary>Its label: an object of texts.</summary>
+        /// <summary>The match's label: an object with string values.</summary>
         public Json Label { get; }
 
-        /// <summary>Whether it takes more players.</summary>
+        /// <summary>Whether the match accepts more players.</summary>
         public bool IsJoinable { get; }
 
         /// <summary>Whether it has a password.</summary>
@@ -91,7 +91,7 @@ namespace Rookery
         /// <summary>The matches, the newest first.</summary>
         public IReadOnlyList<OwnMatch> Matches { get; }
 
-        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        /// <summary>The cursor for requesting the next page; <c>null</c> on the last page.</summary>
         public string? Cursor { get; }
     }
 
@@ -112,10 +112,10 @@ namespace Rookery
         /// <summary>The name of its module.</summary>
         public string Module { get; }
 
-        /// <summary>Its label: an object of texts.</summary>
+        /// <summary>The match's label: an object with string values.</summary>
         public Json Label { get; }
 
-        /// <summary><c>running</c>, <c>sleeping</c> or <c>waiting</c>. Later versions may add others.</summary>
+        /// <summary>The match's status: <c>running</c>, <c>sleeping</c> or <c>waiting</c>. Later versions may add others.</summary>
         public string Status { get; }
     }
 
@@ -131,11 +131,11 @@ namespace Rookery
         /// <summary>The mods, those with the most players first.</summary>
         public IReadOnlyList<ListedModule> Modules { get; }
 
-        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        /// <summary>The cursor for requesting the next page; <c>null</c> on the last page.</summary>
         public string? Cursor { get; }
     }
 
-    /// <summary>A mod. A stranger has written its texts: show them with rich text turned off.</summary>
+    /// <summary>A mod in a listing. Its texts are untrusted: display them with rich text turned off.</summary>
     public sealed class ListedModule
     {
         internal ListedModule(Json json)
@@ -149,10 +149,10 @@ namespace Rookery
             Players = json["players"].AsInt();
         }
 
-        /// <summary>Its name, <c>MODDER.NAME</c>, by which a match of it is started.</summary>
+        /// <summary>The mod's module name, <c>MODDER.NAME</c>. Use it to start a match of the mod.</summary>
         public string Module { get; }
 
-        /// <summary>The modder, as the operator has named them.</summary>
+        /// <summary>The name under which the operator registered the mod's publisher.</summary>
         public string Modder { get; }
 
         /// <summary>The version in its manifest.</summary>
@@ -188,7 +188,7 @@ namespace Rookery
         /// <summary>Whether it can be entered.</summary>
         public bool IsOnline { get; }
 
-        /// <summary>Why it is not online.</summary>
+        /// <summary>The reason why the world is offline.</summary>
         public string? Why { get; }
 
         /// <summary>Its zones.</summary>
@@ -213,7 +213,7 @@ namespace Rookery
         /// <summary>The id of the match that runs the zone now.</summary>
         public string? Match { get; }
 
-        /// <summary><c>running</c>, <c>moving</c> or <c>missing</c>.</summary>
+        /// <summary>The zone's state: <c>running</c>, <c>moving</c> or <c>missing</c>.</summary>
         public string State { get; }
 
         /// <summary>How many players are in it.</summary>

@@ -17,12 +17,14 @@ namespace Rookery
         private readonly Queue<Action> posted = new Queue<Action>();
         private readonly List<Func<bool>> watches = new List<Func<bool>>();
 
-        /// <summary><paramref name="failed"/> hears what handlers throw, and must not throw itself.</summary>
+        /// <summary>
+        /// Creates the event loop. <paramref name="failed"/> receives the exceptions that handlers throw, and must not throw itself.
+        /// </summary>
         public Loop(Func<double> clock, Action<Exception> failed) => (this.clock, this.failed) = (clock, failed);
 
         public double Now => clock();
 
-        /// <summary>The client is disposed. Watches are asked once more, and have to end.</summary>
+        /// <summary>Whether the client is disposed. Callbacks registered with <c>Watch</c> then run once more, and must finish.</summary>
         public bool IsClosed { get; set; }
 
         /// <summary>Runs the action inside Poll, after those that were posted before.</summary>
@@ -52,7 +54,10 @@ namespace Rookery
             watches.RemoveRange(kept, count - kept);
         }
 
-        /// <summary>Runs what was posted, and what that posts, up to a limit: a caller that retries a refusal at once must not hold Poll for ever.</summary>
+        /// <summary>
+        /// Runs the posted actions, including those that they post in turn. The number is limited, so that a caller that
+        /// immediately retries a refused request cannot block Poll forever.
+        /// </summary>
         public void RunPosted()
         {
             for (var left = posted.Count + 10_000; left > 0 && posted.Count > 0; left--) Guard(posted.Dequeue());
@@ -74,7 +79,7 @@ namespace Rookery
         /// <summary>Reports what a handler has thrown.</summary>
         public void Failed(Exception error) => failed(error);
 
-        /// <summary>Calls each handler now. One that throws does not keep the others from hearing.</summary>
+        /// <summary>Calls each handler immediately. If one throws, the others still run.</summary>
         public void Raise(Action? handlers) => Each(handlers, handler => handler());
 
         public void Raise<T>(Action<T>? handlers, T value) => Each(handlers, handler => handler(value));

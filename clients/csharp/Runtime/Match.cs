@@ -31,7 +31,10 @@ namespace Rookery
         // The seat and the players before the join that was answered last, until the next event.
         private (int Seat, IReadOnlyDictionary<int, PlayerInfo> Players)? beforeJoin;
 
-        /// <summary><paramref name="listeners"/> are the objects that hear the seat's events; <paramref name="forget"/> is called when the last has left.</summary>
+        /// <summary>
+        /// Creates the application's handle for a seat. <paramref name="listeners"/> are all the handles that receive the seat's
+        /// events; <paramref name="forget"/> is called when the last one has left.
+        /// </summary>
         internal Match(Driver driver, int key, Json joined, List<Match> listeners, Action forget)
         {
             (this.driver, this.key, this.listeners, this.forget) = (driver, key, listeners, forget);
@@ -47,20 +50,23 @@ namespace Rookery
         public event Action<MatchData>? Data;
 
         /// <summary>
-        /// Players have joined, left, disconnected or reconnected. <see cref="Players"/> is up to date already. Before a <see cref="Reset"/>,
-        /// one change stands for the joins and leaves that were missed.
+        /// Raised when players join, leave, disconnect or reconnect. <see cref="Players"/> is already updated. Before a <see
+        /// cref="Reset"/>, a single change sums up the joins and leaves that were missed.
         /// </summary>
         public event Action<PlayersChange>? PlayersChanged;
 
-        /// <summary>The match is paused for this reason, such as <c>parked</c> while the server restarts, or goes on (<c>null</c>).</summary>
+        /// <summary>
+        /// Raised when the match pauses, with the reason (such as <c>parked</c> while the server restarts), and with <c>null</c>
+        /// when it resumes.
+        /// </summary>
         public event Action<string?>? Waiting;
 
         /// <summary>Missed outputs are no longer available: discard all local state of the match. Its values and a full view follow.</summary>
         public event Action? Reset;
 
         /// <summary>
-        /// The player was away for longer than the grace period, and the match logic's <c>join</c> has run again: <see cref="Seat"/> is new.
-        /// It follows a <see cref="Reset"/>, and has the previous seat.
+        /// Raised when the player gets a new <see cref="Seat"/>: they were away for longer than the grace period, so the match
+        /// logic's <c>join</c> ran again. It follows a <see cref="Reset"/>. The argument is the previous seat.
         /// </summary>
         public event Action<int>? Reseated;
 
@@ -85,7 +91,7 @@ namespace Rookery
         /// <summary>This player's seat.</summary>
         public int Seat { get; private set; }
 
-        /// <summary>The match's ticks in a second.</summary>
+        /// <summary>The match's tick rate, in ticks per second.</summary>
         public double TickHz { get; private set; }
 
         /// <summary>Whether payloads are bytes and not JSON values.</summary>
@@ -103,7 +109,7 @@ namespace Rookery
         /// <summary>The players in the match, by seat. Every change makes a new dictionary.</summary>
         public IReadOnlyDictionary<int, PlayerInfo> Players { get; private set; } = new Dictionary<int, PlayerInfo>();
 
-        /// <summary>What the match publishes.</summary>
+        /// <summary>The keyed values that the match publishes, with the newest value of each key.</summary>
         public MatchValues Values { get; }
 
         internal Loop Loop => driver.Loop;
@@ -143,7 +149,7 @@ namespace Rookery
 
         internal static Json CopyPayload(Json? data) => Frames.CopyPayload(data);
 
-        /// <summary>Sends an input whose data is a copy already.</summary>
+        /// <summary>Sends an input without copying its data, which the caller has already copied.</summary>
         internal Task Submit(SeatInput input, CancellationToken cancellation = default) =>
             Loop.Start<bool>(cancellation, pending => driver.Ask(call => Send(call, input), _ => true, pending));
 
@@ -163,8 +169,9 @@ namespace Rookery
         }
 
         /// <summary>
-        /// Keeps events for the handlers that are attached after a task, up to the next Poll. It delays nothing, so
-        /// <see cref="Players"/> and <see cref="Values"/> stay current. Returns what is to be called, once, when the task has its outcome.
+        /// Starts buffering events, to replay them to handlers that are attached after a task completes and before the next Poll.
+        /// Delivery is not delayed, so <see cref="Players"/> and <see cref="Values"/> stay current. Call the returned action once, when the
+        /// task has completed.
         /// </summary>
         internal Action Keep()
         {

@@ -71,7 +71,10 @@ namespace Rookery
             Back = json["back"].Items.Select(item => item.AsInt()).ToList();
         }
 
-        /// <summary>The difference of two lists of players. <paramref name="own"/> was this player's seat. Why the others have left is not known.</summary>
+        /// <summary>
+        /// Builds the change from the difference between two player lists. <paramref name="own"/> was this player's seat. The
+        /// reason why the other players left is unknown.
+        /// </summary>
         internal PlayersChange(IReadOnlyDictionary<int, PlayerInfo> before, IReadOnlyDictionary<int, PlayerInfo> after, int own)
         {
             Joined = Only(after, before).ToList();

@@ -16,7 +16,7 @@ namespace Rookery
 
         internal MatchValues(KeptEvents events) => this.events = events;
 
-        /// <summary>The value of a key has changed. That of a removed key is absent.</summary>
+        /// <summary>Raised when the value of a key changes. If the key was removed, the value is absent.</summary>
         public event Action<string, Json>? Changed;
 
         /// <summary>Every key with its value.</summary>

@@ -22,7 +22,10 @@ namespace Rookery
         public Nearest(Places places, ISocketFactory sockets, Loop loop) =>
             (this.places, this.sockets, this.loop, isDone) = (places, sockets, loop, places.Entrances.Count == 1);
 
-        /// <summary>Runs an action when the search is over. A call begins one unless an address has answered before.</summary>
+        /// <summary>
+        /// Runs the action once the search for the nearest address is over. Starts a search unless one is running or an address
+        /// has already answered.
+        /// </summary>
         public void Then(Action action)
         {
             if (isDone)

@@ -15,7 +15,7 @@ namespace Rookery
 
         public Pending(Loop loop) => this.loop = loop;
 
-        /// <summary>The caller has cancelled: what was begun is to be given up.</summary>
+        /// <summary>Raised when the caller cancels the task, so that the work in progress can be abandoned.</summary>
         public event Action? Cancelled;
 
         public Task<T> Task => source.Task;
@@ -26,7 +26,10 @@ namespace Rookery
 
         public void Reject(Exception error) => End(() => source.SetException(error));
 
-        /// <summary>Cancels the task if the token says so. A token is asked and not registered with, because it calls back on any thread.</summary>
+        /// <summary>
+        /// Cancels the task if the token requests it, and returns whether the task has ended. The token is polled, because a
+        /// registered callback could run on any thread.
+        /// </summary>
         public bool HasEnded(CancellationToken cancellation)
         {
             if (IsDone || !cancellation.IsCancellationRequested) return IsDone;

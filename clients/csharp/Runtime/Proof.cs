@@ -41,10 +41,10 @@ namespace Rookery
     {
         internal ProviderSignIn(Json answer) => (Created, ProviderToken) = (answer["created"].AsBool(), answer["provider_token"].AsStringOrNull());
 
-        /// <summary>Whether this sign-in has opened the account.</summary>
+        /// <summary>Whether this sign-in created the account.</summary>
         public bool Created { get; }
 
-        /// <summary>Discord's access token, if a code was given.</summary>
+        /// <summary>Discord's access token, if the sign-in used an authorization code.</summary>
         public string? ProviderToken { get; }
     }
 }

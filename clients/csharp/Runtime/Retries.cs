@@ -12,7 +12,10 @@ namespace Rookery
         // Players who were refused together do not come back together.
         private const double JitterMs = 1000;
 
-        /// <summary>Runs <paramref name="call"/>, which passes its failure to its argument. A refusal that outlasts the patience fails at once.</summary>
+        /// <summary>
+        /// Runs <paramref name="call"/>, which reports failure to the callback that it is given, and retries it after the delay
+        /// that the server asks for. It fails immediately if the retry would come more than 60 s after the start.
+        /// </summary>
         public static void Run(Loop loop, Func<bool> isWanted, Action<RookeryException> failed, Action<Action<RookeryException>> call)
         {
             var lastAt = loop.Now + PatienceMs;

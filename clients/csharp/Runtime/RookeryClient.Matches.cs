@@ -14,7 +14,10 @@ namespace Rookery
 {
     public sealed partial class RookeryClient
     {
-        /// <summary>Returns the matches in which the player sits or is expected, and their tickets: also after a restart, and from another device.</summary>
+        /// <summary>
+        /// Returns the matches in which the player has a seat or a reservation, and their matchmaking tickets. It also works
+        /// after a restart, and from another device.
+        /// </summary>
         public Task<CurrentPlaces> CurrentAsync(CancellationToken cancellation = default) =>
             RequestAsync("player.current", null, answer => new CurrentPlaces(answer), cancellation);
 
@@ -58,8 +61,9 @@ namespace Rookery
         }
 
         /// <summary>
-        /// Lists public matches. The <paramref name="label"/> is an object of texts, booleans and numbers, and the <paramref name="cursor"/> that
-        /// of the page before. <paramref name="joinable"/> chooses the matches that take players now, or the others.
+        /// Lists public matches. <paramref name="label"/> filters by label: an object of strings, booleans and numbers. <paramref
+        /// name="cursor"/> comes from the previous page. <paramref name="joinable"/> selects the matches that accept players now (true) or
+        /// those that do not (false).
         /// </summary>
         public Task<MatchPage> ListMatchesAsync(
             string? module = null, Json? label = null, int? limit = null, string? cursor = null, bool? joinable = null,
@@ -70,7 +74,8 @@ namespace Rookery
         }
 
         /// <summary>
-        /// Lists the matches in which the player has a seat, and wakes none of them. The <paramref name="cursor"/> is that of the page before.
+        /// Lists the matches in which the player has a seat, without waking those that sleep. <paramref name="cursor"/> comes
+        /// from the previous page.
         /// </summary>
         public Task<OwnMatchPage> MineAsync(string? module = null, int? limit = null, string? cursor = null, CancellationToken cancellation = default)
         {
@@ -79,8 +84,8 @@ namespace Rookery
         }
 
         /// <summary>
-        /// Calls <paramref name="show"/> with the public matches that fit, and again whenever they have changed. It goes on through reconnects,
-        /// sign-ins and errors, until the result is disposed.
+        /// Calls <paramref name="show"/> with the public matches that pass the filter, and again whenever the list changes. It
+        /// keeps running across reconnects, sign-ins and errors, until the result is disposed.
         /// </summary>
         public IDisposable WatchMatches(
             Action<IReadOnlyList<ListedMatch>> show, string? module = null, Json? label = null, int? limit = null, bool? joinable = null)

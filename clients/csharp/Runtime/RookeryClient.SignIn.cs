@@ -65,13 +65,14 @@ namespace Rookery
             }));
 
         /// <summary>
-        /// Sets a new password by a reset code, which works once, and ends all sign-ins of its player. It needs no sign-in and makes none:
-        /// call <see cref="LoginAsync"/> with the result's name. A code that is unknown, used or expired fails with <c>unauthenticated</c>.
+        /// Sets a new password with a single-use reset code, and signs its player out everywhere. It needs no sign-in, and does
+        /// not sign in: call <see cref="LoginAsync"/> with the result's name. A code that is unknown, used or expired fails with
+        /// <c>unauthenticated</c>.
         /// </summary>
         /// <param name="code">The code that an operator or a function of the game has issued.</param>
         /// <param name="password">The new password.</param>
         /// <param name="name">Another name, for an account without a password whose own name is taken (<c>name.taken</c>).</param>
-        /// <param name="cancellation">Stops the waiting. A call that was sent may still count.</param>
+        /// <param name="cancellation">Stops the waiting. A call that was sent may still take effect.</param>
         public Task<PasswordReset> ResetPasswordAsync(string code, string password, string? name = null, CancellationToken cancellation = default) =>
             Loop.Start<PasswordReset>(cancellation, pending => nearest.Then(() =>
             {

@@ -56,7 +56,7 @@ namespace Rookery
         {
         }
 
-        /// <summary>Makes a client for several URLs of one cluster. It takes the nearest, before its first sign-in.</summary>
+        /// <summary>Creates a client for several URLs of one cluster. It picks the nearest URL before its first sign-in.</summary>
         /// <exception cref="ArgumentException">There is no URL, or one is not that of a server.</exception>
         public RookeryClient(IReadOnlyList<string> urls, RookeryOptions? options = null)
         {
@@ -76,11 +76,12 @@ namespace Rookery
         /// <summary>The connection's state has changed. With <see cref="LinkState.Offline"/> comes the reason.</summary>
         public event Action<LinkState, RookeryException?>? LinkChanged;
 
-        /// <summary>A message from the server that answers no request and belongs to no match, as it came.</summary>
+        /// <summary>Raised with the raw message for each server push that answers no request and belongs to no match.</summary>
         public event Action<Json>? Push;
 
         /// <summary>
-        /// What became of a result that was announced as unconfirmed: the match's id, and <c>written</c>, <c>refused</c> or <c>lost</c>.
+        /// Raised when the outcome of a match result that was announced as unconfirmed is known. The arguments are the match's
+        /// id, and <c>written</c>, <c>refused</c> or <c>lost</c>.
         /// </summary>
         public event Action<string, string>? Settled;
 
@@ -118,7 +119,7 @@ namespace Rookery
 
         internal double Now => Loop.Now;
 
-        /// <summary>Set by <c>OnPush</c> for a push that needs no other event.</summary>
+        /// <summary>Whether <c>OnPush</c> has handled the current push, so that no other event is raised for it.</summary>
         private bool IsPushTaken { get; set; }
 
         /// <summary>Reads what has arrived, raises events and completes tasks. It does not block.</summary>
@@ -149,7 +150,9 @@ namespace Rookery
             }
         }
 
-        /// <summary>Finds out at once whether the connection still works. Call it when the network has changed or the game is in front again.</summary>
+        /// <summary>
+        /// Checks immediately whether the connection still works. Call it when the network changes or the game returns to the foreground.
+        /// </summary>
         public void CheckConnection() => signedIn?.Driver.Feed(new Input.Hint());
 
         /// <summary>Connects again after <see cref="LinkState.Offline"/>, for example when another device took the session over.</summary>
@@ -178,17 +181,24 @@ namespace Rookery
             if (!isPolling) Poll();
         }
 
-        /// <summary>Makes any request of docs/reference/protocol.md, and returns its answer. Cancelling stops the waiting; a request that was sent may still count.</summary>
+        /// <summary>
+        /// Makes any request of docs/reference/protocol.md, and returns its answer. Cancelling stops the waiting; a request that
+        /// was sent may still take effect.
+        /// </summary>
         /// <exception cref="ArgumentException">The fields cannot be written as JSON.</exception>
         public Task<Json> RequestAsync(string type, Json? fields = null, CancellationToken cancellation = default) =>
             RequestAsync(type, fields, answer => answer, cancellation);
 
-        /// <summary>Calls one of a module's functions, and returns its result. The call counts once, although it is repeated after a lost connection.</summary>
+        /// <summary>
+        /// Calls one of a module's functions, and returns its result. The call takes effect once, even if it is retried after a
+        /// lost connection.
+        /// </summary>
         /// <param name="module">The module's name.</param>
         /// <param name="function">The function's name.</param>
         /// <param name="data">The function's argument.</param>
-        /// <param name="key">A key under which the call counts once, also after the game is started again. Default: one drawn for this call.</param>
-        /// <param name="cancellation">Stops the waiting and the repeats. A call that was sent may still count.</param>
+        /// <param name="key">An idempotency key: the call takes effect once per key, even across restarts of the game. Default: a new
+        /// random key.</param>
+        /// <param name="cancellation">Stops the waiting and the retries. A call that was sent may still take effect.</param>
         /// <exception cref="CallRefusedException">The function has refused.</exception>
         public Task<Json> CallAsync(string module, string function, Json? data = null, string? key = null, CancellationToken cancellation = default)
         {
@@ -204,7 +214,10 @@ namespace Rookery
             return RequestAsync("session.ping", null, _ => Now - sentAt, cancellation);
         }
 
-        /// <summary><paramref name="read"/> makes the result of the answer, before any later push is heard.</summary>
+        /// <summary>
+        /// Sends a request, and converts its answer to the result with <paramref name="read"/>, which runs before any later push
+        /// is handled.
+        /// </summary>
         internal Task<T> RequestAsync<T>(string type, Json? fields, Func<Json, T> read, CancellationToken cancellation = default)
         {
             var message = MessageOf(type, fields);
@@ -221,7 +234,7 @@ namespace Rookery
             });
         }
 
-        /// <summary>Sends a request for whose answer nobody waits.</summary>
+        /// <summary>Sends a request and ignores its answer.</summary>
         internal void Tell(Json message) => signedIn?.Driver.Feed(new Input.Request(0, message));
 
         /// <summary>Runs the work at once, or when the sign-in that is under way has ended.</summary>
@@ -231,7 +244,10 @@ namespace Rookery
             else if (!pending.IsDone) work();
         });
 
-        /// <summary>Opens a socket without a session to a node that the server has named, if this client may connect there.</summary>
+        /// <summary>
+        /// Opens a bare socket, without a session, to a node that the server has advertised. Returns <c>null</c> if this client
+        /// may not connect there.
+        /// </summary>
         internal ISocket? Dial(string node) =>
             places.Reachable(new[] { node }).FirstOrDefault() is { } url ? signedIn?.Driver.Dial(url, FrameEncoding.Json) : null;
 

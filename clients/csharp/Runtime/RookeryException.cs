@@ -7,10 +7,10 @@ using Rookery.Machine;
 
 namespace Rookery
 {
-    /// <summary>A request failed. If the game has refused, the message is the game's text.</summary>
+    /// <summary>The error of a failed request. If the game's logic refused the request, the message is the game's own text.</summary>
     public class RookeryException : Exception
     {
-        /// <summary>Makes an error, for example in a source of external tokens.</summary>
+        /// <summary>Creates an exception, for example to throw from a callback that supplies external tokens.</summary>
         public RookeryException(string code, string message, Json? details = null) : this(new Reason(code, message, details)) { }
 
         internal RookeryException(Reason why, Exception? cause = null) : base(why.Text, cause) => Why = why;

@@ -25,13 +25,15 @@ namespace Rookery
         /// <summary>Whether the client uses the addresses of other nodes that the server tells it. Default: <c>true</c>.</summary>
         public bool LearnNodes { get; set; } = true;
 
-        /// <summary>Where the account is kept. Default: nowhere, so that it lasts as long as the client.</summary>
+        /// <summary>
+        /// Where the account's tokens are stored. Default: nowhere, so the sign-in lasts only as long as this client object.
+        /// </summary>
         public ITokenStore? TokenStore { get; set; }
 
         /// <summary>Opens the sockets. Default: the library's own transport.</summary>
         public ISocketFactory? Sockets { get; set; }
 
-        /// <summary>Makes the calls for accounts. Default: the library's own transport.</summary>
+        /// <summary>The HTTP transport for account calls. Default: the library's own transport.</summary>
         public IHttp? Http { get; set; }
 
         /// <summary>
@@ -40,10 +42,10 @@ namespace Rookery
         /// </summary>
         public RemoteCertificateValidationCallback? TrustCertificate { get; set; }
 
-        /// <summary>Returns the time in milliseconds since any moment. It must not go back. Default: a stopwatch.</summary>
+        /// <summary>Returns a monotonic time in milliseconds, from any origin. Default: a stopwatch.</summary>
         public Func<double>? Clock { get; set; }
 
-        /// <summary>Takes the errors that no handler of <see cref="RookeryClient.Error"/> takes. Default: the standard error stream.</summary>
+        /// <summary>Logs errors when <see cref="RookeryClient.Error"/> has no handler. Default: the standard error stream.</summary>
         public Action<string>? Log { get; set; }
     }
 }

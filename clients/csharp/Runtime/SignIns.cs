@@ -12,10 +12,13 @@ namespace Rookery
         private readonly Queue<Action> waiting = new Queue<Action>();
         private Attempt? current;
 
-        /// <summary>Grows with each new attempt and each <see cref="Cancel"/>.</summary>
+        /// <summary>A generation counter that increases with each new sign-in attempt and each <see cref="Cancel"/>.</summary>
         public int Epoch { get; private set; }
 
-        /// <summary>Starts <paramref name="signIn"/>, or shares the attempt under way that has the same <paramref name="what"/>.</summary>
+        /// <summary>
+        /// Starts <paramref name="signIn"/>, or shares the attempt in progress if its key equals <paramref
+        /// name="what"/>.
+        /// </summary>
         public void Run<T>(object what, Pending<T> pending, Action<Attempt> signIn)
         {
             var before = current;
@@ -37,7 +40,7 @@ namespace Rookery
             signIn(attempt);
         }
 
-        /// <summary>Gives up the attempt under way.</summary>
+        /// <summary>Fails the sign-in attempt in progress with this error.</summary>
         public void Cancel(Exception why)
         {
             Epoch++;
@@ -61,7 +64,7 @@ namespace Rookery
 
             public List<Action<object?, Exception?>> Callers { get; } = new List<Action<object?, Exception?>>();
 
-            /// <summary>Whether the attempt may still begin a session.</summary>
+            /// <summary>Whether this sign-in attempt is still the current one, and so may start a session.</summary>
             public bool IsWanted => owner.current == this;
 
             public void Succeed(object result) => End(result, null);

@@ -27,13 +27,15 @@ namespace Rookery
 
         public Func<CancellationToken, Task<string>>? TokenSource { get; }
 
-        /// <summary>The state of the link now. Its event may still wait for Poll.</summary>
+        /// <summary>The current state of the connection. Its change event may not be raised until the next Poll.</summary>
         public LinkState Link { get; set; }
 
-        /// <summary>Whether a new guest may take the place of one whose account is gone: only until the session is open.</summary>
+        /// <summary>
+        /// Whether a new guest may be created if the current guest's account no longer exists. True only until the session has opened.
+        /// </summary>
         public bool MayReplace { get; set; } = true;
 
-        /// <summary>The application's objects for each seat.</summary>
+        /// <summary>The application's <c>Match</c> objects, by the key of their seat.</summary>
         public Dictionary<int, List<Match>> Matches { get; } = new Dictionary<int, List<Match>>();
     }
 }

@@ -27,14 +27,20 @@ namespace Rookery
 
         public void NoteOnline(double now) => onlineAt = now;
 
-        /// <summary>Notes an attempt to connect, and returns how many milliseconds it has to wait.</summary>
+        /// <summary>
+        /// Records a connection attempt, and returns how many milliseconds to delay it. The delay grows after several very short
+        /// sessions in a row.
+        /// </summary>
         public double NoteAttempt(double now)
         {
             briefs = now < onlineAt + BriefMs ? briefs + 1 : 0;
             return Math.Clamp((briefs - BriefsMax) * BriefMs, 0, PauseMaxMs);
         }
 
-        /// <summary>Notes a frame. Returns why the session has to stop, if it has to.</summary>
+        /// <summary>
+        /// Records an unreadable frame. Returns the error with which to stop the session if there have been too many, otherwise
+        /// <c>null</c>.
+        /// </summary>
         public Reason? Note(double now, string cause)
         {
             (count, lastAt) = (now - lastAt < ForgottenMs ? count + 1 : 1, now);

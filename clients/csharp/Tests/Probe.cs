@@ -35,7 +35,7 @@ namespace Rookery.Tests
             File.Replace(draft, file, null);
         }
 
-        /// <summary>Obeys orders until stdin ends.</summary>
+        /// <summary>Executes the commands that it reads from stdin, until stdin ends.</summary>
         public int Run()
         {
             if (!File.Exists(file)) File.WriteAllText(file, "");

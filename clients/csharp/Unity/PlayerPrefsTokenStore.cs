@@ -9,8 +9,8 @@ using UnityEngine;
 namespace Rookery.Unity
 {
     /// <summary>
-    /// Keeps tokens in <c>PlayerPrefs</c>, which does not encrypt them. In a WebGL build each tab has its own copy of those, so the tokens
-    /// are in the browser's <c>localStorage</c>.
+    /// Keeps tokens in <c>PlayerPrefs</c>, which does not encrypt them. A WebGL build uses the browser's <c>localStorage</c>
+    /// instead, because each tab has its own copy of <c>PlayerPrefs</c>.
     /// </summary>
     public sealed class PlayerPrefsTokenStore : ITokenStore
     {

@@ -2,7 +2,7 @@ extends "../tests/case.gd"
 ## The base of the tests against real nodes.
 
 var urls := OS.get_environment("ROOKERY_TEST_URLS").split(",")
-## The codes that the clients have reported outside of calls.
+## The codes of the errors that the clients have reported outside of any call.
 var reported: Array[String] = []
 
 
@@ -38,7 +38,7 @@ func eventually(what: String, is_true: Callable) -> void:
 	check(is_true.call(), "waited in vain until " + what)
 
 
-## Returns an array to which each emission adds its first argument.
+## Records a signal: returns an array to which the first argument of each emission is appended.
 func record(source: Signal, arguments := 1) -> Array:
 	var heard := []
 	var note := func(first: Variant) -> void: heard.append(first)
@@ -54,6 +54,6 @@ func start(work: Callable) -> Array:
 	return results
 
 
-## Has `tests/godot/client.mjs` do something to the cluster.
+## Asks the test runner, [code]tests/godot/client.mjs[/code], to act on the cluster, by printing a command for it.
 func order(words: String) -> void:
 	print("@", words)

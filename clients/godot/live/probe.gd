@@ -1,5 +1,6 @@
 extends SceneTree
-## This client's probe for the cases that all clients share. tests/clients/README.md has its orders and reports.
+## The Godot client's test program for the test cases that all clients share. tests/clients/README.md describes the commands that it takes
+## and the reports that it prints.
 
 const Json := preload("res://addons/rookery/driver/json.gd")
 

@@ -1,5 +1,5 @@
 extends "live_case.gd"
-## This file runs last, because it kills a node.
+## Tests the client against real nodes when things go wrong. This file runs last, because it kills a node.
 
 
 func test_a_match_goes_on_when_its_gateway_is_killed() -> void:

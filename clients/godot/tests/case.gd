@@ -1,5 +1,5 @@
 extends Node
-## The base of a file of tests. `run.gd` calls each of its methods whose name begins with `test_`.
+## The base class of a test file. `run.gd` calls each of its methods whose name begins with `test_`.
 
 var failures: Array[String] = []
 var checks := 0
@@ -12,7 +12,7 @@ func check(is_true: bool, what: String) -> bool:
 	return is_true
 
 
-## Compares as JSON does: 1 equals 1.0. Fractions may differ by `slack` times their size.
+## Checks that two values are equal as in JSON, where 1 equals 1.0. Floats may differ by a relative error of `slack`.
 func check_equal(actual: Variant, expected: Variant, what := "", slack := 0.0) -> bool:
 	if are_equal(actual, expected, slack):
 		return check(true, what)

@@ -1,4 +1,5 @@
-//! This client's probe for the cases that all clients share. `tests/clients/README.md` has its orders and reports.
+//! The Rust client's test program for the test cases that all clients share. `tests/clients/README.md` describes the commands that it takes
+//! and the reports that it prints.
 
 use std::path::PathBuf;
 

@@ -17,18 +17,18 @@ use crate::error::{Code, Error};
 use crate::machine::json;
 
 const ANSWER: Duration = Duration::from_secs(8);
-/// A password waits its turn in the node's queue.
+/// The timeout of a call that carries a password. It is long because password hashing is queued on the node.
 const PASSWORD: Duration = Duration::from_secs(30);
-/// An export has all that a player has stored, which the default limits let be 32 MB.
+/// The timeout of a data export. An export contains everything that a player has stored, up to 32 MB under the default limits.
 const EXPORT: Duration = Duration::from_secs(120);
 const ANSWER_MAX: u64 = 128 << 20;
-/// ureq tries a name's addresses in turn, and gives the first at least half of the time for connecting. So a first round is short, and a
-/// silent address costs a second. A slow network gets the second round.
+/// The connect timeout of the first attempt. ureq tries a name's addresses in turn and gives the first at least half of the timeout, so
+/// with a short one an unresponsive address costs only a second. A slow network gets a second, longer attempt.
 const CONNECT_QUICKLY: Duration = Duration::from_millis(1500);
 
-/// For how long a call is repeated while it is refused with `retry_ms`.
+/// How long to keep retrying a call that the server refuses with `retry_ms`.
 const REPEAT_FOR: Duration = Duration::from_secs(60);
-/// The most that is added to such a wait, so that clients that were refused together do not return together.
+/// The maximum jitter added to a retry delay, so that clients that were refused together do not retry together.
 const JITTER_MS: u64 = 1_000;
 
 /// A player's credentials. Store them to sign in as the same player later, and treat them as a secret.
@@ -40,8 +40,8 @@ pub struct Account {
     pub access_token: String,
     /// The token that obtains a new access token; `None` with an external token.
     pub refresh_token: Option<String>,
-    /// The name of a guest. If the account turns out to be gone when the client connects, a new guest of this name takes its place,
-    /// and an `error` push with the code `account_replaced` says so.
+    /// The guest's name, if this is a guest account. If the account no longer exists when the client connects, a new guest with this name
+    /// replaces it, and an `error` push with the code `account_replaced` reports that.
     pub guest: Option<String>,
 }
 
@@ -59,7 +59,7 @@ pub type TokenSource = Arc<dyn Fn() -> BoxFuture<'static, Result<String, Error>>
 
 #[derive(Clone)]
 pub(crate) enum Tokens {
-    /// The server's own accounts.
+    /// Tokens are issued by the server's own account system, and renewed with a refresh token.
     Account,
     Source(TokenSource),
 }
@@ -79,11 +79,11 @@ pub(crate) async fn named(
     Ok(read(&account, None))
 }
 
-/// What becomes of a guest whose account the server does not know any more.
+/// What to do when the server no longer knows a guest's account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IfGone {
     NewGuest,
-    /// The session was open as this player, and must not go on as another.
+    /// Fail the renewal. The session has already been open as this player, and must not continue as another.
     Refuse,
 }
 
@@ -91,7 +91,8 @@ pub(crate) enum IfGone {
 #[derive(Clone)]
 pub(crate) struct Kept {
     pub(crate) path: Option<PathBuf>,
-    /// The accounts whose replacement could not be written. The file may still have one, whose refresh token must not be used again.
+    /// Outdated accounts whose replacement could not be written to the file. The file may still hold one, and its refresh token must not be
+    /// used again.
     pub(crate) stale: Vec<Account>,
 }
 
@@ -101,7 +102,8 @@ impl Kept {
         Self { path, stale }
     }
 
-    /// Opens the file. One that has another player's account is left alone, unless a new guest has replaced that account.
+    /// Opens and locks the account file. Returns `None` if there is no path, or if the file holds another player's account, unless a new
+    /// guest has replaced that account.
     pub(crate) async fn open(&self, player: &str) -> Result<Option<AccountFile>, Error> {
         let Some(path) = &self.path else { return Ok(None) };
         let file = AccountFile::open(path).await?;
@@ -109,7 +111,7 @@ impl Kept {
         Ok(file.account.as_ref().is_none_or(is_own).then_some(file))
     }
 
-    /// Stores the outcome of a renewal or a sign-in, which replaces `own` and what the file has.
+    /// Writes the outcome of a renewal or sign-in to the account file, replacing `own` and the file's previous account.
     async fn store(
         mut self,
         file: Result<Option<AccountFile>, Error>,
@@ -161,7 +163,7 @@ pub(crate) async fn adopt(own: Account, account: Account, kept: Kept) -> Renewal
     kept.store(file, own, Ok(account)).await
 }
 
-/// Puts the account into a file that still has a stale one.
+/// Writes the current account to the file if the file still holds an outdated one, after an earlier write failed.
 pub(crate) async fn catch_up(own: Account, kept: Kept) -> Renewal {
     let is_stale = |file: &AccountFile| file.account.as_ref().is_some_and(|stored| kept.stale.contains(stored));
     let file = kept.open(&own.player).await.map(|file| file.filter(is_stale));
@@ -214,7 +216,7 @@ pub(crate) async fn post(places: Vec<String>, call: &'static str, body: Value) -
     post_as(places, call, body, None).await
 }
 
-/// Makes a call, and repeats it when the node says so.
+/// Posts an account call, and retries it while the node refuses it with `retry_ms`.
 pub(crate) async fn post_as(
     places: Vec<String>,
     call: &'static str,
@@ -276,12 +278,12 @@ async fn post_once(
     asking.await.unwrap_or(Err(ended))
 }
 
-/// After any other failure of a node, a reset may have used its code.
+/// Returns whether the node deferred the call without running it. After any other failure, a password reset may have consumed its code.
 fn is_put_off(failure: &Error) -> bool {
     failure.retry_ms().is_some() || failure.is(ErrorCode::NotReady) || failure.is(ErrorCode::Draining)
 }
 
-/// Tells a node's answer from other JSON, such as a captive portal's.
+/// Returns whether the JSON looks like a node's answer to this call, and not, say, a captive portal's.
 fn is_answer_to(call: &str, answer: &Value) -> bool {
     let has = |field: &str| answer[field].as_str().is_some_and(|text| !text.is_empty());
     match call {
@@ -292,7 +294,7 @@ fn is_answer_to(call: &str, answer: &Value) -> bool {
     }
 }
 
-/// Portals and firewalls refuse with JSON too, but not with a node's codes.
+/// Returns whether the JSON looks like a node's error. Captive portals and firewalls also refuse with JSON, but not with a node's codes.
 fn is_refusal(answer: &Value) -> bool {
     let is_code = |code: &str| code.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'_' | b'.'));
     answer["code"]
@@ -345,7 +347,7 @@ fn post_to(url: &str, body: &Value, access_token: Option<&str>) -> Result<(u16, 
 
 static HTTP: LazyLock<ureq::Agent> = LazyLock::new(|| agent(TlsConfig::default()));
 
-/// Trusts whom the system trusts. Reading their certificates takes long enough to be left out where there is no TLS.
+/// The HTTPS client, which trusts the system's root certificates. Loading them is slow, so connections without TLS use a separate client.
 static HTTPS: LazyLock<ureq::Agent> = LazyLock::new(|| {
     let system = rustls_native_certs::load_native_certs().certs;
     let roots: Vec<Certificate<'static>> = system

@@ -16,7 +16,8 @@ use tokio::time::Instant;
 use crate::account::Account;
 use crate::error::Error;
 
-/// A process that is frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
+/// How long to wait for the account file's lock before going on without it, since a frozen process keeps its lock. That is safe because the
+/// server accepts the same refresh token twice within 30 s.
 const LOCK_WITHIN: Duration = Duration::from_secs(10);
 const LOCK_EVERY: Duration = Duration::from_millis(20);
 
@@ -29,7 +30,8 @@ pub(crate) struct AccountFile {
 }
 
 impl AccountFile {
-    /// Waits for the lock, and reads the account. A file that has something else is an error, so that it is not overwritten.
+    /// Waits for the lock, and reads the account. It is an error if the file holds anything other than an account, so that such a file is
+    /// not overwritten.
     pub(crate) async fn open(path: &Path) -> Result<Self, Error> {
         let opening = async {
             let _lock = lock(path).await?;
@@ -39,7 +41,8 @@ impl AccountFile {
         opening.await.map_err(|error| failure(path, &error))
     }
 
-    /// Replaces the file at once, so that a crash leaves the old account or the new one. A file that has changed since it was opened stays.
+    /// Replaces the file atomically, so that a crash leaves either the old account or the new one. Does nothing if the file has changed
+    /// since it was opened.
     pub(crate) async fn write(&self, account: &Account) -> Result<(), Error> {
         let writing = async {
             let draft = tokio::task::spawn_blocking({
@@ -68,12 +71,13 @@ impl AccountFile {
         }
     }
 
-    /// Returns what the file has now.
+    /// Rereads the account from the file.
     pub(crate) async fn read_again(&self) -> Result<Option<Account>, Error> {
         read(&self.path).await.map_err(|error| failure(&self.path, &error))
     }
 
-    /// Another process goes on without the lock when it has waited too long for it, and so may this one.
+    /// Returns whether the file still holds the account that it had when it was opened. The lock does not guarantee that: any process goes
+    /// on without it after waiting too long.
     async fn is_unchanged(&self) -> io::Result<bool> {
         Ok(read(&self.path).await? == self.account)
     }
@@ -84,7 +88,7 @@ impl AccountFile {
     }
 }
 
-/// Locks a file beside the account's, because that one is replaced by each write.
+/// Locks a separate file next to the account file, because the account file itself is replaced on each write.
 async fn lock(path: &Path) -> io::Result<std::fs::File> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).await?;

@@ -1,5 +1,5 @@
-//! A game's backend: functions and counters here, and leaderboards, relations, notifications and regions in the files below. All of it
-//! is requests of the session, with types.
+//! Typed wrappers for the session's backend requests. Functions and counters are here; leaderboards, relations, notifications and regions
+//! are in the submodules.
 
 pub(crate) mod current;
 pub(crate) mod leaderboard;
@@ -20,11 +20,11 @@ use crate::payload::Payload;
 use crate::rookery::Rookery;
 
 impl Rookery {
-    /// Calls one of a module's functions, and returns its result. The call counts once, although it is repeated after a lost connection.
-    /// `data` is JSON; use `()` for nothing.
+    /// Calls one of a module's functions, and returns its result. The call takes effect once, even if it is retried after a lost
+    /// connection. `data` is JSON; use `()` for nothing.
     ///
     /// # Errors
-    /// The function refuses (see [`Error::reason`]), fails or does not exist. If [`Error::is_outcome_unknown`], ask again by
+    /// The function refuses (see [`Error::reason`]), fails or does not exist. If [`Error::is_outcome_unknown`], retry through
     /// [`Rookery::call_with_key`] with the `key` of the error's details.
     pub async fn call(&self, module: &str, function: &str, data: impl Into<Payload>) -> Result<Payload, Error> {
         let key = format!("{:032x}", rand::random::<u128>());
@@ -32,7 +32,8 @@ impl Rookery {
         self.send_call(call, data.into()).await
     }
 
-    /// Calls a function under a key of your own. All calls of the player with this key count as one, also from another process.
+    /// Calls a function with your own idempotency key. All of the player's calls with this key take effect only once, even from another
+    /// process.
     ///
     /// # Errors
     /// As for [`Rookery::call`].

@@ -1,4 +1,4 @@
-//! The server's time for the application: the offset that the session has measured, added to the device's monotonic clock.
+//! Gives the application the server's time: the device's monotonic clock plus the offset that the session has measured.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,21 +9,21 @@ use crate::command::Command;
 use crate::machine::Input;
 use crate::rookery::Rookery;
 
-/// The device's own clock is adjusted by less than this.
+/// The smallest forward jump of the wall clock that counts as a possible device sleep. Ordinary clock adjustments are smaller.
 const JUMP_MS: i64 = 1000;
 const UNKNOWN: i64 = i64::MAX;
 
-/// Shared by the client's task and the application.
+/// The estimate of the server's time, shared by the client's task and the application.
 #[derive(Debug)]
 pub(crate) struct Clock {
     began: Instant,
     offset: AtomicI64,
-    /// The device's time of day less its monotonic time, when they were compared last.
+    /// The device's wall-clock time minus its monotonic time, at the last comparison.
     skew: AtomicI64,
 }
 
 impl Clock {
-    /// The session's time counts from `began`.
+    /// Creates the clock. The session's monotonic time counts from `began`.
     pub(crate) fn new(began: Instant) -> Self {
         Self {
             began,
@@ -36,8 +36,8 @@ impl Clock {
         self.offset.store(offset.unwrap_or(UNKNOWN), Ordering::Relaxed);
     }
 
-    /// Returns whether the device may have slept since the last call. The monotonic clock stands still during a sleep, and the time of
-    /// day does not. A clock that was set looks the same.
+    /// Returns whether the device may have slept since the last call. The monotonic clock stops during sleep while the wall clock keeps
+    /// running. Setting the wall clock forward looks the same.
     pub(crate) fn has_jumped(&self) -> bool {
         let skew = device_ms() - self.monotonic_ms();
         skew > self.skew.swap(skew, Ordering::Relaxed).saturating_add(JUMP_MS)

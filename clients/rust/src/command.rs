@@ -16,7 +16,7 @@ use crate::payload::Payload;
 /// The capacity of the command queue. Senders wait while it is full.
 pub(crate) const COMMANDS_MAX: usize = 256;
 
-/// What the application has of the task.
+/// The application's handle to the client's background task.
 #[derive(Debug, Clone)]
 pub(crate) struct Handle {
     pub(crate) commands: mpsc::Sender<Command>,
@@ -45,7 +45,7 @@ pub(crate) enum Command {
         seat: SeatId,
         data: Payload,
         shown_ms: Option<u64>,
-        /// Of an input that is predicted.
+        /// The prediction ticket, if the input is a predicted one.
         ticket: Option<Ticket>,
     },
     Latest {
@@ -56,38 +56,39 @@ pub(crate) enum Command {
     Leave {
         seat: SeatId,
         table: Weak<Table>,
-        /// Whether the player keeps the seat.
+        /// Whether this is a detach, after which the player keeps the seat.
         detaches: bool,
         reply: Reply<()>,
     },
-    /// A request in the words of a tool, which gets no match by it.
+    /// Sends a raw message on behalf of a tool. A seat that results from it gets no `Match` handle.
     Speak {
         message: Message,
         reply: Reply<()>,
     },
-    /// Replies when the server has heard it.
+    /// Closes the session. Replies once the server has been told.
     Close(Reply<()>),
-    /// Replies when the status has a new access token.
+    /// Renews the access token. Replies once the status holds the new one.
     Renew(Reply<()>),
-    /// The player has a new sign-in. Replies when the status and the account's file have it.
+    /// Switches to a new sign-in of the same player. Replies once the status and the account file hold it.
     Adopt(Account, Reply<()>),
-    /// Replies when the session has been opened with the newest access token, or is offline.
+    /// Reopens the session with the newest access token, if it was opened with another. Replies once that is done, or the client is
+    /// offline.
     Unite(Reply<()>),
     /// The application dropped the match.
     Dropped(SeatId),
     /// The application may have dropped the future of a join.
     JoinEnded,
-    /// The session is wanted again, or another node, or the network may have changed.
+    /// Passes an input straight to the session's state machine: reconnect, prefer another node, or check the connection.
     Feed(Input),
-    /// The socket breaks, for tests.
+    /// Breaks the current socket, for tests.
     Break(Breakage),
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Breakage {
-    /// Both ends hear of it, without a close frame.
+    /// Cuts the connection without a close frame. Both ends notice.
     Cut,
-    /// The server does not hear of it.
+    /// Abandons the connection without closing it, so that the server does not notice.
     HalfOpen,
 }
 
@@ -122,12 +123,12 @@ impl Drop for JoinGuard<'_> {
     }
 }
 
-/// Says why nobody hears the application.
+/// Returns the error for a command that cannot be handled because the client's task has ended.
 pub(crate) fn over() -> Error {
     Error::new(Code::Offline, "the client's task has ended")
 }
 
-/// Gives a command, and waits for the reply.
+/// Sends a command to the client's task, and waits for the reply.
 pub(crate) async fn ask<T>(
     commands: &mpsc::Sender<Command>,
     command: impl FnOnce(Reply<T>) -> Command,

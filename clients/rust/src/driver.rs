@@ -1,5 +1,5 @@
-//! The client's one task: feeds the session's machine, and does what it decides. It never waits for the application or for a
-//! socket. Its only rules are in `uniting` and `unreadable`.
+//! The client's single background task: feeds inputs to the session's state machine, and performs its effects. It never waits for the
+//! application or for a socket. Its only logic of its own is in `uniting` and `unreadable`.
 
 mod synced;
 mod uniting;
@@ -37,9 +37,9 @@ use crate::shared_copy::SharedCopy;
 use crate::socket::{BROKEN, Socket, SocketEvent, SocketEvents};
 use crate::tap::{Tap, Tapped};
 
-/// The most frames that are read ahead. Then the socket waits.
+/// The most received frames that are buffered for the task. When the buffer is full, the socket stops reading.
 const FRAMES_MAX: usize = 64;
-/// No node takes less than this (`limits.frame`).
+/// The smallest frame size limit, in bytes, that a node can have (`limits.frame`).
 const FRAME_MIN: usize = 1024;
 const CLOSED_TOO_LARGE: u16 = 1009;
 
@@ -57,15 +57,15 @@ pub(crate) struct Options {
 enum Waiting {
     Answer(Reply<Answer>),
     Done(Reply<()>),
-    /// A handle leaves its seat. All of its clones may wait for that.
+    /// A match handle is leaving its seat. Each of its clones may be waiting for the reply.
     Leave(SeatId, Vec<Reply<()>>),
-    /// A compact input, with its ticket if it is predicted.
+    /// A compact input that waits for a frame to show its effect. It has a ticket if it is predicted.
     Shown(SeatId, Option<Ticket>),
-    /// Nobody waits.
+    /// An internal call whose result nobody waits for.
     Nobody,
 }
 
-/// A handle of the application that has a seat.
+/// One of the application's `Match` handles that hold a seat.
 struct Holder {
     table: Weak<Table>,
     keeping: Arc<Keeping>,
@@ -79,11 +79,11 @@ struct Driver {
     encoding: Encoding,
     tokens: Tokens,
     kept: Kept,
-    /// Whether a close still has to mend a stale file.
+    /// Whether the account file still needs one more write attempt after a close, in case it holds outdated tokens.
     must_catch_up: bool,
     uniting: Uniting,
     unreadable: Unreadable,
-    /// For the matches that are made here. It does not keep the client alive.
+    /// The command sender given to new `Match` handles. It is weak, so it does not keep the client alive.
     commands: mpsc::WeakSender<Command>,
     status: watch::Sender<Status>,
     transport: watch::Sender<Transport>,
@@ -92,30 +92,30 @@ struct Driver {
     holders: BTreeMap<SeatId, Vec<Holder>>,
     copies: BTreeMap<SeatId, Arc<SharedCopy>>,
     calls: BTreeMap<CallId, Waiting>,
-    /// The calls among `inputs` whose [`Input::Leave`] stands for a detach.
+    /// The calls in `inputs` whose [`Input::Leave`] is to be treated as a detach.
     detaching: BTreeSet<CallId>,
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
     /// A second socket and its URL, while the session tries to move to the owner of its matches.
     shortcut: Option<(SocketId, Socket, String)>,
-    /// The largest frame that the server takes, as far as it is known, and the largest that was sent on this socket.
+    /// The largest frame that the server accepts, in bytes, as far as it is known.
     frame_max: usize,
     largest_sent: usize,
     if_gone: IfGone,
     sockets: JoinSet<()>,
     probes: Probes,
-    /// So many of the sockets were left open for a test, and do not end.
+    /// How many sockets were left half-open for a test. Their tasks never finish.
     half_open: usize,
-    /// Who waits for the goodbye.
+    /// The replies to `Close` commands, sent once the session has finished closing.
     closing: Vec<Reply<()>>,
     tap: Option<Tap>,
     frames: SocketEvents,
     renewals: JoinSet<Renewal>,
     /// The account calls that wait for a renewal.
     renewing: Vec<Reply<()>>,
-    /// New sign-ins. They wait for a renewal that is under way, whose result would replace them.
+    /// New sign-ins that wait for a token renewal in progress, whose result would otherwise overwrite them.
     adopting: VecDeque<(Account, Reply<()>)>,
-    /// What is to be fed next, before anything else that happens.
+    /// The inputs to feed to the session next, ahead of any other event.
     inputs: VecDeque<Input>,
 }
 
@@ -196,7 +196,7 @@ pub(crate) fn start(options: Options) -> Handle {
 }
 
 impl Driver {
-    /// Returns the input that makes the session resume on a new socket, if a call waits for that.
+    /// Returns the input that makes the session reconnect with the newest access token, if a `Unite` command is waiting for that.
     fn unite(&mut self) -> Option<Input> {
         if self.uniting.waiting.is_empty() {
             return None;
@@ -264,12 +264,13 @@ impl Driver {
         }
     }
 
-    /// Whether the file's refresh token may be spent already, while its replacement is still on its way there.
+    /// Whether a token renewal is in progress whose result must still be written to the account file. The file's refresh token may already
+    /// be spent.
     fn is_storing(&self) -> bool {
         self.kept.path.is_some() && !self.renewals.is_empty()
     }
 
-    /// Whether a socket is still open, or says goodbye.
+    /// Whether any socket is still open or closing.
     fn is_leaving(&self) -> bool {
         self.sockets.len() > self.half_open
     }
@@ -399,7 +400,8 @@ impl Driver {
         self.inputs.push_back(input);
     }
 
-    /// Returns what a frame that cannot be read costs: its connection, or the session if that has not helped.
+    /// Handles an unreadable frame: returns the input that closes its connection, or the one that ends the session if reconnecting has not
+    /// helped.
     fn fail_to_read(&mut self, socket: SocketId, reason: String) -> Input {
         let (now, code) = (self.now(), BROKEN);
         if socket != self.session.socket() || !self.unreadable.is_last(now) {
@@ -420,7 +422,7 @@ impl Driver {
         }
     }
 
-    /// Closes the socket that the session has left for the other one, or the other one if it stays.
+    /// Settles a move to a second socket: closes the old socket if the session has switched, or the second one if the session stays.
     fn choose_socket(&mut self) {
         self.shortcut.take_if(|(id, ..)| !self.session.has_socket(*id));
         if let Some((id, socket, url)) = self.shortcut.take_if(|(id, ..)| *id == self.session.socket()) {
@@ -439,7 +441,7 @@ impl Driver {
         }
     }
 
-    /// What nobody waits for any more is not asked on the next connection, and a join that is under way is aborted.
+    /// Cancels the requests that nobody waits for any more: they are not resent on the next connection, and a join in flight is aborted.
     fn cancel_unwanted(&mut self) {
         let unwanted = |waiting: &Waiting| matches!(waiting, Waiting::Answer(reply) if reply.is_closed());
         for (call, _) in self.calls.extract_if(.., |_, waiting| unwanted(waiting)) {
@@ -624,7 +626,7 @@ impl Driver {
         }
     }
 
-    /// A handle leaves, once however often it is asked to. Returns the call, if this is the first time.
+    /// Starts a handle's leave. Repeated requests share the first one. Returns the new call if this is the first request.
     fn leave(&mut self, seat: SeatId, table: &Weak<Table>, reply: Reply<()>) -> Option<CallId> {
         let mut holders = self.holders.get_mut(&seat).into_iter().flatten();
         let Some(holder) = holders.find(|holder| holder.table.ptr_eq(table)) else {
@@ -644,7 +646,7 @@ impl Driver {
         Some(call)
     }
 
-    /// Makes the queued leave a detach. The drop of another handle of the seat must not give it up either.
+    /// Turns the queued leave into a detach, and marks the seat's other handles so that dropping them does not give up the seat either.
     fn keep_seat(&mut self, seat: SeatId, call: Option<CallId>) {
         self.detaching.extend(call);
         for holder in self.holders.get(&seat).into_iter().flatten() {
@@ -652,7 +654,7 @@ impl Driver {
         }
     }
 
-    /// A handle that has left hears no more, also if the seat stays with another one.
+    /// Finishes a handle's leave. A handle that has left gets no more events, even if another handle still holds the seat.
     fn leave_ended(&mut self, seat: SeatId, call: CallId, result: &Result<(), Error>) {
         let Some(holders) = self.holders.get_mut(&seat) else {
             return;
@@ -668,7 +670,7 @@ impl Driver {
         }
     }
 
-    /// Leaves for the seat's handles that the application has dropped.
+    /// Leaves the seat on behalf of each of its handles that the application has dropped.
     fn abandon(&mut self, seat: SeatId) {
         let Some(holders) = self.holders.get_mut(&seat) else {
             return;
@@ -704,7 +706,7 @@ impl Driver {
         self.renewals.spawn(renewal);
     }
 
-    /// Tries once more to write the file after a close, when the last renewal has ended.
+    /// After a close, retries writing the account file if it holds outdated tokens. Does nothing until the last renewal has ended.
     fn catch_up(&mut self) {
         if self.renewals.is_empty() && std::mem::take(&mut self.must_catch_up) && !self.kept.stale.is_empty() {
             let own = self.status.borrow().account.clone();

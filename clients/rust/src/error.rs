@@ -92,7 +92,8 @@ impl Error {
         )
     }
 
-    /// `retry` is what the server said. It is kept among the details of a code that this version does not know.
+    /// Builds an error from the fields of a server error. The server's `retry` flag is stored in the details if this version does not know
+    /// the code.
     pub(crate) fn of_parts(code: &str, message: &str, mut details: Map<String, Value>, retry: bool) -> Self {
         let code = Code::parse(code);
         if retry && matches!(code, Code::Unknown(_)) {

@@ -75,12 +75,12 @@ pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};
 pub use world::{Prediction, Rows, ShownRows, World, World as SyncedState};
 
-/// The examples of the manual.
+/// Runs the examples of the manual as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/reference/clients.md")]
 struct Manual;
 
-/// Firewalls block requests and handshakes that have no `User-Agent`.
+/// The `User-Agent` header's value. Firewalls block requests and handshakes that have none.
 const USER_AGENT: &str = concat!("rookery-rust/", env!("CARGO_PKG_VERSION"));
 
 /// How many pushes are buffered for [`Rookery::next_push`]. Beyond that the oldest are dropped.

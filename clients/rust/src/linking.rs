@@ -60,9 +60,9 @@ impl fmt::Debug for Proof {
 pub struct ProviderSignIn {
     /// The player's name.
     pub name: String,
-    /// Whether this sign-in has opened the account.
+    /// Whether this sign-in created the account.
     pub created: bool,
-    /// Discord's access token, if a code was given.
+    /// Discord's access token, if the proof was an authorization code.
     pub provider_token: Option<String>,
 }
 
@@ -70,11 +70,11 @@ pub struct ProviderSignIn {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Credential {
-    /// `device`, `password`, `provider` or `external`.
+    /// The credential's type: `device`, `password`, `provider` or `external`.
     pub kind: String,
     /// The provider's name, for the kind `provider`.
     pub provider: Option<String>,
-    /// The player's id at that provider.
+    /// The player's id at the sign-in provider.
     pub subject: Option<String>,
     /// When it was added, in Unix milliseconds.
     pub created_at: u64,
@@ -86,7 +86,7 @@ pub struct Credential {
 pub struct Linked {
     /// All ways to sign in to the account, the oldest first.
     pub credentials: Vec<Credential>,
-    /// Discord's access token, if a code was given.
+    /// Discord's access token, if the proof was an authorization code.
     pub provider_token: Option<String>,
 }
 
@@ -119,7 +119,7 @@ impl Rookery {
         read(self.account_call("link", proof.request(provider)).await?)
     }
 
-    /// Lets a guest sign-in with this device id reach this account.
+    /// Links a device id to this account, so that a guest sign-in with that id opens this account.
     ///
     /// # Errors
     /// `account.conflict` if the device belongs to another player.

@@ -2,8 +2,8 @@
 //! randomness or tokio. [`Session::step`] takes the time and an input, and returns the effects to perform, in order.
 //! [`Session::next_wake`] says when [`Input::Wake`] is due if nothing else happens first.
 //!
-//! Synced state has entries of its own, from [`Session::with_state`] on. The session says which seat a frame belongs to, and a
-//! [`SyncedCopy`] for each seat takes it.
+//! Synced state uses separate methods, enabled by [`Session::with_state`]. The session determines which seat a frame belongs to, and that
+//! seat's [`SyncedCopy`] applies it.
 //!
 //! The crate's client drives the machine with real sockets, and tests with a simulated network.
 
@@ -34,12 +34,12 @@ pub use synced::{Predictor, RowEvent, StateError, Subscription, SyncedCopy, Tick
 /// Milliseconds on a monotonic clock of the caller's.
 pub type Time = u64;
 
-/// The earlier of two times, of which either may never come.
+/// Returns the earlier of two deadlines, where `None` means never.
 fn earlier(a: Option<Time>, b: Option<Time>) -> Option<Time> {
     [a, b].into_iter().flatten().min()
 }
 
-/// Whether a time that may never come is there.
+/// Returns whether a deadline has been reached, where `None` means never.
 fn is_due(at: Option<Time>, now: Time) -> bool {
     at.is_some_and(|at| now >= at)
 }

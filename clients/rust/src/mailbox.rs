@@ -53,13 +53,13 @@ impl<T> Mailbox<T> {
         self.state().items.clear();
     }
 
-    /// Nothing comes any more.
+    /// Closes the queue. Readers get the remaining items, and then `None`.
     pub(crate) fn close(&self) {
         self.state().is_closed = true;
         self.changed.notify_waiters();
     }
 
-    /// Waits for the next item; none when nothing comes any more.
+    /// Waits for the next item. Returns `None` once the queue is closed and empty.
     pub(crate) async fn next(&self) -> Option<T> {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());

@@ -14,7 +14,7 @@ use crate::error::{Code, Error};
 use crate::machine::LinkState;
 use crate::rookery::Rookery;
 
-/// Below the 2 s for which a node shares an answer, so a watcher gets each of them.
+/// The polling interval. It is below the 2 s for which a node caches a shared answer, so a watcher sees every one.
 const POLL: Duration = Duration::from_millis(1500);
 
 type Listed = Result<Vec<ListedMatch>, Error>;
@@ -48,8 +48,7 @@ impl MatchList {
     /// Waits for the first list, and then for one that has changed. A slow reader gets the newest. Safe to cancel.
     ///
     /// # Errors
-    /// The server refuses for a reason that will not pass by itself, such as an array in the label. That is returned once, and the
-    /// watching goes on.
+    /// The server refuses for a permanent reason, such as an array in the label. The error is returned once, and the watching continues.
     pub async fn next(&mut self) -> Result<Vec<ListedMatch>, Error> {
         self.newest.changed().await.map_err(|_| over())?;
         self.newest.borrow_and_update().clone().ok_or_else(over)?

@@ -16,13 +16,13 @@ use crate::mailbox::Mailbox;
 use crate::payload::Payload;
 use crate::shared_copy::SharedCopy;
 
-/// The most events of a match that wait for the application. When it has not read so many, they are dropped, and the match is asked how
-/// things stand: the application then hears a [`MatchEvent::Reset`].
+/// The most unread events that are queued for a match. On overflow they are dropped, and the client fetches the match's current state: the
+/// application then gets a [`MatchEvent::Reset`].
 const EVENTS_MAX: usize = 4096;
 
 /// A match in which the player has a seat. Clones are one handle, and dropping the last of them leaves the match. Each join returns a
 /// handle of its own, and the player keeps the seat until all of them have left. To keep the seat for later, call
-/// [`Match::detach`] before the drop. A seat that lasts, in a match that sleeps, is given up only by [`Match::leave`].
+/// [`Match::detach`] before the drop. A lasting seat (one in a match that can sleep) is given up only by [`Match::leave`].
 #[derive(Debug, Clone)]
 pub struct Match {
     table: Arc<Table>,
@@ -43,7 +43,7 @@ impl Future for Applied {
     }
 }
 
-/// What the client's task and the application share of a match.
+/// The state of a match handle that is shared between the client's task and the application.
 #[derive(Debug)]
 pub(crate) struct Table {
     seat: SeatId,
@@ -58,12 +58,13 @@ pub(crate) struct Table {
     news: Notify,
 }
 
-/// How a match is now.
+/// The current state of a match as its handle sees it: the seat, the players and the published values.
 #[derive(Debug, Clone)]
 struct View {
     joined: Joined,
     players: BTreeMap<u64, PlayerInfo>,
-    /// The seat and the players before the join that was answered last, until the next event.
+    /// The seat number and the players from before the latest rejoin. They are kept until the next event, to work out the missed joins and
+    /// leaves if that is a reset.
     before: Option<(u64, BTreeMap<u64, PlayerInfo>)>,
     previous_seat: Option<u64>,
     values: BTreeMap<String, Payload>,
@@ -127,7 +128,7 @@ impl Match {
         .await
     }
 
-    /// Marks the handle as the application's.
+    /// Marks the handle as delivered to the application, so that dropping it does not give up a lasting seat.
     pub(crate) fn hand_out(self) -> Self {
         self.table.keeping.is_wanted.store(true, Ordering::Release);
         self
@@ -150,7 +151,8 @@ impl Match {
         .await
     }
 
-    /// The seat for inputs. Another handle may still have it after this one has left; no seat has the number 0.
+    /// Returns the seat id to use for inputs, or 0, which no seat has, once this handle is over. Another handle may still hold the real
+    /// seat.
     pub(crate) fn seat_id(&self) -> SeatId {
         if self.is_over() { SeatId(0) } else { self.table.seat }
     }
@@ -163,7 +165,7 @@ impl Match {
         self.table.copy.as_ref()
     }
 
-    /// Waits until `find` finds something, which is tried after each event and frame. Returns none when the match is over without it.
+    /// Calls `find` now and after each event and frame, until it returns a value. Returns `None` if the match ends first.
     pub(crate) async fn wait_for<T>(&self, mut find: impl FnMut() -> Option<T>) -> Option<T> {
         loop {
             let (news, is_over) = (self.table.news.notified(), self.is_over());
@@ -237,7 +239,8 @@ impl Match {
 #[derive(Debug)]
 pub(crate) struct Keeping {
     pub(crate) has_detached: AtomicBool,
-    /// The player had the seat before, or the application has got the handle.
+    /// Whether the player had the seat before the join, or the application has received the handle. If so, dropping the handle keeps a
+    /// lasting seat.
     pub(crate) is_wanted: AtomicBool,
 }
 
@@ -283,7 +286,8 @@ impl Table {
         self.news.notify_waiters();
     }
 
-    /// Notes what happened and tells the application. Returns false when it did not keep up, and what it had not read is dropped.
+    /// Applies an event to the handle's state, and queues it for the application. Returns false if the queue overflowed, in which case the
+    /// unread events are dropped.
     pub(crate) fn hear(&self, event: MatchEvent) -> bool {
         let missed = self.view().note(&event);
         self.wake();
@@ -314,7 +318,7 @@ impl Table {
         self.view.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The handle has left, or the session is gone: nothing comes any more.
+    /// Ends the handle's events with `Over::Left`. Called when the handle has left or the session is gone.
     pub(crate) fn close(&self) {
         self.hear(MatchEvent::Over(Over::Left));
     }
@@ -330,7 +334,7 @@ impl Drop for Table {
 }
 
 impl View {
-    /// For a reset, returns the joins and leaves that were missed.
+    /// Applies an event to this state. For a reset, returns the joins and leaves that were missed.
     fn note(&mut self, event: &MatchEvent) -> Option<PlayersChange> {
         let before = self.before.take();
         match event {
@@ -370,7 +374,8 @@ impl View {
         None
     }
 
-    /// Returns how the players differ from those `before`, when this player had the seat `own`. Why the others have left is not known.
+    /// Returns the difference between the current players and `before`, at which time this player had the seat `own`. The reason why the
+    /// other players left is unknown.
     fn change_since(&self, before: &BTreeMap<u64, PlayerInfo>, own: u64) -> Option<PlayersChange> {
         let lacks = |players: &BTreeMap<u64, PlayerInfo>, one: &PlayerInfo| {
             players.get(&one.seat).is_none_or(|other| other.player != one.player)

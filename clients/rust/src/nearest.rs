@@ -1,4 +1,4 @@
-//! Finds the nearest of several addresses: the one at which a socket opens first. Nobody waits for a far or a dead one.
+//! Finds the nearest of several addresses: the one at which a socket opens first. It does not wait for slow or dead addresses.
 
 use std::time::Duration;
 

@@ -12,7 +12,8 @@ use crate::error::Error;
 use crate::linking::{Credential, read};
 use crate::rookery::{Connect, Rookery};
 
-/// A player whose socket does not come back can still change their password.
+/// How long a password change waits for the session to reopen with the newest token. After that it goes ahead, so that a player who cannot
+/// reconnect can still change their password.
 const REOPEN_WITHIN: Duration = Duration::from_secs(10);
 
 /// The result of [`Connect::reset_password`].
@@ -28,8 +29,8 @@ pub struct PasswordReset {
 }
 
 impl Connect {
-    /// Sets a password by a reset code, and ends all sign-ins of the code's account. It makes no sign-in: call [`Connect::login`] next.
-    /// `name` is used only if the account has no password and its name is taken.
+    /// Sets a new password with a reset code, and ends all sign-ins of the code's account. It does not sign in: call [`Connect::login`]
+    /// next. `name` is used only if the account has no password and its name is taken.
     ///
     /// # Errors
     /// `unauthenticated` if the code is unknown, used or expired. After [`Code::Network`](crate::Code::Network) the password may be set.
@@ -53,7 +54,7 @@ impl Rookery {
         ask(&self.handle.commands, |reply| Command::Adopt(account, reply)).await
     }
 
-    /// Gives this client a new sign-in of its player, who keeps their seats. A change of the password then ends the earlier sign-in too.
+    /// Signs the same player in again with new tokens, keeping their seats. A later password change then also revokes the earlier sign-in.
     ///
     /// # Errors
     /// As for [`Connect::login`]; `forbidden` if the name is another player's.
@@ -69,7 +70,7 @@ impl Rookery {
         ask(&self.handle.commands, |reply| Command::Adopt(account, reply)).await
     }
 
-    /// Changes the password. The player's other sign-ins end and their devices are removed; this one plays on. Show the player the
+    /// Changes the password. The player's other sign-ins end and their devices are removed; this session continues. Show the player the
     /// providers in the result, since a thief may have linked one.
     ///
     /// # Errors
@@ -87,7 +88,8 @@ impl Rookery {
         self.listing("unlink", json!({"password": current})).await
     }
 
-    /// Gives the next call, the account's file and the session the same sign-in, since a change of the password revokes all others.
+    /// Makes the next account call, the account file and the session all use the same sign-in, since a password change revokes every other
+    /// one.
     pub(crate) async fn unite(&self) -> Result<(), Error> {
         let own = self.status().account;
         let file = Kept::new(self.kept_in.clone()).open(&own.player).await;

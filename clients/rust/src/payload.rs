@@ -51,7 +51,7 @@ impl Payload {
     }
 }
 
-/// Nothing, which is null in JSON.
+/// Converts `()` to an empty payload, which is JSON null.
 impl From<()> for Payload {
     fn from((): ()) -> Self {
         Self::Json(Value::Null)

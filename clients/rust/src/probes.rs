@@ -1,5 +1,5 @@
-//! The sockets that the session wants beside its own while that one is silent. Nothing is said on them, and which are wanted is the
-//! machine's decision.
+//! Manages probes: extra sockets that test whether other nodes are reachable while the session's socket is silent. Nothing is sent on them,
+//! and the session's state machine decides which to open.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ use crate::socket::{Connection, connect};
 
 #[derive(Default)]
 pub(crate) struct Probes {
-    /// The wanted URLs, with the socket once it is open. One that has failed stays, so that it is not opened again.
+    /// The URLs to probe, each with its socket once that is open. A failed probe keeps its entry, so that it is not opened again.
     sockets: BTreeMap<String, Option<Connection>>,
     opening: JoinSet<Option<(String, Connection)>>,
 }
 
 impl Probes {
-    /// Opens the probes that are missing. The machine's list only grows, until it is emptied; then all are closed.
+    /// Opens a probe to each URL in `wanted` that has none. That list only grows until it is emptied, which closes all probes.
     pub(crate) fn keep(&mut self, wanted: &[String], encoding: Encoding) {
         if wanted.is_empty() && !self.sockets.is_empty() {
             *self = Self::default();
@@ -43,7 +43,8 @@ impl Probes {
         }
     }
 
-    /// Takes the open socket to this URL for the session: behind a load balancer another one might reach the silent node again.
+    /// Takes the open probe socket to this URL, for the session to use. Behind a load balancer a new socket might reach the silent node
+    /// again.
     pub(crate) fn take(&mut self, url: &str) -> Option<Connection> {
         self.sockets.get_mut(url)?.take()
     }

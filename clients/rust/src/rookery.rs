@@ -20,7 +20,7 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::tap::Tap;
 
-/// A renewal has time to wait for the file's lock, and for one node's answer.
+/// How long `close` waits at most. It leaves a token renewal enough time to wait for the account file's lock and for one node's answer.
 const CLOSE_WITHIN: Duration = Duration::from_secs(20);
 
 /// A builder for a client. Finish it with one of the sign-in methods.
@@ -75,8 +75,8 @@ impl Connect {
         self
     }
 
-    /// Sets whether the client uses datagrams where a node offers them, so that a lost packet holds up nothing. By default it does with
-    /// [`Connect::synced_state`], unless it may not [learn addresses](Connect::learn_nodes).
+    /// Sets whether the client uses datagrams where a node offers them, so that a lost packet does not block later ones. By default it does
+    /// with [`Connect::synced_state`], unless it may not [learn addresses](Connect::learn_nodes).
     #[must_use]
     pub fn datagrams(mut self, wants_datagrams: bool) -> Self {
         self.wants_datagrams = Some(wants_datagrams);
@@ -226,7 +226,7 @@ fn with_token(access_token: String) -> Account {
 #[derive(Debug, Clone)]
 pub struct Rookery {
     pub(crate) handle: Handle,
-    /// As at the start. It says which of the nodes that the server names may be reached.
+    /// The node list as it was when the client started. It decides which of the nodes that the server advertises may be reached.
     pub(crate) places: Arc<Places>,
     pub(crate) kept_in: Option<PathBuf>,
 }
@@ -247,7 +247,7 @@ impl Rookery {
     }
 
     /// Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`; use
-    /// `()` for nothing. After a restart, and on another device, it returns the match in which the player still sits.
+    /// `()` for nothing. After a restart, and on another device, it returns the match in which the player still has a seat.
     ///
     /// # Errors
     /// The server refuses.
@@ -256,7 +256,7 @@ impl Rookery {
     }
 
     /// Searches as [`Rookery::quick`] does, with the `label`, `params` and `resume` of `match.quick` in `fields`. With `"resume": false`
-    /// the search does not lead back to the player's seat.
+    /// the search does not return a match in which the player already has a seat.
     ///
     /// # Errors
     /// The server refuses.
@@ -315,7 +315,7 @@ impl Rookery {
         }
     }
 
-    /// Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by the code. `fields` are as
+    /// Creates a private match with a short code, which the server generates. It seats nobody: everybody joins by the code. `fields` are as
     /// for [`Rookery::create`].
     ///
     /// # Errors
@@ -377,12 +377,13 @@ impl Rookery {
         self.handle.status.clone()
     }
 
-    /// Returns the way that the session's frames take now.
+    /// Returns the transport that currently carries the session's frames.
     pub fn transport(&self) -> Transport {
         *self.handle.transport.borrow()
     }
 
-    /// Returns a receiver that is notified when the frames take another way. Nothing is lost by that, and the game need not do anything.
+    /// Returns a receiver that is notified when the session switches transport. No frames are lost in a switch, and the game need not do
+    /// anything.
     pub fn watch_transport(&self) -> watch::Receiver<Transport> {
         self.handle.transport.clone()
     }
@@ -405,7 +406,7 @@ impl Rookery {
         let _ = tokio::time::timeout(CLOSE_WITHIN, ask(&self.handle.commands, Command::Close)).await;
     }
 
-    /// Sends a raw request and waits until it is answered, for tools. An `id` from 0 up is sent unchanged; without an
+    /// Sends a raw request and waits until it is answered, for tools. A non-negative `id` is sent unchanged; without an
     /// `id` no answer is awaited. Answers go to the [`Tap`]. Seats that result from it last as long as the session.
     ///
     /// # Errors
@@ -480,7 +481,7 @@ where
     Arc::new(move || Box::pin(source()))
 }
 
-/// A request with these fields. What is no object has none.
+/// Builds a request of this type. If `fields` is not an object, the request has no fields.
 fn request(kind: &str, fields: Value) -> Message {
     let mut message = Message::new(kind);
     if let Tree::Map(fields) = tree_of(fields) {
@@ -495,7 +496,8 @@ pub(crate) fn read_answer(mut answer: Message) -> Value {
     answer.into()
 }
 
-/// Payloads of answers are bytes in MessagePack: JSON text, or what a `binary` module keeps, which is base64 in JSON.
+/// Recursively replaces byte payloads that hold JSON text with the parsed JSON. In MessagePack an answer's payloads are bytes: either JSON
+/// text, or a `binary` module's data, which stays bytes and becomes base64 in JSON.
 fn read_bytes(value: &mut Tree) {
     match value {
         Tree::Bytes(bytes) => {

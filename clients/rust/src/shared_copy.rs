@@ -1,4 +1,4 @@
-//! A seat's synced state between the client's task, which applies frames, and the application's handles, which read it.
+//! Shares a seat's synced state between the client's task, which applies frames, and the application's handles, which read it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,7 +10,7 @@ use crate::machine::{Joined, SyncedCopy};
 pub(crate) struct SharedCopy {
     copy: Mutex<SyncedCopy>,
     is_synced: AtomicBool,
-    /// The zero of the times that the copy is told.
+    /// The time origin: times are passed to the synced state as milliseconds since this instant.
     began: Instant,
 }
 

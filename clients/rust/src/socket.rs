@@ -1,5 +1,5 @@
-//! One WebSocket: opens it, and carries frames in both directions until one side ends it. Knows nothing of what they say. Where the
-//! node offers it, most of them take datagrams beside it (`carrier`).
+//! Opens one WebSocket and carries frames in both directions until either side closes it. It does not interpret the frames. If the node
+//! offers datagrams, most frames travel in those instead (`carrier`).
 
 mod carrier;
 mod dial;
@@ -31,13 +31,13 @@ use self::carrier::Carrier;
 use self::dial::dial;
 use crate::machine::{SocketId, is_state_frame};
 
-/// The most frames that wait to be sent. A socket on which more wait is given up.
+/// The maximum number of frames queued for sending. A socket that exceeds it is abandoned.
 const OUT_MAX: usize = 4096;
-/// The most that is read at once. tungstenite zeroes as much before every read, 128 KiB by default.
+/// The size of the read buffer. It is small because tungstenite zeroes the whole buffer (128 KiB by default) before every read.
 const READ_BYTES: usize = 4096;
-/// How long a socket that is closed may take for what was said on it, and for the server's goodbye.
+/// How long a closing socket gets to flush its queued frames and receive the server's close frame.
 const FINISH: Duration = Duration::from_secs(1);
-/// What a socket is closed with that ended without a word.
+/// The WebSocket close code reported when a socket ended without a close frame.
 pub(crate) const BROKEN: u16 = 1006;
 
 #[derive(Debug)]
@@ -49,26 +49,27 @@ pub(crate) enum SocketEvent {
         code: u16,
         reason: String,
     },
-    /// The socket has ended with a frame that could not be taken off it.
+    /// The socket ended because a frame could not be read from it.
     Unreadable(String),
 }
 
-/// What the current socket says, with its number: that of an older one may still be on the way.
+/// The channel on which sockets report their events. Each event carries its socket's id, because events of an older socket may still be in
+/// flight.
 pub(crate) type SocketEvents = mpsc::Sender<(SocketId, SocketEvent)>;
 
-/// The sending end. Dropping it closes the socket, after what was sent.
+/// The handle for sending on a WebSocket. Dropping it closes the socket after the queued frames are sent.
 #[derive(Debug)]
 pub(crate) struct Socket {
     out: mpsc::Sender<Bytes>,
     offer: Option<oneshot::Sender<DatagramOffer>>,
     frozen: Arc<Notify>,
     task: AbortHandle,
-    /// Dropped with this, which begins the time for the goodbye.
+    /// Dropped with the socket handle, which starts the timeout for the closing handshake (`FINISH`).
     _dropped: oneshot::Sender<()>,
 }
 
 impl Socket {
-    /// Opens a socket to the place `url`, as one of `tasks`, or uses `probe`, which is open already.
+    /// Opens a socket to the node at `url`, in a task spawned on `tasks`. If `probe` is given, uses that already open connection instead.
     pub(crate) fn open(
         id: SocketId,
         url: String,
@@ -101,12 +102,13 @@ impl Socket {
         }
     }
 
-    /// Sends a frame. Returns false if too many wait. A socket that has ended drops it, and reports its end after the node's last frames.
+    /// Queues a frame for sending. Returns false if the queue is full. A socket that has ended drops the frame, and reports its end after
+    /// the node's last frames.
     pub(crate) fn send(&self, frame: Bytes) -> bool {
         !matches!(self.out.try_send(frame), Err(mpsc::error::TrySendError::Full(_)))
     }
 
-    /// Takes the node's offer of datagrams.
+    /// Accepts the node's offer of a datagram connection, by passing it to the socket's task.
     pub(crate) fn take_offer(&mut self, offer: DatagramOffer) {
         let _ = self.offer.take().map(|to_task| to_task.send(offer));
     }
@@ -116,7 +118,7 @@ impl Socket {
         self.task.abort();
     }
 
-    /// Leaves the socket open and reads it no more, until its tasks end.
+    /// Stops reading the socket, but leaves it open until its task set ends.
     pub(crate) fn freeze(self) {
         self.frozen.notify_one();
     }
@@ -193,7 +195,7 @@ async fn run(
     let _ = tokio::join!(sink.close(), reading);
 }
 
-/// Tells the node's frames in order, until the socket ends or the client is gone.
+/// Forwards the node's frames to `events` in order, until the socket ends or the client is gone.
 async fn read(mut stream: SplitStream<Connection>, carrier: &Carrier, (id, events): (SocketId, &SocketEvents)) {
     loop {
         let event = match carrier.next_frame() {
@@ -290,7 +292,7 @@ pub(crate) async fn connect(origin: &str, encoding: Encoding) -> Result<Connecti
     Ok(socket)
 }
 
-/// Trusts whom the system trusts.
+/// The operating system's trusted root certificates.
 static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

@@ -1,4 +1,5 @@
-//! The application's handles to a match's synced state. They join the pure parts (`machine/synced`) to the client's task and the clock.
+//! The application's handles to a match's synced state. They connect the I/O-free logic in `machine/synced` to the client's task and the
+//! clock.
 
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,16 +18,18 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::shared_copy::SharedCopy;
 
-/// A live copy of what the player sees of a match's synced state, read as `S`. It stays valid across reconnects, upgrades and transfers, and
-/// keeps the seat as a clone of its [`Match`] does. `SyncedState` and `World` name this one type; it is no world of zones.
+/// A live copy of what the player sees of a match's synced state, read as `S`. It stays valid across reconnects, upgrades and transfers,
+/// and keeps the seat as a clone of its [`Match`] does. `SyncedState` and `World` name this one type; it is unrelated to the server's
+/// worlds of zones.
 ///
-/// `S` and the types of rows need only the fields that the application uses. A field that the state lacks or hides is zero, empty or `None`.
+/// `S` and the types of rows need only the fields that the application uses. A field that the state lacks or hides is zero, empty or
+/// `None`.
 #[derive(Debug)]
 pub struct World<S = Value> {
     game_match: Match,
     copy: Arc<SharedCopy>,
     reader: Mutex<Reader>,
-    /// The copy's count of changes when [`World::changed`] last returned.
+    /// The synced state's change counter when [`World::changed`] last returned.
     seen: AtomicU64,
     state: PhantomData<fn() -> S>,
 }
@@ -92,7 +95,7 @@ impl<S: DeserializeOwned> World<S> {
         self.copy.lock().time_ms()
     }
 
-    /// Waits until a frame has changed something since this last returned. Returns `false` when the match is over.
+    /// Waits until a frame has changed the state since this method last returned. Returns `false` when the match is over.
     pub async fn changed(&self) -> bool {
         let is_new = |changes: &u64| self.seen.swap(*changes, Ordering::Relaxed) != *changes;
         let changed = self
@@ -101,7 +104,8 @@ impl<S: DeserializeOwned> World<S> {
         changed.await.is_some()
     }
 
-    /// Returns the events of a table, such as `cars` or `cars.hand`. They begin with one for each row that is there. The root's name is empty.
+    /// Subscribes to the row events of a table, such as `cars` or `cars.hand`. The stream begins with one event for each existing row. The
+    /// root's name is empty.
     ///
     /// # Errors
     /// There is no such table.
@@ -115,8 +119,9 @@ impl<S: DeserializeOwned> World<S> {
         })
     }
 
-    /// Returns the events of a table as [`World::at`] draws it, from its next call on. Read them after each `at` and before drawing: a
-    /// sprite that is made for `Add` and destroyed for `Remove` then exists exactly while its row is drawn.
+    /// Subscribes to a table's row events, timed to match the interpolated state that [`World::at`] returns, starting with the next `at`.
+    /// Read them after each `at` and before drawing: a sprite that is made for `Add` and destroyed for `Remove` then exists exactly while
+    /// its row is drawn.
     ///
     /// # Errors
     /// There is no such table.
@@ -130,8 +135,9 @@ impl<S: DeserializeOwned> World<S> {
         }))
     }
 
-    /// Queues an input for a compact frame, with the match time that [`World::at`] showed last. It is applied once, and in order with those
-    /// of [`Match::send`]. A refusal is an `error` of [`Rookery::next_push`](crate::Rookery::next_push).
+    /// Queues an input to be sent in the compact binary format, stamped with the match time that [`World::at`] last showed. It is applied
+    /// once, and in order with those of [`Match::send`]. If it is refused, an `error` arrives through
+    /// [`Rookery::next_push`](crate::Rookery::next_push).
     ///
     /// # Errors
     /// The session is closed.
@@ -145,8 +151,9 @@ impl<S: DeserializeOwned> World<S> {
         self.game_match.commands().send(command).await.map_err(|_| over())
     }
 
-    /// Predicts a row of a top-level table. `step` is the function by which the match logic applies an input to the row, and `hz` is how many
-    /// inputs a second are made. A key that is the player's seat follows it through transfers.
+    /// Predicts a row of a top-level table. `step` is the function by which the match logic applies an input to the row, and `hz` is how
+    /// many inputs a second are made. If `key` is the player's seat, it follows the seat number when the player is transferred to another
+    /// match.
     ///
     /// # Errors
     /// There is no such table, or the rate is not from 1 to 240.
@@ -165,12 +172,12 @@ impl<S: DeserializeOwned> World<S> {
         })
     }
 
-    /// Predicts several rows, and those that the player spawns. `step` is the function by which the match logic applies an input to the
-    /// state, and also gets the player's seat. `R` needs only the parts of the state that it uses.
+    /// Predicts several rows, including rows that the player spawns. `step` is the function by which the match logic applies an input to
+    /// the state, and also gets the player's seat. `R` needs only the parts of the state that it uses.
     ///
     /// `names` says which rows are drawn as predicted. `"ships"` is the player's row of a map by seat, all rows of another map, or a struct
-    /// or field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A spawned row is the server's row with the same
-    /// key.
+    /// or field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A row spawned by prediction is matched to the
+    /// server's row with the same key.
     ///
     /// # Errors
     /// The schema lacks a name, or the rate is not from 1 to 240.
@@ -189,12 +196,12 @@ impl<S: DeserializeOwned> World<S> {
     }
 }
 
-/// The events of one table as it is drawn, from [`World::on_shown`].
+/// The row events of one table, timed to match the interpolated state that is drawn. Returned by [`World::on_shown`].
 #[derive(Debug)]
 pub struct ShownRows<R>(Rows<R>);
 
 impl<R: DeserializeOwned> ShownRows<R> {
-    /// Returns the next event, or `None` when the events have led to what [`World::at`] returned last.
+    /// Returns the next event, or `None` once the events have caught up with the state that [`World::at`] last returned.
     ///
     /// # Errors
     /// A value does not fit the type. The event is dropped.
@@ -203,7 +210,7 @@ impl<R: DeserializeOwned> ShownRows<R> {
     }
 }
 
-/// The events of one table, from [`World::on`]. For a reader that is 4,096 events behind, those of each row are merged into one.
+/// The row events of one table, from [`World::on`]. If the reader falls 4,096 events behind, each row's events are merged into one.
 #[derive(Debug)]
 pub struct Rows<R> {
     subscription: Subscription,
@@ -224,7 +231,7 @@ impl<R: DeserializeOwned> Rows<R> {
         event.map(|event| event.read(&self.reader)).transpose()
     }
 
-    /// Returns the next event if one waits, for a loop that draws.
+    /// Returns the next queued event without waiting, for use in a render loop.
     ///
     /// # Errors
     /// As for [`Rows::next`].
@@ -240,7 +247,8 @@ impl<R> Drop for Rows<R> {
     }
 }
 
-/// One row ahead of the server, from [`World::predict`], or the state, from [`World::predict_rows`]. Dropping it ends the prediction.
+/// A running client-side prediction of one row ([`World::predict`]) or of several ([`World::predict_rows`]). Dropping it ends the
+/// prediction.
 pub struct Prediction<R, I> {
     predictor: Predictor<R, I>,
     game_match: Match,
@@ -263,8 +271,8 @@ impl<R: Serialize + DeserializeOwned, I: Serialize> Prediction<R, I> {
         self
     }
 
-    /// Takes the server's newest row, and makes the steps that are due: each reads an input, sends it and applies it. Without an input there is
-    /// no step. Call it once for each drawn frame, before [`World::at`].
+    /// Reconciles with the server's newest row, then runs the prediction steps that are due. Each step reads an input from `controls`,
+    /// sends it and applies it. If `controls` returns `None`, there is no step. Call it once for each drawn frame, before [`World::at`].
     ///
     /// # Errors
     /// The row does not fit its type, or an input cannot be JSON.
@@ -299,12 +307,12 @@ impl<R: Serialize + DeserializeOwned, I: Serialize> Prediction<R, I> {
         self.predictor.row()
     }
 
-    /// Returns how often a frame has shown a predicted input.
+    /// Returns how many times a prediction was checked against a server frame that includes a predicted input.
     pub fn predictions(&self) -> u64 {
         self.predictor.predictions()
     }
 
-    /// Returns how often the server's row then differed, in a field that the step function writes.
+    /// Returns how many times the server's row differed from the prediction, in a field that the step function writes.
     pub fn mispredictions(&self) -> u64 {
         self.predictor.mispredictions()
     }

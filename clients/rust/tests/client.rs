@@ -1,4 +1,4 @@
-//! The client as an application sees it, with a server on loopback that says what the test wants.
+//! Tests the client's public API against a scripted server on loopback.
 
 mod client {
     mod accounts;

@@ -1,4 +1,4 @@
-//! The session's machine without any network: what it does about everything that a server says, and what holds whatever happens.
+//! Tests the session's state machine without a network: how it reacts to each server message, and the invariants that must always hold.
 
 mod machine {
     mod conversation;

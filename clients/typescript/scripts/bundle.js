@@ -1,6 +1,6 @@
-// Makes the client, `/state`, `/backend` and `/watch` as one minified file each:
-// `node scripts/bundle.js [--outfile=FILE] [--state=FILE] [--backend=FILE] [--watch=FILE] [--banner=TEXT]`. `--msgpack=FILE` adds its
-// MessagePack, for the page of `rookery dev`.
+// Bundles the client, `/state`, `/backend` and `/watch` into one minified file each: `node scripts/bundle.js [--outfile=FILE]
+// [--state=FILE] [--backend=FILE] [--watch=FILE] [--banner=TEXT]`. `--msgpack=FILE` also bundles the client's MessagePack codec, for the
+// page of `rookery dev`.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";

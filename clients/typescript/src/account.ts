@@ -1,7 +1,7 @@
-// Who the player is: the calls that make and renew an account's tokens, and where they are kept.
+// Signs the player in: the HTTP calls that create and refresh an account's tokens, and the storage of those tokens.
 //
-// A refresh token works once, and the server revokes the whole sign-in when it sees one again. So the stored account is the only truth: it
-// is read under a lock before each renewal, the result is stored at once, and a write replaces only the account that was read.
+// A refresh token works once, and the server revokes the whole sign-in if it is reused. So the stored account is the single source of
+// truth. It is read under a lock before each refresh, the result is stored at once, and a write replaces only the account that was read.
 
 import { hasCode, overtaken, RookeryError } from "./errors.js";
 import { Claim, lock, Turns } from "./locks.js";
@@ -14,7 +14,7 @@ export interface Account {
   name?: string;
   access_token: string;
   refresh_token?: string;
-  /** How the guest was made; absent after a sign-in with a password or a provider. */
+  /** The name and device id with which the guest account was created. Absent after a sign-in with a password or a provider. */
   guest?: { name?: string; device?: string };
 }
 
@@ -24,10 +24,16 @@ export interface Account {
  */
 export type Keep = "memory" | "tab" | "browser";
 
-/** Node.js has one `sessionStorage` for the whole process, which would make all its bots the same player. */
+/**
+ * Whether `storage` is Node.js's built-in one. That `sessionStorage` is shared by the whole process, so all its bots would be the same
+ * player.
+ */
 const isOfNode = (storage?: Storage) => /^Node/.test(globalThis.navigator?.userAgent) && storage?.constructor === globalThis.Storage;
 
-/** Proves to a sign-in provider of the server who the player is. docs/reference/accounts.md says which fields each provider takes. */
+/**
+ * The credentials for signing in with one of the server's sign-in providers. docs/reference/accounts.md says which fields each provider
+ * takes.
+ */
 export interface Proof {
   /** An ID token, a Steam ticket in hexadecimal, or Discord's access token. */
   token?: string;
@@ -42,9 +48,9 @@ export interface Proof {
 
 /** The result of a sign-in with a provider. */
 export interface ProviderSignIn {
-  /** Whether this sign-in has opened the account. */
+  /** Whether this sign-in created the account. */
   created: boolean;
-  /** Discord's access token, if a code was given. An activity passes it to `authenticate`. */
+  /** Discord's access token, if an authorization code was given. A Discord Activity passes it to `authenticate`. */
   providerToken: string | undefined;
 }
 
@@ -53,15 +59,15 @@ export interface Holder {
   account: Account;
 }
 
-/** Tells a node's answer to a call from other JSON, such as a captive portal's. */
+/** Checks that a JSON response really is a node's answer to the call, and not, for example, a captive portal's. */
 export type Check = (answer: Record<string, unknown>) => unknown;
 
 const isAccount: Check = ({ player, access_token }) => [player, access_token].every((field) => field && typeof field === "string");
 
 const ANSWER_MS = 8000;
-/** A password waits its turn in the node's queue. */
+/** The timeout of a call that includes a password. It is long because password hashing is queued on the node. */
 const PASSWORD_MS = 30_000;
-/** An export has all that a player has stored, which the default limits let be 32 MB. */
+/** The timeout of an account export. It is long because an export has all of a player's data, up to 32 MB with the default limits. */
 const EXPORT_MS = 120_000;
 // A window that the browser has frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
 const LOCK_MS = 10_000;
@@ -69,13 +75,13 @@ const LOCK_MS = 10_000;
 const turns = new Turns();
 
 export class Accounts {
-  /** The account while the storage does not have it. */
+  /** The in-memory account, used when the browser's storage is unavailable. `undefined` means that the storage has the current value. */
   #held: Account | null | undefined;
   #logouts = 0;
   readonly #claim = new Claim();
   readonly #name: string;
 
-  /** `replaced` hears that a new guest is stored in the place of another player. */
+  /** `replaced` is called when a new guest account overwrites another player's stored account. */
   constructor(
     private readonly places: Places,
     private readonly keep: Keep,
@@ -85,7 +91,7 @@ export class Accounts {
     this.#name = `rookery:${places.current}`;
   }
 
-  /** The account that was kept, if there is one. */
+  /** The stored account, if there is one. */
   get kept(): Account | null {
     if (this.#held !== undefined) return this.#held;
     try {
@@ -96,7 +102,7 @@ export class Accounts {
     }
   }
 
-  /** Keeps an account, or forgets the one that was kept. */
+  /** Stores an account, or removes the stored one if given `null`. */
   set kept(account: Account | null) {
     const storage = this.#storage;
     this.#held = account;
@@ -111,25 +117,25 @@ export class Accounts {
     }
   }
 
-  /** Replaces the kept account if it still has the tokens of `old`. */
+  /** Replaces the stored account with `next`, if it still has the tokens of `old`. */
   swap(old: Account, next: Account | null): void {
     if (old.refresh_token && this.kept?.refresh_token === old.refresh_token) this.kept = next;
   }
 
   /**
-   * Claims the player for this window. Returns whether it has them: a browser copies what a tab keeps when the tab is duplicated, and then
-   * the other window plays as the player.
+   * Locks the player to this window. Returns false if another window already plays as that player, which happens because duplicating a tab
+   * copies its storage.
    */
   async claim({ player }: Account): Promise<boolean> {
     return this.keep !== "tab" || !player || this.#claim.take(`rookery:${player}`);
   }
 
-  /** Nobody plays as the player here any more. */
+  /** Releases this client's lock on the player, so that another window can play as them. */
   release(): void {
     this.#claim.release();
   }
 
-  /** Returns the kept account, unless another window has it. */
+  /** Returns the stored account, unless another window is using it. */
   resume(): Promise<Account | null> {
     return this.#locked(async () => {
       const { kept } = this;
@@ -137,7 +143,10 @@ export class Accounts {
     });
   }
 
-  /** Returns the kept guest, or a new one. A new one takes the place of another account only if `isWanted` when it has been made. */
+  /**
+   * Returns the stored guest account, or creates a new one. A new guest overwrites another stored account only if `isWanted()` is still
+   * true after its creation.
+   */
   guest(who: NonNullable<Account["guest"]>, isWanted: () => boolean): Promise<Account> {
     const logouts = this.#logouts;
     return this.#locked(async () => {
@@ -156,7 +165,10 @@ export class Accounts {
     });
   }
 
-  /** Gets a guest back by their device. That leads to another player, who is not kept, once a new password has removed the device. */
+  /**
+   * Signs a guest in again by their device id. If a new password has removed the device, the server returns a different player: then
+   * nothing is stored and `refusal` is thrown.
+   */
   regain(old: Account, refusal: unknown): Promise<Account> {
     const logouts = this.#logouts;
     return this.#locked(async () => {
@@ -192,7 +204,7 @@ export class Accounts {
     });
   }
 
-  /** Notes the name that the holder has taken. */
+  /** Records the player's new name in the holder and in the stored account. */
   renamed(holder: Holder, name: string): Promise<void> {
     return this.#locked(async () => {
       const { kept } = this;
@@ -216,7 +228,9 @@ export class Accounts {
     });
   }
 
-  /** Forgets the kept account, unless it is another player's than `own`, and revokes the tokens of both. */
+  /**
+   * Removes the stored account and revokes its tokens and those of `own`. A stored account of a different player than `own` is left alone.
+   */
   async logout(own?: Account): Promise<void> {
     this.#logouts += 1;
     const kept = !own || this.kept?.player === own.player ? this.kept : null;
@@ -229,7 +243,7 @@ export class Accounts {
     if (refresh_token) await withRetries(post, () => true);
   }
 
-  /** Runs `work` while no other client that shares the storage runs any. */
+  /** Runs `work` under a lock that excludes all other clients that share the storage. */
   #locked<T>(work: () => Promise<T>): Promise<T> {
     return turns.take(this.#storage ? this.#name : this, async () => {
       const release = this.keep === "browser" ? await lock(this.#name, LOCK_MS) : null;
@@ -237,7 +251,9 @@ export class Accounts {
     });
   }
 
-  /** Asks the nodes one after the other until one answers. No caller can abort it: an answer with new tokens must not be lost. */
+  /**
+   * Posts an auth call to each node in turn until one answers. It cannot be aborted, because a response with new tokens must not be lost.
+   */
   async post<T = Account>(call: string, body: object, check = isAccount, token?: string): Promise<T> {
     let failure: RookeryError | undefined;
     // A browser's `fetch` refuses any other object as `this`.

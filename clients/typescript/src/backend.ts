@@ -1,5 +1,5 @@
-// The rest of a game's backend: the account, counters, leaderboards, friends, blocks, groups, notifications and regions. It may be a bundle of
-// its own, so it uses only the client's public methods. Calls of functions are in the client itself.
+// Client API for the backend features: account, counters, leaderboards, friends, blocks, groups, notifications and regions. It can be
+// bundled separately, so it uses only the client's public methods. Calling a module's functions is part of the main client.
 
 import { PlayerAccount } from "./backend/account.js";
 import { Leaderboard } from "./backend/leaderboard.js";
@@ -17,7 +17,7 @@ export type { PageOptions } from "./backend/relations.js";
 export type { FoundPlayer, Groups, Leaderboard, Notification, Notifications, PlayerAccount, Relations };
 
 export interface BackendEvents {
-  /** A notification that is not read yet. Each arrives once, in order, beginning with those that waited. They wait for a handler. */
+  /** An unread notification. Each arrives once and in order, starting with the backlog. None is delivered until a handler is registered. */
   notification: (notification: Notification) => void;
   /** A friendship or membership of the player has changed. Changes during a lost connection are not reported. */
   relation: (relation: Relation) => void;
@@ -79,7 +79,10 @@ export class Backend extends Events<BackendEvents> {
     return (await this.#game.request("region.list", {}, signal)).regions;
   }
 
-  /** Measures the round trip to each region in milliseconds, for `rtt` of `game.queue`. Regions that do not answer in time are left out. */
+  /**
+   * Measures the round-trip time to each region in milliseconds, for the `rtt` option of `game.queue`. Regions that do not answer in time
+   * are left out.
+   */
   async roundTrips({ timeoutMs = 3000, signal }: { timeoutMs?: number; signal?: AbortSignal } = {}): Promise<Record<string, number>> {
     return roundTrips(await this.regions(signal), this.#game.dial, timeoutMs, signal);
   }

@@ -1,4 +1,4 @@
-// Channels of chat as the application sees them. Each join returns an object of its own.
+// The chat channel objects that the application uses. Each join returns a separate object.
 
 import { Events } from "./events.js";
 import type { Message } from "./frames.js";
@@ -12,7 +12,7 @@ export interface ChannelEvents {
   message: (line: ChatLine) => void;
   /** Players joined or left. `channel.members` is already updated. */
   members: (joined: string[], left: string[]) => void;
-  /** More messages were missed than the server resends. `history` has them. */
+  /** More messages were missed than the server resends. Fetch them with `history`. */
   missed: () => void;
   /** The session has left the channel. */
   left: () => void;
@@ -24,12 +24,12 @@ export class Channel extends Events<ChannelEvents> {
   members = new Set<string>();
   readonly #members = new Set<string>();
   #held: Message[] | null = [];
-  /** The number of the last message that this object has heard. Another join of the channel may have older ones sent again. */
+  /** The number of the last message that this object received. Another join of the same channel can make the server resend older ones. */
   #last: number;
   readonly #server: Requester;
   readonly #leave: (channel: Channel) => Promise<void>;
 
-  /** Use `game.channel`. */
+  /** Not for applications: get a channel from `game.channel`. */
   constructor(server: Requester, joined: Answers["channel.joined"], since: number | undefined, leave: (channel: Channel) => Promise<void>) {
     super();
     keepWritable(this);
@@ -102,10 +102,10 @@ export class Channel extends Events<ChannelEvents> {
   }
 }
 
-/** Sends a request. `read` makes the result of its answer, before anything that came after the answer is heard. */
+/** Sends a request. `read` converts the answer into the result, and runs before any later message is handled. */
 type Ask = <T>(message: Message, read: (answer: Message) => T) => Promise<T>;
 
-/** The channel objects of a session. The session is in a channel as long as one of them has not left. */
+/** Tracks a session's channel objects. The session stays in a channel until all objects for that channel have left. */
 export class Channels {
   readonly #open = new Set<Channel>();
   readonly #joining = new Set<Promise<void>>();
@@ -133,7 +133,7 @@ export class Channels {
     });
   }
 
-  /** Gives a push to the objects of its channel. Returns whether there are any. */
+  /** Delivers a server push to the objects of its channel. Returns whether there are any. */
   hear(push: Message): boolean {
     const channels = this.#named(push.channel ?? push.details?.channel);
     // The server has taken the session out, as it does when the player is removed from a group.
@@ -145,7 +145,7 @@ export class Channels {
     return channels.length > 0;
   }
 
-  /** The session has ended, and has left every channel. */
+  /** Marks every channel as left. Called when the session has ended. */
   end(): void {
     for (const { name } of this.#open) this.hear({ type: "error", channel: name });
   }

@@ -1,5 +1,5 @@
-// Does what the session decides: opens sockets, sets the timer, settles promises. Its only rules keep a frame that cannot be read,
-// which each resume brings again, from causing a loop.
+// Performs the I/O that the session's state machine asks for: opens sockets, sets the timer, settles promises. Its only logic of its own
+// prevents a reconnect loop on an unreadable frame, which the server would resend after each resume.
 
 import { errorOf } from "./errors.js";
 import { type Encoding, type Message, readFrame, writeFrame } from "./frames.js";
@@ -9,7 +9,7 @@ import { reason } from "./refusal.js";
 import type { Effect, Input, Session } from "./session.js";
 import { IGNORE, onAbort } from "./signals.js";
 
-/** What this client uses of a WebSocket; browsers' own and the one of the package `ws` have it. */
+/** The part of the WebSocket API that this client uses. Browsers' WebSocket and the `ws` package both provide it. */
 export interface SocketLike {
   binaryType: string;
   readonly readyState?: number;
@@ -35,12 +35,12 @@ export interface Answer {
 export interface DriverHooks {
   WebSocket: SocketClass;
   encoding: Encoding;
-  /** Makes what the promise resolves to. It is called before anything that came after the answer is heard. */
+  /** Receives the session's events: changes of the connection's state, match events and server pushes. */
   hear(effect: Effect & { do: "link" | "match" | "push" }): void;
   renew(): void;
-  /** Asks whether a stopped server is back. Without it sockets are tried. */
+  /** Used to check over HTTP whether a stopped server is back. Without it, the driver just tries to open sockets. */
   fetch?: typeof globalThis.fetch | undefined;
-  /** Hears which way the frames take. Without it the session asks for no datagrams. */
+  /** Called when the transport switches between socket and datagrams. Without this hook, the session does not request datagrams. */
   changed?: ((transport: Transport) => void) | undefined;
 }
 
@@ -48,7 +48,7 @@ interface Waiting {
   resolve(answer: unknown): void;
   reject(error: unknown): void;
   read(answer: Answer): unknown;
-  /** Stops listening to the call's signal. */
+  /** Removes the listener from the call's abort signal. */
   done: (() => void) | undefined;
 }
 
@@ -75,15 +75,15 @@ export class Driver {
   #lastCall = 0;
   #socket: SocketLike | null = null;
   #number = 0;
-  /** What stands between the session and the socket, if the node has offered datagrams. */
+  /** Routes the session's frames over datagrams or the socket. Set only if the node has offered datagrams. */
   #carrier: Carrier | undefined;
-  /** Takes a frame of the socket. */
+  /** Handles a frame received on the current socket. */
   #take: (frame: Frame) => void = IGNORE;
-  /** A second socket and its number, while the session tries to move to the owner of its matches. */
+  /** A second socket and its number, while the session tries to move to the node that owns its matches. */
   #branch: { number: number; socket: SocketLike | null } | null = null;
-  /** The sockets of `session.probes` by their URLs. One that has failed stays, so that it is not opened again. */
+  /** The probe sockets to other nodes (`session.probes`), by URL. A failed one stays in the map, so that it is not opened again. */
   #probes = new Map<string, { socket: SocketLike | null; isOpen: boolean }>();
-  /** Ends the request that precedes a socket. */
+  /** Aborts the HTTP request that checks whether a stopped server is back before a socket is opened. */
   #knocking: AbortController | undefined;
   #pause: ReturnType<typeof setTimeout> | undefined;
   #onlineAt = -BRIEF_MS;
@@ -96,7 +96,7 @@ export class Driver {
   #inputs: Input[] = [];
   #isBusy = false;
   #receiver: FrameReceiver | undefined;
-  /** The device's time of day less its monotonic time, when they were compared last. */
+  /** The wall clock minus the monotonic clock at the last check. A jump in it suggests that the device has slept. */
   #skew = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -138,19 +138,25 @@ export class Driver {
     this.#timer = setTimeout(() => this.feed({ type: "wake" }), Math.min(Math.max(0, wakeAt - performance.now()) + 1, TIMER_MAX));
   }
 
-  /** Has the session check its connection and the server's time, if the device may have slept. */
+  /** Makes the session recheck its connection and the server's time, if the device may have slept. */
   noticeSleep(): void {
     if (this.#hasJumped(performance.now())) this.feed({ type: "hint" });
   }
 
-  /** On most systems the monotonic clock stands still during a sleep, and the time of day does not. A clock that was set looks the same. */
+  /**
+   * Whether the wall clock has jumped ahead of the monotonic clock since the last check. That suggests a sleep, during which most systems
+   * pause the monotonic clock. Setting the wall clock forward looks the same.
+   */
   #hasJumped(now: number): boolean {
     const before = this.#skew;
     this.#skew = Date.now() - now;
     return this.#skew > before + JUMP_MS;
   }
 
-  /** Feeds what the application asks for. `read` makes the result of the answer, before anything else is heard. */
+  /**
+   * Passes an application request to the session, and returns a promise of its result. `read` converts the answer into the result, before
+   * any later message is handled.
+   */
   ask<T>(input: (call: number) => Input, read: (answer: Answer) => T, signal?: AbortSignal): Promise<T> {
     this.#lastCall += 1;
     const call = this.#lastCall;
@@ -167,13 +173,16 @@ export class Driver {
     });
   }
 
-  /** Resumes the session on a new socket with this access token, whose sign-in it then belongs to. */
+  /** Resumes the session on a new socket with this access token. The session then belongs to that token's sign-in. */
   reopen(token: string): void {
     if (this.#socket) this.#broken(this.#number);
     this.feed({ type: "token", token });
   }
 
-  /** Returns what receives the session's synced state. A session that did not ask for state so far asks on a new connection. */
+  /**
+   * Returns the receiver of the session's synced state, creating it on first use. A session that had not requested synced state reconnects
+   * to request it.
+   */
   receiver(make: MakeReceiver): FrameReceiver {
     if (!this.#receiver) {
       this.#receiver = make(errorOf, (why) => this.hooks.hear({ do: "push", message: { type: "error", ...why } }));
@@ -263,8 +272,9 @@ export class Driver {
   }
 
   /**
-   * Connects, but to a stopped server only once it answers HTTP. Browsers delay each socket after many have failed: Chromium by up to 5 s,
-   * Firefox by up to a minute. A node refuses this request before any rate counts it, and a proxy without a node answers 5xx.
+   * Opens a socket. If the server is known to be stopped, first checks that it answers an HTTP request, because browsers delay new sockets
+   * after many failures: Chromium by up to 5 s, Firefox by up to a minute. A node refuses this request before it counts against a rate
+   * limit, and a proxy without a node answers 5xx.
    */
   #knock(number: number, url: string): void {
     const { fetch } = this.hooks;
@@ -348,7 +358,7 @@ export class Driver {
     this.feed({ type: "closed", socket, code: 1006, reason: "" });
   }
 
-  /** Opens the probes that the session wants, and closes the others. */
+  /** Opens the probe sockets that the session wants to other nodes, and closes those it no longer wants. */
   #probe(): void {
     const wanted = this.session.probes;
     if (!wanted.length && !this.#probes.size) return;

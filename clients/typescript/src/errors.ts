@@ -1,4 +1,4 @@
-// What a promise of this client rejects with.
+// The error classes that this client's promises reject with.
 
 import { type Code, isTemporary, type Reason, reason } from "./refusal.js";
 
@@ -30,7 +30,7 @@ export class UnknownOutcome extends RookeryError {
   override name = "UnknownOutcome";
 }
 
-/** A function refused the call, and nothing was written. */
+/** A module's function refused the call, and nothing was written. */
 export class CallRefused extends RookeryError {
   override name = "CallRefused";
   /** The explanation that the function gave. */
@@ -42,7 +42,7 @@ export function errorOf(why: Reason): RookeryError {
   return why.code === "connection_lost" || why.code === "timeout" ? new UnknownOutcome(why) : new RookeryError(why);
 }
 
-/** Returns the error of a call whose place a later call has taken. */
+/** Returns the `aborted` error for a call that a later call has superseded. */
 export function overtaken(): RookeryError {
   return errorOf(reason("aborted", "a later call replaced this one"));
 }

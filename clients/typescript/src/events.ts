@@ -1,4 +1,4 @@
-// Handlers by name, with types.
+// A typed event emitter.
 
 import { bindMembers } from "./handles.js";
 
@@ -6,8 +6,8 @@ import { bindMembers } from "./handles.js";
 type Handlers = Record<string, (...args: any[]) => void>;
 
 /**
- * An event that is kept for handlers that come later. Calling it notes the handlers that there are. Calling its result tells the event to those
- * that were added since.
+ * An emitted event, kept so that it can be replayed to handlers that subscribe later. Calling it records the current handlers. Calling the
+ * function that it returns delivers the event to the handlers added since.
  */
 export type Missed = () => () => void;
 

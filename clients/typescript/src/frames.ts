@@ -1,12 +1,12 @@
-// Messages as frames of a WebSocket, in either encoding, and payloads as the application sees them: JSON values for modules of codec
-// `json`, bytes for those of codec `binary`.
+// Encodes and decodes WebSocket frames, as JSON or MessagePack. Also converts payloads to the application's form: JSON values for modules
+// with codec `json`, bytes for modules with codec `binary`.
 
 import { decode, encode, pack, unpack } from "./msgpack.js";
 
 export type Encoding = "json" | "msgpack";
 export type Codec = "json" | "binary";
 
-/** A message of either side. Payloads that the server sent are as they came: `readPayload` makes values of them. */
+/** A client or server message. Payloads from the server are still in wire form: `readPayload` decodes them. */
 export interface Message {
   type: string;
   id?: number | null;
@@ -16,7 +16,7 @@ export interface Message {
 
 const PAYLOADS = ["data", "ctx", "params", "value"];
 
-/** Returns the frame for a request. Bytes in the place of a payload are for a `binary` module, all else is JSON. */
+/** Encodes a request as a frame. A payload of bytes is for a module with codec `binary`; any other payload is JSON. */
 export function writeFrame(encoding: Encoding, message: Message): string | Uint8Array {
   if (encoding === "json") return JSON.stringify(message, (_, value) => (value instanceof Uint8Array ? toBase64(value) : value));
   const fields: Message = { ...message };
@@ -27,7 +27,7 @@ export function writeFrame(encoding: Encoding, message: Message): string | Uint8
   return pack(fields);
 }
 
-/** Returns the message of a frame; throws when it is none. */
+/** Decodes a frame into a message. Throws if the frame is malformed. */
 export function readFrame(frame: string | Uint8Array): Message {
   const message = typeof frame === "string" ? JSON.parse(frame) : unpack(frame);
   if (typeof message?.type !== "string") throw new TypeError("a frame without a type");
@@ -35,15 +35,15 @@ export function readFrame(frame: string | Uint8Array): Message {
   return message;
 }
 
-/** Returns what the match logic said, from either encoding. */
+/** Decodes a payload sent by the match logic, whether it arrived as JSON or as MessagePack. */
 export function readPayload(codec: Codec, payload: unknown): unknown {
   if (codec === "binary") return typeof payload === "string" ? fromBase64(payload) : payload;
   return payload instanceof Uint8Array ? JSON.parse(decode(payload)) : payload;
 }
 
 /**
- * Returns a copy of what the application wants to send, which it may change afterwards. Bytes of any kind become a `Uint8Array`. Throws a
- * `TypeError` for what JSON cannot hold: a BigInt, a cycle, or bytes inside of a value.
+ * Copies a payload for sending, so that the application may change the original afterwards. Bytes of any kind become a `Uint8Array`.
+ * Throws a `TypeError` for what JSON cannot hold: a BigInt, a cycle, or bytes inside of a value.
  */
 export function copyPayload(value: unknown): unknown {
   const flat = copyFlat(value);
@@ -61,7 +61,9 @@ export function copyPayload(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value, refuseBytes) ?? "null");
 }
 
-/** Copies a plain object of numbers, texts and booleans, as most inputs are, with the result that JSON would give. */
+/**
+ * Fast path that copies a flat object of numbers, strings and booleans, as most inputs are. The result equals that of a JSON round trip.
+ */
 function copyFlat(value: unknown): object | undefined {
   if (!value || Object.getPrototypeOf(value) !== Object.prototype || (value as Message).toJSON) return undefined;
   const copy: Record<string, unknown> = {};

@@ -5,9 +5,9 @@
 export type AnyModules = any;
 
 export interface CallOptions {
-  /** A key under which the call counts once, also after the page is loaded again. Default: one that is drawn for this call. */
+  /** An idempotency key: calls with the same key are applied once, even across a page reload. Default: a random key for this call. */
   key?: string | undefined;
-  /** Stops the waiting and the repeats. A call that was sent may still count. */
+  /** Aborts waiting and retrying. A call that was already sent may still be applied. */
   signal?: AbortSignal | undefined;
 }
 
@@ -20,7 +20,7 @@ export type CallArguments<F> = F extends (ctx: never, ...rest: infer Rest) => un
       : [data: Rest[0], options?: CallOptions]
   : [data?: unknown, options?: CallOptions];
 
-/** The value that a call of the function resolves to. JSON has `null` for nothing. */
+/** The value that a call of the function resolves to. A function that returns nothing gives `null`, as in JSON. */
 export type CallResult<F> = F extends (...all: never) => infer Result ? OrNull<Awaited<Result>> : unknown;
 
 type OrNull<T> = T extends void ? null : T;

@@ -1,16 +1,19 @@
-// Which socket the session has, whether its other end still lives, and when to try another one. Pure: it is told the time and what
-// happened, and says what to do next. It knows nothing of what is said over the socket.
+// Manages the session's connection: which socket is current, whether the server is still alive, and when to reconnect. Does no I/O: it is
+// given the time and events, and returns what to do next. It does not look at the messages.
 
 import { Lookout } from "./lookout.js";
 import type { Places } from "./places.js";
 
 /**
- * `stopped`: nothing is tried. `waiting`: until the next attempt. `connecting`: a socket is being opened, and then the session.
- * `renewing`: the access token is too old, and the driver asks for another. `open`: the session is open.
+ * The connection's state. `stopped`: not trying to connect. `waiting`: waiting for the next attempt. `connecting`: opening a socket, and
+ * then the session. `renewing`: the access token has expired, and the driver is refreshing it. `open`: the session is open.
  */
 export type Phase = "stopped" | "waiting" | "connecting" | "renewing" | "open";
 
-/** `dead`: nobody answers. `move`: the connection is silent, and the node that is now the current place answers. */
+/**
+ * The action that is due on the connection. `dead`: give it up, since nothing answers. `move`: it is silent but another node answers, so
+ * reconnect to that node, which is now `places.current`.
+ */
 export type LinkDuty = "connect" | "ping" | "dead" | "move";
 
 // A node that takes longer than this is overloaded, stopped or unreachable, and another one will be faster.
@@ -30,14 +33,14 @@ const LATE_MS = 1200;
 
 export class Link {
   phase: Phase = "stopped";
-  /** The number of the current socket. What is heard of others is old. */
+  /** The number of the current socket. Events from other sockets are stale. */
   socket = 0;
   heartbeatMs = 15_000;
   readonly lookout: Lookout;
   #dueAt = Number.POSITIVE_INFINITY;
   #lastSocket = 0;
   #attempts = 0;
-  /** How many more attempts may fail after a drain before the whole server counts as stopped. */
+  /** How many more connection attempts may fail after a node drained before the whole server counts as stopped. */
   #attemptsLeft = Number.POSITIVE_INFINITY;
   #pings = 0;
   #everyMs = 0;
@@ -57,7 +60,7 @@ export class Link {
     return this.#attemptsLeft <= 0;
   }
 
-  /** A node has said that it drains or stops. */
+  /** Records that the node announced that it is draining or stopping. */
   drained(): void {
     this.#attemptsLeft = Math.min(this.#attemptsLeft, this.places.all.length + SPARE_ATTEMPTS);
   }
@@ -66,7 +69,7 @@ export class Link {
     return Math.min(this.#dueAt, this.lookout.nextWake(isSeated));
   }
 
-  /** Something is wanted of the server: the first attempt is made at once. */
+  /** Starts connecting, if stopped. The first attempt is made at once. */
   start(now: number): void {
     if (this.phase !== "stopped") return;
     this.#attempts = 0;
@@ -78,24 +81,24 @@ export class Link {
     this.socket = this.number();
   }
 
-  /** What was in the way is gone: the same node is tried again at once. */
+  /** Retries the same node at once. Called when the cause of the failure is gone. */
   retry(now: number): void {
     this.#enter("waiting", now);
   }
 
-  /** The driver opens a socket. Returns its number. */
+  /** Records that the driver is opening a socket, and returns that socket's number. */
   connecting(now: number): number {
     this.#enter("connecting", now + CONNECT_MS);
     this.socket = this.number();
     return this.socket;
   }
 
-  /** Returns a number that no socket has had. */
+  /** Allocates a new, unused socket number. */
   number(): number {
     return ++this.#lastSocket;
   }
 
-  /** The session goes on with a socket that was opened beside the current one. */
+  /** Switches the session to a socket that was opened alongside the current one. */
   adopt(now: number, socket: number, url: string): void {
     this.places.prefer(url);
     this.connecting(now);
@@ -115,7 +118,7 @@ export class Link {
     this.heard(now);
   }
 
-  /** The server said something, so it lives. */
+  /** Records that a message arrived from the server, which resets the heartbeat timer. */
   heard(now: number): void {
     if (this.phase !== "open") return;
     this.lookout.heard(now);
@@ -124,13 +127,18 @@ export class Link {
     this.#dueAt = now + this.heartbeatMs / 3;
   }
 
-  /** Something was asked on the open connection, and an answer is due: silence now tells more than it does at rest. */
+  /**
+   * Records that a request was sent on the open connection. An answer is now expected, so silence triggers a ping sooner than when idle.
+   */
   asked(now: number): void {
     this.lookout.asked(now);
     if (this.phase === "open" && this.#pings === 0) this.#dueAt = Math.min(this.#dueAt, now + this.#everyMs);
   }
 
-  /** The socket is no more, or is left. A session that was open is tried again where it was; an attempt that failed, elsewhere. */
+  /**
+   * Schedules a reconnect after the socket closed or was abandoned. An open session retries the same node; a failed attempt moves on to
+   * the next node.
+   */
   lost(now: number, atLeastMs = 0): void {
     const wasOpen = this.phase === "open";
     this.socket = this.number();
@@ -145,7 +153,7 @@ export class Link {
     this.#enter("waiting", now + Math.max(atLeastMs, wasOpen ? pause * this.#chance() : pause * (0.5 + this.#chance() / 2)));
   }
 
-  /** The network changed, or somebody looks at the page again: finds out at once how things are. */
+  /** Checks the connection, or retries, without the usual wait. Called when the network has changed or the page is visible again. */
   hint(now: number): void {
     if (this.phase === "waiting") {
       this.#attempts = 0;
@@ -160,7 +168,7 @@ export class Link {
     }
   }
 
-  /** Returns what is due now. */
+  /** Returns the action that is due now on the connection, or `null`. */
   wake(now: number, isSeated: boolean): LinkDuty | null {
     const early = this.lookout.wake(now, isSeated);
     const duty = early === "move" ? early : (this.#due(now) ?? early);
@@ -194,7 +202,7 @@ export class Link {
     this.#dueAt = dueAt;
   }
 
-  /** A number from 0 to 1 that the seed decides. */
+  /** Returns the next pseudo-random number from 0 to 1, determined by the seed. */
   #chance(): number {
     this.#seed = (Math.imul(this.#seed, 1664525) + 1013904223) >>> 0;
     return this.#seed / 2 ** 32;

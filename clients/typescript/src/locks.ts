@@ -1,11 +1,11 @@
-// Work that must not overlap: within a page by promises, and between windows by Web Locks where the platform has them.
+// Mutual exclusion: within a page by chaining promises, and between windows by Web Locks where the platform has them.
 
 import { IGNORE } from "./signals.js";
 
 // A page that is loaded again may have to wait for the one before to let go.
 const RELEASE_MS = 1000;
 
-/** Runs work of the same key one piece after the other. */
+/** Runs tasks that have the same key one at a time, in order. */
 export class Turns {
   readonly #last = new Map<unknown, Promise<unknown>>();
 
@@ -18,8 +18,8 @@ export class Turns {
 }
 
 /**
- * Takes a Web Lock and returns the function that releases it, or null when another window holds it for `ms`. Where there are no locks, or
- * the page may not use them, nobody else holds it.
+ * Acquires a Web Lock and returns the function that releases it, or null if another window still holds it after `ms`. If Web Locks are
+ * unavailable or forbidden to the page, the call succeeds at once.
  */
 export function lock(name: string, ms: number): Promise<(() => void) | null> {
   return new Promise((resolve) => {
@@ -37,11 +37,14 @@ export function lock(name: string, ms: number): Promise<(() => void) | null> {
 
 const claims = new Map<string, { users: number; release: ReturnType<typeof lock> }>();
 
-/** A client's share in a lock that belongs to the window. Under React's StrictMode one window has two clients of the same player. */
+/**
+ * One client's reference to a Web Lock that its window holds. The lock is reference-counted, because under React's StrictMode one window
+ * has two clients of the same player.
+ */
 export class Claim {
   #name = "";
 
-  /** Takes this lock in the place of the one before. Returns false if another window has it. */
+  /** Acquires the lock `name`, and releases the one held before. Returns false if another window holds it. */
   async take(name: string): Promise<boolean> {
     const claim = claims.get(name) ?? { users: 0, release: lock(name, RELEASE_MS) };
     if (name !== this.#name) {

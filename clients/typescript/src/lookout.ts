@@ -1,8 +1,8 @@
-// Finds out early that the node of an open connection is gone, as when its host has vanished and nothing closes the socket. Pure.
+// Detects early that the node of an open connection is gone, as when its host has vanished and nothing closes the socket. Does no I/O.
 //
-// Silence alone proves little: the client's own network may be slow or away. So when a ping has no answer, sockets to other nodes are
-// opened beside the silent one, and the session moves only if one of them opens while the silence lasts. Without that proof the slower
-// rule of `link.ts` decides. `clients/rust/src/machine/lookout.rs` has the same rules.
+// Silence alone proves little: the client's own network may be slow or down. So when a ping goes unanswered, the client opens probe
+// sockets to other nodes. The session moves only if a probe opens while the connection is still silent. Otherwise the slower heartbeat
+// timeout of `link.ts` decides. `clients/rust/src/machine/lookout.rs` has the same rules.
 
 import type { Places } from "./places.js";
 
@@ -20,7 +20,7 @@ const PROBES_MAX = 4;
 const CONFIRM_MS = 250;
 
 export class Lookout {
-  /** The URLs to which the driver holds sockets beside the session's, on which nothing is said. */
+  /** The URLs of other nodes to which the driver should hold probe sockets. A probe only tests reachability and carries no messages. */
   probes: string[] = [];
   #heardAt = NEVER;
   #askedAt = NEVER;
@@ -37,7 +37,7 @@ export class Lookout {
     return Math.min(isSeated ? this.#heardAt + SEATED_MS : NEVER, this.#askedAt + ASKED_MS);
   }
 
-  /** The open connection carried a message. */
+  /** Records that a message arrived on the open connection, which ends any probing. */
   heard(now: number): void {
     if (this.#pingedAt !== NEVER) this.#took(now);
     this.stop();
@@ -48,28 +48,28 @@ export class Lookout {
     if (this.#heardAt !== NEVER) this.#askedAt = Math.min(this.#askedAt, now);
   }
 
-  /** A ping was sent. `chance`, from 0 to 1, keeps the players of one node from all probing at once. */
+  /** Records that a ping was sent. `chance`, from 0 to 1, adds jitter so that one node's players do not all probe other nodes at once. */
   pinged(now: number, chance: number): void {
     if (this.#pingedAt !== NEVER) return;
     this.#pingedAt = now;
     this.#dueAt = now + Math.max(PATIENCE_MS, now < this.#slowUntil ? 2 * this.#slowMs : 0) + chance * CONFIRM_MS;
   }
 
-  /** The probe to this URL has opened. */
+  /** Records that the probe socket to this URL has opened. */
   reached(now: number, url: string): void {
     if (this.#reached || !this.probes.includes(url)) return;
     this.#reached = url;
     this.#dueAt = now + CONFIRM_MS;
   }
 
-  /** There is no open connection. */
+  /** Stops monitoring and drops all probes. Called when there is no open connection. */
   stop(): void {
     if (this.probes.length) this.probes = [];
     this.#reached = null;
     this.#heardAt = this.#askedAt = this.#pingedAt = NEVER;
   }
 
-  /** Returns what is due now: a ping, or the move to the node that has become the current place. */
+  /** Returns the action that is due now: a ping, or a move to the node that a probe reached, which becomes `places.current`. */
   wake(now: number, isSeated: boolean): "ping" | "move" | null {
     if (now < this.nextWake(isSeated)) return null;
     if (this.#pingedAt === NEVER) return "ping";

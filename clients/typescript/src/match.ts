@@ -1,5 +1,5 @@
-// A match as the application sees it. It stays the same object when the connection, the node or the match itself changes. Each
-// join returns an object of its own.
+// The match object that the application uses. It stays the same object when the connection, the node or the match itself changes. Each
+// join returns a separate object.
 
 import type { Driver } from "./driver.js";
 import { errorOf } from "./errors.js";
@@ -60,7 +60,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   isOver = false;
   /** The players in the match, by seat. Every change creates a new map. */
   players: ReadonlyMap<number, PlayerInfo> = new Map();
-  /** What the match publishes. */
+  /** The key-value state that the match logic publishes. */
   readonly state = new MatchState<StateOf<T>>();
   /**
    * Whether the player had this seat before the call that returned this object. The match logic's `join` then did not run, and the call's
@@ -71,20 +71,20 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   wantsSeat: boolean | undefined;
   readonly #driver: MatchDriver;
   readonly #key: number;
-  /** The objects that hear the events of the seat. */
+  /** The set of match objects that receive this seat's events. */
   readonly #listeners: Set<unknown>;
   #leaving: Promise<void> | null = null;
-  /** The seat and the players before the join that was answered last, until the next event. */
+  /** The seat and players from before the latest join answer, kept until the next event so that a `reset` can report what changed. */
   #before: Pick<Match, "seat" | "players"> | undefined;
-  /** The source of `players`, which the application may have changed. */
+  /** The private list from which `players` is rebuilt, since the application may have modified that map. */
   #seated: PlayerInfo[] = [];
   #holds = 0;
-  /** The calls of handlers that are held back, in the order of their events. */
+  /** The deferred calls of event handlers, in the order of their events. */
   #held: (() => void)[] = [];
   #keeps = 0;
   #kept: Missed[] = [];
 
-  /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
+  /** Not for applications: get a match from `game.join`, `game.quick`, `game.queue` or `game.enter`. */
   constructor(driver: MatchDriver, key: number, joined: Joined, listeners: Set<unknown>) {
     super();
     keepWritable(this);
@@ -203,7 +203,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.inOrder(() => this.#tell(event));
   }
 
-  /** Calls `tell` now, or after the events that are held back. */
+  /** Calls `tell` now or, while events are being deferred, queues it behind them. */
   protected inOrder(tell: () => void): void {
     if (!this.#holds) tell();
     // A render may stay suspended for good.
@@ -246,7 +246,10 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     }
   }
 
-  /** Tells how the players differ from those `before`. Why the others have left is not known. */
+  /**
+   * Emits one `players` event for the difference between `before` and the current players, after a reset. The reasons why other players
+   * left are unknown.
+   */
   #tellMissed(before: Match["players"], own: number): void {
     const only = (one: Match["players"], other: Match["players"]) =>
       Array.from(one.values()).filter(({ seat, player }) => other.get(seat)?.player !== player);

@@ -1,4 +1,4 @@
-// A list of matches that is kept up to date. It polls, and has no timer while the client is not online.
+// Keeps a list of matches up to date by polling. No timer runs while the client is not online.
 
 import type { RookeryError } from "./errors.js";
 import { copyMessage } from "./frames.js";
@@ -17,7 +17,10 @@ interface Client extends Requester {
 // Below the 2 s for which a node shares an answer (`node/hosting/src/list/shared.rs`), so a watcher gets each of them.
 const POLL_MS = 1500;
 
-/** Calls `show` with each list that differs from the last one, and `failed` once for a refusal that will not pass by itself. */
+/**
+ * Polls the match list, and calls `show` whenever it has changed. Calls `failed` once for an error that a retry will not fix. Returns a
+ * function that stops the polling.
+ */
 export function watchMatches(
   game: Client,
   filter: MatchFilter,

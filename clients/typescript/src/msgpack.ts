@@ -1,16 +1,17 @@
-// MessagePack, as much of it as the protocol has: no extension types. Integers are always numbers, since the protocol's are below 2^53.
+// Encodes and decodes the subset of MessagePack that the protocol uses: no extension types. Integers always decode to `number`, since the
+// protocol's are below 2^53.
 
 // They are made on first use: React Native has no TextDecoder, and needs none for frames of JSON.
 let encoder: TextEncoder | undefined;
 let decoder: TextDecoder | undefined;
 
-/** Returns text as UTF-8. */
+/** Encodes a string as UTF-8. */
 export function encode(text: string): Uint8Array {
   encoder ??= new TextEncoder();
   return encoder.encode(text);
 }
 
-/** Returns UTF-8 as text. */
+/** Decodes UTF-8 to a string. */
 export function decode(bytes: Uint8Array): string {
   decoder ??= new TextDecoder();
   return decoder.decode(bytes);
@@ -19,13 +20,16 @@ export function decode(bytes: Uint8Array): string {
 /** Returns `value` as MessagePack. Fields that are undefined are left out. */
 export function pack(value: unknown): Uint8Array {
   const parts: ArrayLike<number>[] = [];
-  /** Writes `kind`, and `number` in `size` bytes. */
+  /** Writes the type byte `kind`, followed by `number` in `size` big-endian bytes. */
   const fixed = (kind: number, size: number, number: number) => {
     const bytes = [kind];
     while (size--) bytes.push(Math.floor(number / 256 ** size) & 0xff);
     parts.push(bytes);
   };
-  /** Writes a length: added to `short` up to `shortMax`, or else in 1, 2 or 4 bytes. `kind` is that of 2 bytes; lists and maps have none of 1. */
+  /**
+   * Writes a type byte and a length. A length up to `shortMax` is packed into the type byte `short`; a larger one follows in 1, 2 or 4
+   * bytes. `kind` is the type byte of the 2-byte form. Arrays and maps have no 1-byte form.
+   */
   const head = (length: number, kind: number, short = 0, shortMax = -1) => {
     if (length <= shortMax) parts.push([short | length]);
     else if (length < 0x100 && kind < 0xdc) fixed(kind - 1, 1, length);
@@ -70,18 +74,18 @@ export function pack(value: unknown): Uint8Array {
   return bytes;
 }
 
-/** Returns the value that `bytes` hold; throws when they hold none. Binary data is a view into `bytes`. */
+/** Decodes MessagePack, and throws if it is malformed. Binary data is returned as a view into `bytes`. */
 export function unpack(bytes: Uint8Array): unknown {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let at = 0;
-  /** Moves on by `size` bytes, and returns where they begin. */
+  /** Advances the read position by `size` bytes, and returns the offset of the first of them. */
   const skip = (size: number) => {
     at += size;
     if (at > bytes.length) throw new RangeError("the MessagePack ends too early");
     return at - size;
   };
   const raw = (length: number) => bytes.subarray(skip(length), at);
-  /** Reads an integer of `size` bytes. `high` is the value of the bytes before them. */
+  /** Reads a big-endian integer of `size` bytes. `high` is the value of any more significant bytes that were already read. */
   const integer = (size: number, high = 0) => {
     while (size--) high = high * 256 + view.getUint8(skip(1));
     return high;

@@ -1,10 +1,10 @@
-// Finds the nearest of several addresses: the one at which a socket opens first. Nobody waits for a far or a dead one.
+// Finds the nearest of several addresses, by racing sockets to them: the first to open wins. A slow or dead address delays nothing.
 
 import { close, dial, type SocketClass, type SocketLike } from "./driver.js";
 
 const WITHIN_MS = 3000;
 
-/** Resolves to nothing if none answers in time. */
+/** Resolves to the URL whose socket opens first, or to `undefined` if none opens in time. */
 export function nearest(urls: string[], WebSocket: SocketClass): Promise<string | undefined> {
   return new Promise((resolve) => {
     const sockets: SocketLike[] = [];

@@ -1,4 +1,4 @@
-// Players who queue together. `game.on("party", …)` hears every change of the party.
+// Client API for parties: groups of players who queue together. `game.on("party", …)` reports every change of the party.
 
 import type { Answers } from "./protocol.js";
 import type { Requester } from "./requester.js";

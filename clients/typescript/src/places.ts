@@ -1,5 +1,5 @@
-// Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as `https://host/game`, to
-// which `/v1/…` is appended.
+// Tracks the URLs of the cluster's nodes, and the order in which to try them. A "place" is a base URL (origin and path), such as
+// `https://host/game`, to which `/v1/…` is appended.
 
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|\[::1?\]|localhost|0\.0\.0\.0)$/;
 
@@ -15,15 +15,15 @@ export class Places {
   #first: string;
   /** All URLs that the application gave. */
   readonly entrances: string[];
-  /** In this order they are tried, round and round. */
+  /** The node URLs in the order in which they are tried, wrapping around at the end. */
   #order: string[];
   #at = 0;
   /** The nodes that have failed or gone away since a session was last opened, the latest at the end. */
   #failed: string[] = [];
 
   /**
-   * `urls` are those that the application gave. They stay in the list for good: they may be load balancers'. Without `learns` they are
-   * the only ones.
+   * `urls` are the application's URLs. They are never dropped from the list, because they may point to load balancers. If `learns` is
+   * false, node URLs announced by the server are ignored.
    */
   constructor(
     urls: string | readonly string[],
@@ -36,7 +36,7 @@ export class Places {
     this.#order = this.entrances.slice();
   }
 
-  /** This one of the application's URLs is the nearest, and counts as the first from now on. */
+  /** Makes `url`, the nearest of the application's URLs, the primary one from now on. */
   enterAt(url: string): void {
     this.#first = url;
     this.#line([], []);
@@ -57,8 +57,8 @@ export class Places {
   }
 
   /**
-   * The cluster's nodes are these now. The current one stays the current one. `chance`, from 0 to 1, decides which comes next: the players
-   * of a node that dies are to spread over the others.
+   * Updates the list with the nodes that the server announced. The current node stays current. `chance`, from 0 to 1, picks the next node
+   * to try, so that the players of a failed node spread over the others.
    */
   learn(nodes: string[], chance = 0): void {
     this.#failed = [];
@@ -68,19 +68,22 @@ export class Places {
     this.#line([here], [...others.slice(next), ...others.slice(0, next)]);
   }
 
-  /** The current node does not answer: the next one is tried. */
+  /** Marks the current node as failed, and advances to the next one. */
   next(): void {
     this.#fail(this.current);
     this.#at = (this.#at + 1) % this.#order.length;
   }
 
-  /** The next attempt is at this node, whether it was known or not. */
+  /** Makes this node the next to try, and adds it to the list if it is unknown. */
   prefer(node: string): void {
     if (!this.#order.includes(node)) this.#order.push(node);
     this.#at = this.#order.indexOf(node);
   }
 
-  /** The node `here` goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next. */
+  /**
+   * Reorders the list because the node `here` is going away and has named `nodes` as replacements. Failed nodes come last; otherwise a
+   * dead one would always be tried next.
+   */
   leave(nodes: string[], here = this.current): void {
     this.#fail(here);
     const others = Array.from(new Set([...this.reachable(nodes), ...this.all])).filter((node) => node !== here);
@@ -94,8 +97,8 @@ export class Places {
   }
 
   /**
-   * After each of `others` the first URL has its turn: the nodes may have told addresses that only they can reach, and each of those takes
-   * seconds to fail.
+   * Rebuilds the order of attempts: `begin`, then `others`, each followed by the application's primary URL. Nodes may announce addresses
+   * that only other nodes can reach, and each such attempt takes seconds to fail.
    */
   #line(begin: string[], others: string[]): void {
     const line = others.flatMap((node) => (node === this.#first ? [node] : [node, this.#first]));
@@ -104,7 +107,7 @@ export class Places {
     this.#at = 0;
   }
 
-  /** The nodes' URLs as this client must write them, without those that cannot be reached from here. */
+  /** Returns the nodes' URLs in the form that this client must use, leaving out those that it cannot reach. */
   reachable(nodes: string[]): string[] {
     const first = this.#given;
     return nodes.flatMap((node) => {

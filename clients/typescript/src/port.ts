@@ -1,5 +1,5 @@
-// What the client, `/state` and `/watch` know of each other. Each may be a bundle of its own, so they share no class, and
-// scripts/bundle.js must shorten none of these names.
+// The interfaces between the main client, `/state` and `/watch`. Each may be a separate bundle, so they share no class, and
+// scripts/bundle.js must not minify any of these names.
 
 import type { RookeryError } from "./errors.js";
 import type { Message } from "./frames.js";
@@ -10,36 +10,39 @@ import type { Rookery } from "./rookery.js";
 import type { WatchedMatch, WatchOptions } from "./watch/live.js";
 import type { Replay, ReplayOptions } from "./watch/replay.js";
 
-/** Makes a session's receiver. `warn` tells the application of an error that belongs to no promise. */
+/** Creates a session's receiver of synced-state frames. `warn` reports an error to the application when no promise can carry it. */
 export type MakeReceiver = (errorOf: (why: Reason) => RookeryError, warn: (why: Reason) => void) => FrameReceiver;
 
 export interface FrameReceiver {
-  /** A connection begins. Returns what takes all that arrives on it; that function passes messages on to `hear`. */
+  /**
+   * Called when a new connection begins. Returns the handler for everything that arrives on it. The handler passes ordinary messages on to
+   * `hear`.
+   */
   connection(write: (frame: Uint8Array) => void, hear: (message: Message) => void): (heard: Message | Uint8Array) => void;
-  /** Takes a node's offer of datagrams. Absent where there is no WebTransport. */
+  /** Accepts a node's offer of datagrams, and returns the carrier that uses them. Absent if the platform has no WebTransport. */
   carry?: ((offer: DatagramOffer, host: CarrierHost) => Carrier) | undefined;
-  /** Set if its frames are those of a match that is watched or replayed. Nothing is predicted then. */
+  /** Set if the frames belong to a match that is being watched or replayed. Prediction is then off. */
   viewing?: Viewing | undefined;
 }
 
 export interface Viewing {
-  /** Counts the seeks and the changes of seat. The rows after one are other rows, and are shown at once. */
+  /** Counts seeks and changes of the viewed seat. After either, all rows count as new, and are shown at once. */
   cuts: number;
-  /** Returns the match time to draw. Without it that time follows the arrival of frames. */
+  /** Returns the match time to draw. If this is not set, the drawn time follows the arrival of frames. */
   shown: ((now: number, tickMs: number) => number) | undefined;
 }
 
 export type Frame = string | Uint8Array;
 
-/** The way that a session's frames take. With `datagrams`, large frames and bursts still take the socket. */
+/** The transport that carries a session's frames. With `datagrams`, large frames and bursts still use the socket. */
 export type Transport = "websocket" | "datagrams";
 
-/** Stands between a session and its socket, and has datagrams too. */
+/** Carries a session's frames over datagrams or the socket, whichever applies. */
 export interface Carrier {
   send(frame: Frame): void;
-  /** Throws if the node has broken the rules. */
+  /** Processes a frame received on the socket. Throws if the node has violated the protocol. */
   fromSocket(frame: Frame): void;
-  /** The socket is about to be closed: what is unconfirmed is written to it, and nothing more is heard. */
+  /** Call before closing the socket. Writes the unacknowledged frames to the socket, and stops delivering incoming ones. */
   close(): void;
 }
 
@@ -48,43 +51,43 @@ export interface CarrierHost {
   isText: boolean;
   /** Writes to the socket. */
   write(frame: Frame): void;
-  /** Gets the node's frames in order and each once. */
+  /** Receives the node's frames, in order and exactly once. */
   hear(frame: Frame): void;
   changed(transport: Transport): void;
 }
 
-/** An input that the seat takes over. */
+/** An input that is handed to a seat for numbering and sending. */
 export interface SeatInput {
   data: unknown;
-  /** The seat gives the input its number, and changes it when an earlier input is refused. */
+  /** The input's sequence number. The seat assigns it, and renumbers the input if an earlier one is refused. */
   n?: number;
-  /** Returns the input as a compact frame. The seat uses it only if the input can leave at once. */
+  /** Encodes the input as a compact frame. The seat uses this only if the input can be sent at once. */
   compact?: ((n: number) => Uint8Array) | undefined;
 }
 
-/** Where `/state` leaves its `MakeReceiver` when it is loaded. */
+/** The global through which `/state` registers its `MakeReceiver` when it is loaded. */
 export interface WithReceiver {
   rookeryReceiver?: MakeReceiver;
 }
 
-/** Sends a request. `read` makes the result of its answer, before anything else is heard. */
+/** Sends a request. `read` converts the answer into the result, and runs before any later message is handled. */
 export type Ask = <A>(message: Message, read: (answer: Message) => A, signal?: AbortSignal) => Promise<A>;
 
-/** A match's object, link, id, name or room code. */
+/** Identifies a match: its object, its watch link, its id, its name or its room code. */
 export type MatchName = string | { id: string };
 
 export type ViewerGame = Pick<Rookery, "on">;
 
-/** What `/watch` does for one client. */
+/** The watch and replay operations that `/watch` implements for one client. */
 export interface Viewer {
   watch<T extends MatchTypes>(match: MatchName, options?: WatchOptions): Promise<WatchedMatch<T>>;
   replay<T extends MatchTypes>(match: MatchName, options?: ReplayOptions): Promise<Replay<T>>;
   linkTo(match: MatchName, signal?: AbortSignal): Promise<string>;
-  /** Takes the node's place in the timeline's frame. A join resolves to the match itself. */
+  /** Answers a request instead of a node, while the page is embedded in the timeline viewer. A join resolves to the match object itself. */
   inTimeline(request: Message, signal?: AbortSignal): Promise<unknown>;
 }
 
-/** Where `/watch` leaves the maker of viewers when it is loaded. */
+/** The global through which `/watch` registers its factory of viewers when it is loaded. */
 export interface WithViewer {
   rookeryViewer?: (game: ViewerGame, ask: Ask, ...reporting: Parameters<MakeReceiver>) => Viewer;
 }

@@ -1,4 +1,4 @@
-// Who is online.
+// Client API for presence: who is online, and with what status.
 
 import type { PlayerPresence } from "./protocol.js";
 import type { Requester } from "./requester.js";

@@ -1,4 +1,4 @@
-// Hooks for React: they draw a component anew when what it shows has changed.
+// React hooks for the client. Each re-renders its component when the value that it returns has changed.
 
 import { type DependencyList, useCallback, useSyncExternalStore } from "react";
 import type { Match, MatchTypes, StateOf } from "./match.js";
@@ -21,7 +21,8 @@ const JOINING = { match: undefined, error: undefined };
 /**
  * Joins a match while the component is mounted: `useMatch(game, (signal) => game.join(code, null, { signal }), [code])`. It leaves and
  * joins again when `deps` change, and joins again when the player signs in anew. With `null` it joins nothing. The match's events wait
- * until the component's effects have run. Fast Refresh keeps the seat. The unmount keeps a lasting one, in a match that sleeps.
+ * until the component's effects have run. Fast Refresh keeps the seat. Unmounting also keeps it if it is a lasting seat, which outlives
+ * the session in a match that can sleep.
  */
 export function useMatch<T extends MatchTypes, M extends Match<T> = Match<T>>(
   game: Rookery,
@@ -31,7 +32,7 @@ export function useMatch<T extends MatchTypes, M extends Match<T> = Match<T>>(
   return useWork<MatchResult<T>>(JOINING, join && seating<T>(game, join), [game, join === null, ...deps]) as MatchResult<T, M>;
 }
 
-/** Holds a seat, and takes a new one after a sign-in. */
+/** Returns the work that `useMatch` runs: it joins the match, and joins again after each new sign-in. */
 function seating<T extends MatchTypes>(game: Rookery, join: Join<T>): Start<MatchResult<T>> {
   return (show) => {
     const again = () => {
@@ -44,7 +45,10 @@ function seating<T extends MatchTypes>(game: Rookery, join: Join<T>): Start<Matc
   };
 }
 
-/** Joins once, and returns what leaves. It calls `again` when the session of that join is over and another has begun. */
+/**
+ * Joins once, and returns a cleanup function that leaves the match. Calls `again` when the session of that join has ended and a new one
+ * has begun.
+ */
 function sit<T extends MatchTypes>(
   game: Rookery,
   join: Join<T>,
@@ -55,7 +59,7 @@ function sit<T extends MatchTypes>(
   const leave = (match?: Match<T>, keepsSeat = match?.wantsSeat) => void (keepsSeat ? match?.detach() : match?.leave())?.catch(() => {});
   let seated: Match<T> | undefined;
   let hasEnded = false;
-  /** The code with which the client went offline after the join had ended. */
+  /** The error code with which the client went offline, if that happened after the join had settled. */
   let lostBy: string | undefined;
   let wasOffline = false;
   const off = game.on("link", (state, why) => {
@@ -102,7 +106,7 @@ export function useMatches(game: Rookery, filter: MatchFilter | null = {}): List
   ]);
 }
 
-/** Whether the client is connected. */
+/** The state of the client's connection: `online`, `retrying` or `offline`. */
 export function useLink(game: Rookery): LinkState {
   const subscribe = useCallback((changed: () => void) => game.on("link", changed), [game]);
   const now = () => game.link;

@@ -1,4 +1,4 @@
-// Why something was not done: the server's codes, and the few that only a client can say.
+// The reasons why a request can fail: the server's error codes, and the few that the client raises itself.
 
 import type { ErrorCode } from "./protocol.js";
 

@@ -1,4 +1,4 @@
-// How the parts of the client ask the server for something.
+// The interface through which the parts of the client send requests to the server.
 
 import type { Answers, AnswerTo, Requests } from "./protocol.js";
 

@@ -1,4 +1,5 @@
-// Repeats an account call that the node has refused for now. Only a refusal that names a time is repeated, never a call without an answer.
+// Retries an account call that the node has refused temporarily. Only a refusal with a retry delay is retried, never a call that got no
+// answer.
 
 import { overtaken, RookeryError } from "./errors.js";
 
@@ -8,7 +9,10 @@ const JITTER_MS = 1000;
 // A wait has steps, so that no timer of a call that was given up keeps a process alive.
 const STEP_MS = 50;
 
-/** Runs `call` until it is not refused. A refusal that outlasts the patience is thrown at once. */
+/**
+ * Runs `call`, and retries it after the delay that each refusal specifies. Throws at once if the refusal has no delay, or if waiting would
+ * exceed `PATIENCE_MS` in total.
+ */
 export async function withRetries<T>(call: () => Promise<T>, isWanted: () => boolean): Promise<T> {
   const lastAt = performance.now() + PATIENCE_MS;
   for (;;) {

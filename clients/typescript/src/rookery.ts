@@ -33,19 +33,19 @@ import type { Replay, ReplayOptions } from "./watch/replay.js";
 export interface Options {
   /** The encoding of frames. `msgpack` is smaller for modules of codec `binary`. Default: `json`. */
   encoding?: Encoding;
-  /** Where the account is kept. Default: `memory`. */
+  /** Where the account's tokens are stored. Default: `memory`. */
   keep?: Keep;
   /**
-   * Whether the client uses the addresses of other nodes that the server tells it. With `false` it connects only to the URL that it was
-   * given, as a page must that may reach nothing but its proxy. Default: `true`.
+   * Whether the client may connect to other nodes whose addresses the server announces. With `false` it connects only to the URL that it
+   * was given, which suits a page that can reach only its proxy. Default: `true`.
    */
   learnNodes?: boolean;
   /**
-   * Whether a session with synced state uses datagrams, where the browser has WebTransport and the node offers them. Default: as
-   * `learnNodes`, since they go to an address that the server tells.
+   * Whether a session with synced state uses datagrams, if the browser has WebTransport and the node offers them. Default: the value of
+   * `learnNodes`, because datagrams go to an address that the server announces.
    */
   datagrams?: boolean;
-  /** A WebSocket class in the place of the environment's, such as that of the package `ws`. */
+  /** A WebSocket class to use instead of the global one, such as that of the `ws` package. */
   WebSocket?: SocketClass;
   fetch?: typeof globalThis.fetch;
 }
@@ -53,17 +53,19 @@ export interface Options {
 export interface GameEvents {
   /** The connection's state changed. `retrying`: the client is reconnecting. `offline`: it has stopped, for the reason `why`. */
   link: (state: LinkState, why?: RookeryError) => void;
-  /** The session's frames take another way now. Nothing is lost by that, and the game need not do anything. */
+  /** The session has switched between WebSocket and datagrams. No frames are lost, and the game need not react. */
   transport: (transport: Transport) => void;
   /** A match was formed for this player without a pending `queue` call, for example because the party's leader queued: join it. */
   matched: (matched: Matched) => void;
-  /** What became of a result that was announced as `unconfirmed`. With `written` its prizes are paid. */
+  /**
+   * The final outcome of a match result that was announced as `unconfirmed`. `written` means that its commits, such as prizes, are stored.
+   */
   settled: (settled: { match: string; commits: "written" | "refused" | "lost" }) => void;
   party: (party: PartyState) => void;
   presence: (player: PlayerPresence) => void;
   /** A direct message from another player, in a channel that was not joined with `channel`. */
   message: (line: ChatLine & { channel: string }) => void;
-  /** A push that has no event of its own, as it came. `/backend` makes notifications and changes of relations of these. */
+  /** A raw server push that has no event of its own. `/backend` turns these into its notification and relation events. */
   push: (message: Message) => void;
   /** An error that belongs to no pending promise, such as `account_replaced`. Without a handler it is written to the console. */
   error: (error: RookeryError) => void;
@@ -76,10 +78,10 @@ interface JoinOptions {
 /** One sign-in with its session. */
 interface SignedIn extends Holder {
   readonly driver: Driver;
-  /** The account as it was when the session was opened last, or is to be opened first. */
+  /** The account, with its tokens, that last opened the session. Before the first open, it is the account that will be used. */
   opener: Account;
   readonly token: TokenSource | undefined;
-  /** Whether a new guest may take the place of one whose account is gone: only until the session is open. */
+  /** Whether a guest whose account no longer exists may be replaced by a new guest. True only until the session is open. */
   mayReplace: boolean;
 }
 
@@ -90,13 +92,16 @@ const HINTS = ["online", "offline", "pageshow"];
 // A player whose socket does not come back can still change their password.
 const REOPEN_MS = 10_000;
 
-/** `Modules` gives `call` its types: `new Rookery<{ shop: typeof functions }>(url)`. */
+/**
+ * The Rookery client: signs a player in, keeps their session, and joins matches and channels. The type parameter `Modules` types the
+ * `call` method: `new Rookery<{ shop: typeof functions }>(url)`.
+ */
 export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements Requester {
   readonly party = new Party(this);
   readonly presence = new Presence(this);
   readonly storage = new PlayerStorage(this);
   link: LinkState = "offline";
-  /** The way that the session's frames take now. */
+  /** The transport that currently carries the session's frames. */
   transport: Transport = "websocket";
   readonly #options: Options;
   readonly #places: Places;
@@ -105,7 +110,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   readonly #clock = new ServerClock();
   readonly #tickets = new Tickets(this, (push) => this.emit(push.type === "queue.matched" ? "matched" : "push", push));
   readonly #channels = new Channels(this, (message, read) => this.#ask(message, read));
-  /** The application's objects for each seat. */
+  /** The `Match` objects that the application holds, by the session's key for their seat. */
   readonly #matches = new Map<number, Set<Match>>();
   #signedIn: SignedIn | null = null;
   #viewer: Viewer | undefined;
@@ -119,8 +124,8 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   };
 
   /**
-   * Creates a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`. Of several URLs of one
-   * cluster it takes the nearest, before its first sign-in.
+   * Creates a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`. Given several URLs of one
+   * cluster, the client picks the nearest before its first sign-in.
    */
   constructor(url: string | readonly string[], options: Options = {}) {
     super();
@@ -264,14 +269,17 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   // Matches.
 
-  /** Returns the matches in which the player sits or is expected, and their tickets: also after a reload, and from another device. */
+  /**
+   * Returns the matches in which the player has a seat or a reservation, and their matchmaking tickets. It also works after a reload, and
+   * from another device.
+   */
   current(signal?: AbortSignal): Promise<Answers["player.places"]> {
     return this.request("player.current", {}, signal);
   }
 
   /**
    * Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. After a reload, and on
-   * another device, it returns the match in which the player still sits, unless `resume` is `false`.
+   * another device, it returns the match in which the player still has a seat, unless `resume` is `false`.
    */
   quick<T extends MatchTypes>(
     module: string,
@@ -324,7 +332,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return (await this.request("match.create", { module, ...options }, signal)).match;
   }
 
-  /** Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by `game.join(code)`. */
+  /** Creates a private match with a short room code that the server generates. It seats nobody: everybody joins with `game.join(code)`. */
   async createRoom(
     module: string,
     { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params" | "password"> = {},
@@ -354,8 +362,8 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   }
 
   /**
-   * Lists a page of the matches in which the player has a seat, the newest first, and wakes none of them. A page may be short or empty and
-   * still have a `cursor`.
+   * Lists a page of the matches in which the player has a seat, newest first, without waking sleeping matches. A page may be short or
+   * empty and still have a `cursor`.
    */
   mine(query: Requests["match.mine"] = {}, signal?: AbortSignal): Promise<Answers["match.mine_listed"]> {
     return this.request("match.mine", query, signal);
@@ -369,7 +377,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return watchMatches(this, filter, show, (error) => this.#report(error));
   }
 
-  /** Lists a page of the mods, those with the most players first. Strangers write their texts: show them as text, never as markup. */
+  /**
+   * Lists a page of the mods, those with the most players first. Their titles and descriptions are untrusted input: show them as text,
+   * never as markup.
+   */
   mods(query: Requests["module.list"] = {}, signal?: AbortSignal): Promise<Answers["module.listed"]> {
     return this.request("module.list", query, signal);
   }
@@ -384,7 +395,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   }
 
   /**
-   * Calls one of a module's functions, and resolves to its result. The call counts once, although it is repeated after a lost connection.
+   * Calls one of a module's functions, and resolves to its result. The call is retried after a lost connection, but applied only once.
    * Rejects with `CallRefused` when the function refuses.
    */
   call<M extends keyof Modules & string, F extends keyof Modules[M] & string>(
@@ -458,7 +469,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     });
   }
 
-  /** Makes an account call of the player who is signed in. Its retries end with `close` and with the next sign-in. */
+  /** Makes an account call as the signed-in player. Its retries stop on `close` and on the next sign-in. */
   #callAsPlayer<T>(call: (signedIn: SignedIn) => Promise<T>, signal?: AbortSignal): Promise<T> {
     return this.#whenSignedIn((signedIn) => {
       const { epoch } = this.#signIns;
@@ -468,7 +479,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     }, signal);
   }
 
-  /** A change of the password revokes all sign-ins but the caller's. So the call, the store and the session must have the same. */
+  /**
+   * Makes the pending account call, the stored account and the open session all use the same sign-in, reopening the session if needed.
+   * This is necessary because a password change revokes every sign-in except the caller's.
+   */
   async #unite(signedIn: SignedIn): Promise<void> {
     const [{ kept }, { driver }, inTime] = [this.#accounts, signedIn, new AbortController()];
     if (kept?.player === signedIn.account.player) signedIn.account = kept;
@@ -578,7 +592,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     }
   }
 
-  /** Makes a new guest after a renewal was refused with `error`, if that is allowed. Otherwise it throws the error. */
+  /**
+   * Recovers after a token refresh failed with `error`, by creating a new guest or signing the guest in by device id. Rethrows the error
+   * if neither is allowed.
+   */
   async #replace(signedIn: SignedIn, error: unknown): Promise<void> {
     const { account } = signedIn;
     const isWanted = () => signedIn === this.#signedIn && this.link !== "offline";

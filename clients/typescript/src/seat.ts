@@ -1,5 +1,5 @@
-// One seat in a match, over all connections: which outputs were heard, which inputs are not applied yet, and how it comes back. Pure.
-// An output without a key is told once and in order, or a reset is; an input is applied once.
+// Tracks one seat in a match across reconnects: which outputs were received, which inputs are not applied yet, and how to rejoin. Does no
+// I/O. Outputs without a key are delivered once and in order, or else a reset is reported. Each input is applied once.
 
 import { type Codec, type Message, readPayload } from "./frames.js";
 import type { SeatInput } from "./port.js";
@@ -20,21 +20,21 @@ export type MatchEvent =
   | { is: "moved"; joined: Joined }
   | { is: "over"; why: Over; result: unknown };
 
-/** What a seat asks of its session. */
+/** The operations that a seat needs from its session. */
 export interface SeatHost {
   readonly now: number;
-  /** Sends a request on the open connection. `then` hears the answer, unless the connection ends first. */
+  /** Sends a request on the open connection. `then` is called with the answer, unless the connection ends first. */
   ask(message: Message, then: (answer: Message) => void): void;
-  /** Sends a compact input on the open connection. Nothing answers it. */
+  /** Sends an input as a compact binary frame on the open connection. It gets no answer. */
   write(frame: Uint8Array): void;
-  /** What the application asked by this call is done, or refused. */
+  /** Resolves the application's call with this number, or rejects it with `refusal`. */
   settle(call: number, refusal?: Reason): void;
   tell(seat: Seat, event: MatchEvent): void;
-  /** Tells the application something that belongs to no call. */
+  /** Passes a message to the application that is not the result of any call. */
   report(message: Message): void;
-  /** The session has nothing to do with the match any more. */
+  /** Removes the seat from the session, which no longer follows its match. */
   forget(seat: Seat): void;
-  /** Where the player went is not decided: the session is to be opened again in a moment. */
+  /** Asks the session to reopen shortly, because the destination of the player's transfer is not known yet. */
   openAgain(): void;
 }
 
@@ -63,40 +63,46 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 export class Seat {
   match: string;
-  /** The highest `seq` that was heard without a key. */
+  /** The highest `seq` received among the outputs that have no key. */
   seq: number;
   #seat: number;
   #codec: Codec;
-  /** `away`: the connection is lost, or the seat is being asked for again. */
+  /** The seat's status. `away` means that the connection is lost, or that a rejoin is in progress. */
   #status: "seated" | "away" | "over" = "seated";
-  /** How many joins of the application have this seat and have not left it. */
+  /** The seat's reference count: how many of the application's joins hold it and have not left. */
   #holders = 1;
-  /** The call that gives the seat up; 0 when nobody waits for it. */
+  /**
+   * The number of the pending call that leaves the seat. 0 if the application does not wait for the result, and `null` if no leave is
+   * pending.
+   */
   #leaving: number | null = null;
-  /** When `match.leave` or `match.detach` may be sent; never while it is under way. */
+  /** The earliest time at which `match.leave` or `match.detach` may be sent. `NEVER` while one is in flight. */
   #leaveAt = NEVER;
   /** Whether the leave is a detach, which keeps the seat. */
   #detaches = false;
-  /** Whether the detach waits for inputs. The node answers it at once, and would acknowledge none of them afterwards. */
+  /**
+   * Whether the detach is waiting for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges no inputs
+   * after it.
+   */
   #drains = false;
   /** Why the match is paused, as the application was told. */
   #waitsFor: string | null = null;
-  /** The answer to a join has reset the seat, and nothing has come since. */
+  /** Whether a join answer has just reset the seat, with no push since. A `match.reset` that repeats it is then ignored. */
   #isReset = false;
   #inputs: Input[] = [];
   #last: number;
-  /** Inputs up to this number are under way on this connection. */
+  /** Inputs up to this number have been sent on the current connection. */
   #sent: number;
   #latest = new Map<string, Latest>();
-  /** The `seq` of each key's value. */
+  /** The `seq` of the latest value of each published key. */
   #values = new Map<string, number>();
-  /** Keys that the server has not named since the seat came back. */
+  /** The published keys that the server has not resent since the seat was resumed. They may have been removed meanwhile. */
   #unconfirmed = new Set<string>();
   #joinAt = NEVER;
   #heldUntil = 0;
   #resendAt = NEVER;
 
-  /** `how` has the fields of the join that the seat needs when it has to join again. */
+  /** `how` holds the fields of the original join request that are needed for a rejoin. */
   constructor(
     private readonly host: SeatHost,
     readonly key: number,
@@ -124,7 +130,7 @@ export class Seat {
     return this.isLeaving && this.#detaches;
   }
 
-  /** When inputs are sent again if nothing is heard of them. */
+  /** When unacknowledged inputs are next resent. */
   get #sendAt(): number {
     if (this.#status !== "seated" || this.#leaving !== null) return NEVER;
     return this.#heldUntil > 0 ? this.#heldUntil : this.#resendAt;
@@ -143,14 +149,14 @@ export class Seat {
     this.#flush(input);
   }
 
-  /** Sends a value that replaces the one before of the same name. */
+  /** Sends an input that supersedes the previous one of the same name. */
   latest(name: string, data: unknown): void {
     if (this.#status === "over") return;
     this.#latest.set(name, { data, isSent: false });
     this.#flush();
   }
 
-  /** Another join of the application has the seat. A leave that still waits is then done without giving it up. */
+  /** Adds a holder, because the application has joined the match again. A pending leave resolves without giving up the seat. */
   hold(): void {
     this.#holders += 1;
     if (this.#leaving !== null) this.host.settle(this.#leaving);
@@ -159,7 +165,7 @@ export class Seat {
     for (const key of this.#values.keys()) this.#values.set(key, -1);
   }
 
-  /** One holder leaves. The last one gives the seat up, or with `detach` only stops following the match. */
+  /** Removes one holder of the seat. The last one gives the seat up or, with `detach`, only stops following the match. */
   leave(call: number, detach = false): void {
     this.#holders -= 1;
     if (this.#holders !== 0) return this.host.settle(call);
@@ -169,7 +175,7 @@ export class Seat {
     this.#leaveAt = this.#drains ? this.host.now + DRAIN_MS : 0;
   }
 
-  /** Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat. */
+  /** Sends the pending leave, if there is one. The session calls this only when no join that could return this seat is in flight. */
   sendLeave(): void {
     if (this.#drains && !this.#inputs.length) this.#leaveAt = 0;
     if (this.#leaving === null || this.#status !== "seated" || this.host.now < this.#leaveAt) return;
@@ -190,25 +196,28 @@ export class Seat {
     });
   }
 
-  /** The connection is lost. */
+  /** Marks the seat as away, because the connection is lost. */
   away(): void {
     if (this.#status === "seated") this.#status = "away";
     this.#joinAt = NEVER;
   }
 
-  /** The server has stopped. A node that has sent its players on could not tell them of the pause. */
+  /**
+   * Reports the match as `parked`, because the server has stopped. A node that has already sent its players away cannot report that pause
+   * itself.
+   */
   park(): void {
     if (this.#waitsFor !== "parked") this.hear({ type: "match.waiting", why: "parked" });
   }
 
-  /** There will be no other connection, unless the application asks for one. */
+  /** Rejects the pending inputs and completes a pending leave, because the session has stopped reconnecting. */
   stop(): void {
     this.away();
     this.#abandon();
     if (this.#leaving !== null) this.left();
   }
 
-  /** A session is open again, and this is what it says of the match. */
+  /** Resumes, rejoins or ends the seat after a reconnect. `found` is the match's entry in `session.opened`, if it has one. */
   resume(found: ResumedMatch | GoneMatch | undefined): void {
     if (found && "seat" in found) {
       // The answer to the join that gave this seat was lost.
@@ -231,7 +240,7 @@ export class Seat {
     }
   }
 
-  /** The session sat down in this match once more, because the application asked for it or this seat did. */
+  /** Handles the answer to a repeated join, whether the application or this seat requested it. */
   joined(joined: Joined): void {
     if (this.#status === "over") return;
     this.#joinAt = NEVER;
@@ -347,7 +356,7 @@ export class Seat {
     else this.#end("refused", refusal);
   }
 
-  /** The connection has the seat, and `n` of its inputs are applied. */
+  /** Marks the seat as held by the current connection, with inputs up to `n` applied, and resends the later ones. */
   #sit(seat: number, n: number): void {
     this.#status = "seated";
     this.#goOn();
@@ -362,7 +371,10 @@ export class Seat {
     this.#sendFrom(n + 1);
   }
 
-  /** All current values are on their way now, and the answer to a ping comes behind them: what is not among them was removed. */
+  /**
+   * Detects published values that were removed while the seat was away. The server is resending all current values, so a key that has not
+   * arrived before the answer to a ping was removed.
+   */
   #confirmValues(): void {
     const unconfirmed = new Set(this.#values.keys());
     this.#unconfirmed = unconfirmed;
@@ -407,7 +419,7 @@ export class Seat {
     else this.host.forget(this);
   }
 
-  /** The seat is given up, or the session has detached from it. */
+  /** Ends the seat on the client, after it was given up or the session has detached from it. */
   left(): void {
     this.#status = "over";
     this.#abandon();
@@ -417,7 +429,7 @@ export class Seat {
     this.#leaving = null;
   }
 
-  /** The seat is another one now: what was not applied will not be, as far as it can be known. */
+  /** Rejects all pending inputs, because the seat that they were for is gone. For inputs that were already sent, the outcome is unknown. */
   #abandon(): void {
     for (const { call, wasSent } of this.#inputs.splice(0)) {
       const refusal = wasSent
@@ -438,7 +450,10 @@ export class Seat {
     this.#last = Math.max(this.#last, n);
   }
 
-  /** Input `n` is due. A gap before what is open would hold the seat up for good. */
+  /**
+   * Renumbers the pending inputs to start at `n`, which the server expects next, if they start later. A gap in the numbers would block the
+   * seat forever.
+   */
   #renumber(n: number): void {
     const first = this.#inputs[0]?.n ?? this.#last + 1;
     if (first <= n) return;
@@ -456,7 +471,10 @@ export class Seat {
     this.#flush();
   }
 
-  /** Only `fresh` may leave as a compact frame: an input that has waited or is repeated needs the answer that says why it is refused. */
+  /**
+   * Sends the inputs that are due. Only `fresh`, the input just added, may be sent as a compact frame: a delayed or resent input needs an
+   * answer that can explain a refusal.
+   */
   #flush(fresh?: SeatInput): void {
     if (this.#status !== "seated" || this.#leaving !== null || this.host.now < this.#heldUntil) return;
     const upTo = (this.#inputs[0]?.n ?? 0) + WINDOW;
@@ -510,7 +528,7 @@ export class Seat {
     this.#hold(Number(answer.details?.retry_ms ?? RETRY_MS));
   }
 
-  /** The input's number is used up. */
+  /** Removes an input that the server has processed, and settles its call. Its number is not reused. */
   #take(input: Input, refusal?: Reason): void {
     if (input === this.#inputs[0]) this.#inputs.shift();
     else this.#inputs.splice(this.#inputs.indexOf(input), 1);
@@ -518,7 +536,7 @@ export class Seat {
     this.#flush();
   }
 
-  /** The server does not take the input, and its number goes to the next one. */
+  /** Rejects an input that the server did not accept, and renumbers the later inputs to close the gap. */
   #discard(input: Input, refusal: Reason): void {
     const index = this.#inputs.indexOf(input);
     this.#inputs.splice(index, 1);
@@ -528,7 +546,7 @@ export class Seat {
     this.#sendFrom(input.n);
   }
 
-  /** Nothing is sent for so long, and then everything that is open. */
+  /** Pauses sending for `ms`. After that, all pending inputs are resent. */
   #hold(ms: number): void {
     this.#heldUntil = Math.max(this.#heldUntil, this.host.now + ms);
   }

@@ -1,7 +1,8 @@
-// The server's time, as an offset to a monotonic clock of the client's. Pure: it hears answers that carry a time, and says when a ping is due.
+// Estimates the server's time, as an offset from the client's monotonic clock. Does no I/O: it is given the answers that carry a time, and
+// reports when a ping is due.
 //
-// The node read its clock somewhere within a round trip, so the fastest recent one tells most. `clients/rust/src/machine/server_clock.rs` has
-// the same rules.
+// The node read its clock at some point within a round trip, so the fastest recent round trip gives the best estimate.
+// `clients/rust/src/machine/server_clock.rs` has the same rules.
 
 // Opening a session takes longer than a ping, and a page that loads is busy. So pings follow, until one is this fast.
 const PINGS_MAX = 3;
@@ -14,15 +15,15 @@ const AGEING_MS = 2000;
 const ROUNDING_MS = 4;
 
 export class ServerClock {
-  /** The server's Unix time less the client's monotonic time, once a node has told it. */
+  /** The server's Unix time minus the client's monotonic time. `undefined` until a node has sent its time. */
   offset: number | undefined;
-  /** From when on a ping is wanted. No wake-up is set for it: a silent connection is pinged in any case. */
+  /** When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged anyway. */
   dueAt = 0;
   #tripMs = 0;
   #measuredAt = 0;
   #pingsLeft = 0;
 
-  /** A session was opened, perhaps on a node with another time. */
+  /** Restarts clock synchronization after a session was opened, since the new node's clock may differ. */
   opened(now: number): void {
     this.#pingsLeft = PINGS_MAX;
     this.dueAt = now;
@@ -33,7 +34,7 @@ export class ServerClock {
     this.dueAt = now + EVERY_MS;
   }
 
-  /** The answer to a request that left at `sentAt` says that it is `time`. */
+  /** Updates the estimate from an answer that carries the server's `time`. Its request was sent at `sentAt`. */
   heard(now: number, sentAt: number, time: number): void {
     const tripMs = now - sentAt;
     const offset = time + Math.floor(tripMs / 2) - now;

@@ -1,5 +1,6 @@
-// The player's session over all of its connections: one machine without a clock, sockets or timers of its own. `step` takes the time
-// and what happened, and returns what is to be done, in order; `nextWake` says when `wake` is due if nothing else happens first.
+// The state machine of the player's session, across all its connections. It has no clock, sockets or timers of its own. `step` takes the
+// time and an event, and returns the effects to perform, in order. `nextWake` returns when a `wake` event is due if nothing else happens
+// first.
 
 import { type Message, payloadBytes } from "./frames.js";
 import { Link } from "./link.js";
@@ -11,19 +12,19 @@ import { type Joined, type MatchEvent, Seat, type SeatHost } from "./seat.js";
 import { ServerClock } from "./server_clock.js";
 import { OPEN_MS, REACH_MS, type Shortcut } from "./shortcut.js";
 
-/** `offline`: the session does not try to come back by itself. */
+/** The state of the client's connection. When it is `offline`, the session does not reconnect by itself. */
 export type LinkState = "online" | "retrying" | "offline";
 
 export type Input =
   | { type: "start" | "stop" | "hint" | "wake" }
-  /** The application reads synced state from now on, and the driver may be able to use datagrams. */
+  /** The application now wants synced state. `datagrams` is set if the driver can use datagrams. */
   | { type: "state"; datagrams?: boolean }
-  /** A new access token, or none when no node could be asked for it. */
+  /** The result of a token refresh: a new access token, or `null` if no node could be reached. */
   | { type: "token"; token: string | null }
   /** The account is not valid any more. */
   | { type: "signed_out"; refusal: Reason }
   | { type: "connected"; socket: number }
-  /** A socket to one of `probes` has opened. */
+  /** A probe socket, which tests whether the node at `url` is reachable, has opened. */
   | { type: "reached"; url: string }
   | { type: "heard"; socket: number; message: Message }
   /** The driver did not send the request with this id, because its frame is above `frameMax`. */
@@ -35,12 +36,12 @@ export type Input =
   | { type: "cancel"; call: number }
   | ({ type: "send"; seat: number; call: number } & SeatInput)
   | { type: "latest"; seat: number; name: string; data: unknown }
-  /** With `detach` the player keeps the seat. */
+  /** The application leaves a match. With `detach`, it only stops following the match, and the player keeps the seat. */
   | { type: "leave"; seat: number; call: number; detach?: boolean };
 
 export type Effect =
   | { do: "connect"; socket: number; url: string }
-  /** Opens a second socket beside the current one. `close` and `say` may name it. */
+  /** Opens a second socket alongside the current one. Later `close` and `say` effects may refer to it by number. */
   | { do: "branch"; socket: number; url: string }
   /** The second socket takes the place of the current one, which is closed. */
   | { do: "switch"; socket: number }
@@ -55,15 +56,15 @@ export type Effect =
   | { do: "push"; message: Message };
 
 interface Call {
-  /** The application's number, or 0 when it does not wait any more. */
+  /** The number that identifies the application's call, or 0 if the application no longer waits for it. */
   call: number;
   message: Message;
   dueAt: number;
   /** Whether the request was sent before, on any connection. */
   wasSent?: boolean;
-  /** The `id` under which it was sent last. */
+  /** The request `id` with which the call was last sent. */
   id?: number;
-  /** For a call of a function: how often it had to pause, and whether it does so now, until `dueAt`. */
+  /** For a function call: how many times it has backed off before a retry. `isPaused` is set while it backs off, until `dueAt`. */
   pauses: number;
   isPaused?: boolean;
 }
@@ -88,38 +89,41 @@ const FRAME_MIN = 1024;
 
 export class Session implements SeatHost {
   now = 0;
-  /** What the server said when the session was opened last. */
+  /** The server's most recent `session.opened` answer. */
   opened: Answers["session.opened"] | null = null;
   /** The largest frame that the server takes, in bytes, as far as it is known. The driver sends no larger one. */
   frameMax = NEVER;
   readonly #link: Link;
   #token: string | null = null;
   #renewedAt = Number.NEGATIVE_INFINITY;
-  /** The state that the application was told last; none if it is to be told the next one in any case. */
+  /** The connection state last reported to the application. `null` forces the next state to be reported even if it is the same. */
   #state: LinkState | null = "offline";
   #effects: Effect[] = [];
   #lastId = 0;
-  /** What hears the answers on this connection. */
+  /** The requests in flight on the current connection, by id, each with the callback for its answer. */
   #asked = new Map<number, { message: Message; sentAt: number; hear: (answer: Message) => void }>();
-  /** What the application asked for and has no answer to. `dueAt` is never for what was not sent. */
+  /** The application's requests that have no answer yet. `dueAt` is `NEVER` for those that are waiting to be sent. */
   #calls = new Set<Call>();
   #seats = new Map<number, Seat>();
   #lastSeat = 0;
-  /** The last line that was heard of each channel. */
+  /** The number of the last chat message received, by channel. */
   #channels = new Map<string, number>();
   #watched = new Map<string, PlayerPresence>();
   #status: string | undefined;
   #tickets = new Set<string>();
-  /** The receipts of results that are not settled yet, by match. */
+  /** The receipts of match results whose `match.settled` is still awaited, by match id. */
   #unconfirmed = new Map<string, number>();
   #openAgainAt = NEVER;
-  /** The abilities that the session states when it opens. */
+  /** The optional features that the session requests in `session.open`. */
   #abilities: { state?: 1; datagrams?: 1 } = {};
   #shortcut: Shortcut | null = null;
-  /** The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`. */
+  /**
+   * Whether the previous connection stayed open while this one was opened. It may have delivered chat messages newer than `channel.joined`
+   * reports.
+   */
   #hasOverlapped = false;
 
-  /** `clock` may be that of an earlier session. */
+  /** `clock` may be carried over from an earlier session, to keep its estimate of the server's time. */
   constructor(
     places: Places,
     seed: number,
@@ -151,12 +155,15 @@ export class Session implements SeatHost {
     return at;
   }
 
-  /** The URLs to which sockets are wanted beside the session's, while that one is silent. It changes only in `step`. */
+  /**
+   * The URLs of other nodes that the driver should probe with extra sockets while the session's socket is silent. It changes only in
+   * `step`.
+   */
   get probes(): readonly string[] {
     return this.#link.lookout.probes;
   }
 
-  /** Whether the server has stopped in order, and the session waits for its next start. */
+  /** Whether the server has shut down gracefully, and the session is waiting for it to restart. */
   get isParked(): boolean {
     return this.#link.isParked;
   }
@@ -287,7 +294,7 @@ export class Session implements SeatHost {
     }
   }
 
-  /** Goes on with a new connection at once. */
+  /** Drops the current connection and reconnects at once. */
   #move(): void {
     this.#lose();
     this.#link.retry(this.now);
@@ -371,7 +378,10 @@ export class Session implements SeatHost {
     this.#lose();
   }
 
-  /** The connection is over. What waits for an answer is asked again on the next one, unless it could then happen twice. */
+  /**
+   * Closes the connection and schedules a reconnect. Unanswered requests are resent on the next connection, unless that could apply them
+   * twice.
+   */
   #lose(atLeastMs = 0): void {
     this.#dropShortcut();
     this.#effects.push({ do: "close", socket: this.#link.socket });
@@ -389,7 +399,7 @@ export class Session implements SeatHost {
     if (this.#link.isParked) for (const seat of this.#seats.values()) seat.park();
   }
 
-  /** The server gave up all that belonged to the session, so there is nothing to come back to. */
+  /** Discards all state kept for resuming, because the session is closed and the server has released everything that belonged to it. */
   #forget(): void {
     this.opened = null;
     this.#status = undefined;
@@ -433,7 +443,10 @@ export class Session implements SeatHost {
     this.#effects.push({ do: "branch", socket, url });
   }
 
-  /** Opens the session on the second socket once no request is under way, whose answer could be lost. Gives up when the time is over. */
+  /**
+   * Advances the move to the node that owns the session's matches. Sends `session.open` on the second socket once no request is in flight,
+   * since its answer could be lost. Gives up at the deadline.
+   */
   #advanceShortcut(): void {
     const shortcut = this.#shortcut;
     if (!shortcut) return;
@@ -446,7 +459,7 @@ export class Session implements SeatHost {
     this.#effects.push({ do: "say", socket: shortcut.socket, message: { ...this.#openMessage(shortcut.url), id: shortcut.id } });
   }
 
-  /** Makes the second socket the session's, if the session is being opened on it. Returns whether it did. */
+  /** Makes the second socket the session's current one, if `session.open` was sent on it. Returns whether it did. */
   #switch(): boolean {
     if (!this.#shortcut?.id) return false;
     const { socket, url, id, dueAt } = this.#shortcut;
@@ -495,8 +508,8 @@ export class Session implements SeatHost {
   }
 
   /**
-   * Sends the leaves and requests that wait. The player has one seat in a match however often they join, so a leave and a join that may
-   * concern the same match are never under way together: the leave would take the seat from the join.
+   * Sends the queued leaves and requests. A leave and a join that may concern the same match are never in flight together. A player has
+   * only one seat in a match, so the leave would take the seat from the join.
    */
   #sendWaiting(): void {
     if (this.#link.phase !== "open") return;
@@ -538,7 +551,10 @@ export class Session implements SeatHost {
     });
   }
 
-  /** A call with a key got an error. Only the function's own errors say that an earlier attempt has not counted either. */
+  /**
+   * Handles an error answer to a function call that has an idempotency key: retries it, or rejects it. Only `function.*` errors prove that
+   * no earlier attempt was applied.
+   */
   #callFailed(waiting: Call, why: Reason, isRepeat?: boolean): void {
     const { code, message, details } = why;
     // A key that the application has chosen may have been sent before.
@@ -578,7 +594,7 @@ export class Session implements SeatHost {
     if (call) this.#effects.push({ do: "answer", call, answer: joined, seat: seat.key });
   }
 
-  /** Notes what the session has to ask for again on its next connection. */
+  /** Records the subscriptions, status and tickets from a successful request, so that the session can restore them after a reconnect. */
   #follow(asked: Message, answer: Message): void {
     switch (asked.type) {
       case "channel.join":
@@ -680,7 +696,7 @@ export class Session implements SeatHost {
     });
   }
 
-  /** A ticket may have expired while nobody could hear it. */
+  /** Checks whether a matchmaking ticket expired while the client was disconnected, and reports it if so. */
   #lookFor(ticket: string): void {
     this.ask({ type: "queue.status", ticket }, (answer) => {
       if (answer.state !== "expired" && answer.code !== "queue.unknown") return;
@@ -706,12 +722,12 @@ export class Session implements SeatHost {
   }
 }
 
-/** Returns whether the request is a call of a function that counts once however often it is sent. */
+/** Returns whether the request is a function call with an idempotency key, and so is safe to resend. */
 function isKeyed({ type, key }: Message): boolean {
   return type === "function.call" && key != null;
 }
 
-/** Returns whether the request may give the player this seat. Only a join by another match's id is known not to. */
+/** Returns whether the request is a join that could return this seat. Only a join by a different match's id is certain not to. */
 function mayJoin({ type, match }: Message, seat: Seat): boolean {
   return JOINS.has(type) && (!/^[0-7][0-9a-hjkmnp-tv-z]{25}$/.test(match) || match === seat.match);
 }

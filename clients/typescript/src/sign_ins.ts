@@ -1,4 +1,4 @@
-// Sign-ins that overlap. The last call wins, calls that ask for the same share one attempt, and every call settles. It knows nothing of
+// Coordinates concurrent sign-ins. The last call wins, identical calls share one attempt, and every call settles. It knows nothing of
 // accounts.
 
 import { overtaken } from "./errors.js";
@@ -7,12 +7,12 @@ import { onAbort } from "./signals.js";
 interface Attempt {
   what: unknown;
   readonly callers: Set<{ resolve(result: unknown): void; reject(error: unknown): void; done(): void }>;
-  /** False after `cancel`, and when all of its callers have aborted. */
+  /** Whether the sign-in attempt is still wanted. False after `cancel`, and when all its callers have aborted. */
   isWanted: boolean;
 }
 
 export class SignIns {
-  /** Grows with each `run` and each `cancel`. */
+  /** A counter that increases with each `run` and `cancel`, so that callers can detect that they were superseded. */
   epoch = 0;
   #attempt: Attempt | null = null;
   #waiting: (() => void)[] = [];
@@ -21,7 +21,10 @@ export class SignIns {
     return !!this.#attempt?.isWanted;
   }
 
-  /** Starts `signIn`, or shares the attempt under way that has the same `what`. `signIn` begins a session only while `isWanted`. */
+  /**
+   * Starts `signIn`, or shares the attempt in progress if it has the same key `what`. `signIn` must begin a session only while `isWanted`
+   * returns true.
+   */
   run<T>(what: unknown, signIn: (isWanted: () => boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       const done = onAbort(signal, (why) => {
@@ -44,7 +47,7 @@ export class SignIns {
     });
   }
 
-  /** Gives up the attempt under way, unless it is asked for again at once, as React's StrictMode does. */
+  /** Cancels the sign-in in progress, unless it is requested again immediately, as happens under React's StrictMode. */
   cancel(): void {
     this.epoch += 1;
     const attempt = this.#attempt;
@@ -53,12 +56,12 @@ export class SignIns {
     queueMicrotask(() => attempt.isWanted || this.#end(attempt, "reject", overtaken()));
   }
 
-  /** Lets no later call share the attempt under way: the account that it is about to find is being signed out. */
+  /** Prevents later calls from sharing the sign-in in progress, because its account is being signed out. */
   forget(): void {
     if (this.#attempt) this.#attempt.what = null;
   }
 
-  /** Calls `then` at once, or when no attempt is under way any more. Those that wait are called in order. */
+  /** Calls `then` now, or once no sign-in is in progress. Deferred callbacks run in order. */
   after(then: () => void): void {
     if (this.#attempt) this.#waiting.push(then);
     else then();

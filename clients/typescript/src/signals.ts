@@ -1,11 +1,15 @@
-// Waiting that an `AbortSignal` ends. Only `aborted` and the event are used: older platforms lack the rest.
+// Helpers for waits that an `AbortSignal` can cancel. They use only `aborted` and the abort event, because older platforms lack the rest
+// of the API.
 
 import { errorOf } from "./errors.js";
 import { reason } from "./refusal.js";
 
 export const IGNORE = (): void => {};
 
-/** Calls `aborted` with the signal's reason, and returns a function that stops listening. Throws the reason if the signal has fired. */
+/**
+ * Registers `aborted` to be called with the signal's reason, and returns a function that unregisters it. Throws the reason if the signal
+ * has already fired.
+ */
 export function onAbort(signal: AbortSignal | undefined, aborted: (why: unknown) => void): () => void {
   const why = () => signal?.reason ?? errorOf(reason("aborted", "the call was aborted"));
   if (signal?.aborted) throw why();

@@ -1,5 +1,5 @@
-// Synced state: a live copy of what the seat sees, interpolation and prediction. Loading this file makes sessions ask for state, so `sync`
-// is defined here: a bundler that keeps it keeps that line too.
+// The entry point for synced state: a live copy of what the seat sees, with interpolation and prediction. Loading this file has the side
+// effect that sessions request synced state. `sync` is defined here so that a bundler that keeps `sync` also keeps that side effect.
 
 import { DatagramCarrier } from "./datagrams/carrier.js";
 import type { Match, MatchTypes } from "./match.js";

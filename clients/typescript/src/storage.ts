@@ -1,4 +1,4 @@
-// The player's own values on the server, and those that match logic keeps for them.
+// Client API for storage: the player's own values on the server, and those that match logic stores for the player.
 
 import { RookeryError } from "./errors.js";
 import { type Codec, readPayload } from "./frames.js";
@@ -10,7 +10,10 @@ export interface Stored<V = unknown> {
   version: string;
 }
 
-/** `module`: reads what that module keeps for the player. `codec` is the module's, if it is not `json`. */
+/**
+ * Options for reading storage. With `module`, the call reads what that module stores for the player. `codec` is that module's codec, if it
+ * is not `json`.
+ */
 export interface StorageOptions {
   module?: string;
   codec?: Codec;
@@ -43,7 +46,7 @@ export class PlayerStorage {
     await this.server.request("storage.delete", { collection, key, ...(version === undefined ? {} : { version }) }, signal);
   }
 
-  /** Lists values in the order of their keys. `cursor` is there when there are more: give it to the next call. */
+  /** Lists values in key order. If there are more, the result has a `cursor` to pass to the next call. */
   async list<V>(
     collection: string,
     which: { key?: string; limit?: number; cursor?: string } = {},

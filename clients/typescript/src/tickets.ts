@@ -1,5 +1,5 @@
-// Tickets in queues: which of them somebody waits for, and what the server said of the others. A player has one ticket in a queue, so
-// calls that ask for the same share it, and a call that asks for something else replaces it.
+// Tracks matchmaking tickets: those that a call waits for, and the server's pushes about the others. A player has one ticket per queue, so
+// identical calls share it, and a different call replaces it.
 
 import { errorOf, overtaken, RookeryError } from "./errors.js";
 import type { Message } from "./frames.js";
@@ -11,7 +11,7 @@ import { IGNORE, onAbort } from "./signals.js";
 
 export type Matched = Pushes["queue.matched"];
 
-/** How often a match that is `unavailable` is asked for its reserved seat. The other players wait for this one. */
+/** How many times to try joining a formed match that answers `unavailable`. Its other players are waiting for this one. */
 const JOIN_TRIES = 3;
 
 interface Caller {
@@ -23,10 +23,10 @@ interface Caller {
 
 interface Entry {
   readonly queue: string;
-  /** The request as JSON. */
+  /** The `queue.join` request as JSON, used to recognize identical calls. */
   readonly asked: string;
   readonly callers: Set<Caller>;
-  /** Empty until the server has answered, and when the ticket is used or given up. */
+  /** The ticket's id. Empty until the server has answered, and again once the ticket is used or cancelled. */
   ticket: string;
   /** The match that was formed; empty while the ticket waits. */
   match: string;
@@ -34,7 +34,10 @@ interface Entry {
 
 export class Tickets {
   readonly #entries = new Set<Entry>();
-  /** By queue, the ticket of a session that has ended. Its `queue.leave` may be lost, or still on its way. */
+  /**
+   * By queue, the ticket left over from a session that has ended. Its `queue.leave` may be lost or still in flight, so it is cancelled
+   * again before queueing.
+   */
   readonly #old = new Map<string, string>();
   // The server may answer a queue's requests in any order, so one is under way at a time.
   readonly #turns = new Turns();
@@ -45,7 +48,10 @@ export class Tickets {
     private readonly unasked: (push: Message) => void,
   ) {}
 
-  /** Waits in the queue until a match is formed, and resolves to what `join` makes of it. Rejects with `queue.expired`. */
+  /**
+   * Waits in the queue until a match is formed, calls `join` with its id, and resolves to the result. Rejects with `queue.expired` if the
+   * ticket expires.
+   */
   wait<T>(fields: Requests["queue.join"], join: (match: string) => Promise<T>, signal?: AbortSignal): Promise<T> {
     let done = IGNORE;
     return new Promise<T>((resolve, reject) => {
@@ -72,7 +78,7 @@ export class Tickets {
     }
   }
 
-  /** The session is over: rejects the calls that wait for a match, and returns their tickets. */
+  /** Rejects the calls that wait for a match, because the session has ended. Returns their tickets. */
   stop(error: RookeryError): string[] {
     return Array.from(this.#entries).flatMap((entry) => {
       const { ticket, match } = entry;
@@ -123,7 +129,7 @@ export class Tickets {
     for (const caller of entry.callers) this.#drop(entry, caller, error);
   }
 
-  /** The caller waits no more. The last one gives the ticket up. */
+  /** Rejects one caller and removes it from the ticket. If it was the last caller, cancels the ticket. */
   #drop(entry: Entry, caller: Caller, error?: unknown): void {
     caller.reject(error);
     entry.callers.delete(caller);

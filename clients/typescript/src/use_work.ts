@@ -1,16 +1,19 @@
-// What the hooks that join, sync or watch have in common: work that runs while a component is mounted.
+// Runs asynchronous work while a React component is mounted. It is the shared base of the hooks that join, sync or watch.
 //
-// Fast Refresh runs every effect again and discards what `useMemo` has, whatever their dependencies say. StrictMode runs effects twice. Neither
-// is an unmount, so the work outlives both.
+// Fast Refresh runs every effect again and discards what `useMemo` has, whatever their dependencies say. StrictMode runs effects twice.
+// Neither is an unmount, so the work outlives both.
 
 import { type DependencyList, useEffect, useMemo, useRef, useSyncExternalStore } from "react";
 
-/** Begins the work, and returns what ends it. `show` gives the component a result, and calls `shown` when the effects of its render run. */
+/**
+ * Starts the work, and returns a function that stops it. The work passes each result to the component with `show`. The optional `shown` is
+ * called when the effects of the render with that result run.
+ */
 export type Start<R> = (show: (result: R, shown?: () => void) => void) => () => void;
 
 /**
- * Returns the newest result of the work, or `waiting`. The work starts over when `deps` change. After a refresh it also does if it has failed,
- * or if `source` is another one.
+ * Runs `start` while the component is mounted, and returns its newest result, or `waiting` before the first. The work restarts when `deps`
+ * change. After a Fast Refresh it also restarts if it has failed or if `source` has changed.
  */
 export function useWork<R>(waiting: R, start: Start<R> | null, deps: DependencyList, source?: unknown): R {
   const mounted = useRef<{ work: Work<R>; keys: unknown[] }>(undefined);
@@ -29,7 +32,7 @@ export function useWork<R>(waiting: R, start: Start<R> | null, deps: DependencyL
   return result;
 }
 
-/** The work as a store. It runs while React is subscribed. */
+/** Wraps the work as an external store for React. The work runs while React is subscribed. */
 class Work<R> {
   #result: R;
   #changed: (() => void) | null = null;
@@ -50,7 +53,10 @@ class Work<R> {
     return () => this.#listen(null);
   };
 
-  /** React has committed this result, and runs the effects of that commit. */
+  /**
+   * Runs the pending `shown` callbacks if `result` is the current one. Called from an effect, once React has committed the render with
+   * that result.
+   */
   committed(result: R): void {
     if (result === this.#result) for (const shown of this.#shown.splice(0)) shown();
   }

@@ -1,5 +1,5 @@
-// Audiences and replays. Loading this file makes `game.watch`, `game.replay` and `game.linkTo` work, and lets the page be the picture of a
-// timeline. It may be a bundle of its own, so it reaches the client only through port.ts.
+// The entry point for watching live matches and replays. Loading this file enables `game.watch`, `game.replay` and `game.linkTo`, and lets
+// the page be embedded in the timeline viewer. It may be a separate bundle, so it reaches the client only through port.ts.
 
 import { copyMessage } from "./frames.js";
 import type { MatchTypes } from "./match.js";

@@ -1,4 +1,4 @@
-// What keeps a guest's account alive among tabs, reloads and answers that come late.
+// Tests that a guest's account survives several tabs, reloads and late answers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

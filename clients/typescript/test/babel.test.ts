@@ -1,5 +1,5 @@
-// The client after Babel's loose mode, which game engines such as Cocos Creator apply. It takes whatever is spread for an array.
-// Babel 8 has no such mode, so package.json stays with Babel 7.
+// Tests the client after Babel's loose mode, which game engines such as Cocos Creator apply. That mode assumes that everything spread is
+// an array. Babel 8 has no such mode, so package.json stays with Babel 7.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// `game.call` and `/backend` as an application sees them: both minified bundles, in virtual time, with a server that the test plays.
+// Tests the public API of `game.call` and `/backend`, with both minified bundles, in virtual time and against a scripted server.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,9 @@ type Answer = (asked: Message) => Message | undefined;
 
 const refusal = (code: string, details = {}): Message => ({ type: "error", code, message: code, details });
 
-/** A client whose requests `answer` answers. Sockets to other hosts are answered after `lags[host]`, or never. */
+/**
+ * Creates a client whose requests are answered by `answer`. Sockets to other hosts are answered after the delay in `lags[host]`, or never.
+ */
 async function play(answer: Answer, { encoding = "json" as Encoding, learnNodes = true, seed = 1 } = {}) {
   const clock = new Clock(seed);
   const server = { player: "ana", asked: [] as Message[], open: new Set<Socket>(), lags: {} as Record<string, number[]> };
@@ -236,7 +238,7 @@ declare const functions: {
   stock(ctx: Context, page?: number): string[];
 };
 
-/** The compiler tests this; it is never run. */
+/** Type checks for the TypeScript compiler. This function is never run. */
 export async function types(game: Rookery<{ shop: typeof functions }>): Promise<[number, null, string[], unknown, Rookery]> {
   // @ts-expect-error: there is no such item.
   await game.call("shop", "buy", "castle");

@@ -1,4 +1,5 @@
-// A stage whose node also has an audience and a recording. In both, the car is at a tenth of the match time, and the viewed seat is the round.
+// A `Stage` (mock server) that also serves an audience and a recording, for tests of watching. In both, the car's position is a tenth of
+// the match time, and the state's `round` is the viewed seat.
 
 import type { Message } from "../src/frames.js";
 import type { Encoding } from "../src/index.js";
@@ -16,7 +17,7 @@ export function cue(at: number, frame: Message | Uint8Array): Buffer {
   return Buffer.concat([new Bits().varint(at).varint(bytes.length).bytes, bytes]);
 }
 
-/** One view of the match, from a time on. Each whole second has a message. */
+/** Generates the frames of one seat's view of the match, from a given time on. It adds a message at each whole second. */
 class Film {
   readonly #encoder = new Encoder(RACE);
   readonly #cues: Buffer[];
@@ -58,7 +59,7 @@ export class Cinema extends Stage {
   /** The codes with which the next requests are refused. */
   refusals: string[] = [];
   readonly asked: Message[] = [];
-  /** The view that the connection watches. */
+  /** The view that the connection is currently watching live. */
   live: Film | undefined;
   readonly #cursors = new Map<string, Film>();
   #isOpen = false;
@@ -121,7 +122,7 @@ export class Cinema extends Stage {
     }
   }
 
-  /** Begins the view of a watcher who gave the password `early`. */
+  /** Ends the watch delay for a watcher who joined with the password `early`, and starts their view. */
   endDelay(): void {
     this.live = new Film(0, this.time);
   }

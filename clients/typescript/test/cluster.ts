@@ -8,7 +8,7 @@ export const FRAME_MAX = 65_536;
 const GRACE_MS = 15_000;
 const REPEAT_MS = 30_000;
 
-/** A seeded source of chance, with timers that run when the test lets time pass. */
+/** A virtual clock with a seeded random number generator. Its timers run when the test advances time. */
 export class Clock {
   now = 0;
   #timers: { at: number; run: () => void }[] = [];
@@ -87,7 +87,7 @@ class Refused {
 
 export class Cluster {
   nodes: string[] = [];
-  /** The nodes' Unix time less the clock's. */
+  /** The nodes' Unix time minus the virtual clock's time. */
   epoch = 1_800_000_000_000;
   /** The answer to `match.list` and `module.list`. */
   listed: Message = { type: "match.listed", matches: [] };
@@ -101,11 +101,11 @@ export class Cluster {
   guests = 0;
   /** The codes with which the next joins are refused. */
   joinRefusals: string[] = [];
-  /** How many sign-ins were revoked because a refresh token was shown again. */
+  /** How many sign-ins were revoked because a refresh token was reused. */
   reuses = 0;
-  /** The seats by `match player`. */
+  /** The seats, keyed by the match, a space and the player. */
   readonly seats = new Map<string, Seat>();
-  /** The tickets by `queue player`. */
+  /** The matchmaking tickets, keyed by the queue, a space and the player. */
   readonly tickets = new Map<string, { ticket: string; properties: unknown }>();
   #era = 0;
   #count = 0;
@@ -152,7 +152,7 @@ export class Cluster {
     return { ok: !isRefused, status: isRefused ? 400 : 200, json };
   };
 
-  /** Returns tokens, or the code of a refusal. */
+  /** Handles an account call. Returns the tokens, or the error code of a refusal. */
   #account(call: string, { name, password, refresh_token, ...rest }: Record<string, string>, bearer?: string): object | string {
     if (call === "guest") return this.#signIn(`guest-${++this.guests}`);
     if (call === "login" || call === "register") return password === "wrong" ? "unauthenticated" : this.#signIn(name as string);
@@ -210,7 +210,7 @@ export class Cluster {
     return era === this.#era && !family?.isRevoked ? family : undefined;
   }
 
-  /** The connection has ended. Its seats are kept for the grace period. */
+  /** Handles the end of a connection. Its seats are kept for the grace period. */
   closed(connection: Connection): void {
     this.connections.delete(connection);
     this.clock.setTimeout(() => this.#unseat(connection), GRACE_MS);
@@ -233,7 +233,7 @@ export class Cluster {
     else handle();
   }
 
-  /** Returns the answer, and the pushes that follow it. */
+  /** Handles a request. Returns the answer, and the pushes that follow it. */
   #answer(connection: Connection, asked: Message): Message[] {
     const refuse = (code: string, details = {}) => [{ type: "error", code, message: code, details }];
     const player = connection.family?.player;

@@ -1,4 +1,4 @@
-// A session whose server is the test: it says what it likes, and sees what the client does about it.
+// A harness in which the test plays the server of a session: it sends any messages, and inspects what the client does in response.
 
 import assert from "node:assert/strict";
 import type { Message } from "../src/frames.js";
@@ -22,11 +22,11 @@ export class Conversation {
   now = 1000;
   socket = 0;
   url = "";
-  /** What the client said on the current connection and the test has not looked at. */
+  /** The messages that the client sent on the current connection, and that the test has not consumed yet. */
   said: Message[] = [];
-  /** What became of what the application asked for, by its number. */
+  /** The outcome of each of the application's calls that has settled, by the call's number. */
   readonly results = new Map<number, string>();
-  /** What the application heard, in short. */
+  /** Short descriptions of the events that the application has received. */
   heard: string[] = [];
   /** The sockets that the client has closed. */
   closed: number[] = [];
@@ -56,7 +56,7 @@ export class Conversation {
     for (const effect of this.#recorder.step(this.now, input)) this.#note(effect);
   }
 
-  /** The socket opens, and the server opens the session. */
+  /** Connects the socket, and answers the client's `session.open`. */
   open(opened: object = {}): Message {
     this.step({ type: "connected", socket: this.socket });
     const asked = this.said.find((message) => message.type === "session.open");
@@ -95,7 +95,7 @@ export class Conversation {
     return this.#calls;
   }
 
-  /** The connection ends, and the client opens the next socket. */
+  /** Closes the connection, and waits until the client opens the next socket. */
   cut(code = 1006, reason = ""): void {
     this.step({ type: "closed", socket: this.socket, code, reason });
     this.reconnect();
@@ -106,7 +106,7 @@ export class Conversation {
     this.pass(20_000, () => this.socket !== before);
   }
 
-  /** Time passes, and the client is woken when it asked for it, or so much later. */
+  /** Advances time by `ms` or until `isEnough` holds. The client is woken at the times that it asks for, plus `lateMs`. */
   pass(ms: number, isEnough: () => boolean = () => false, lateMs = 0): void {
     const until = this.now + ms;
     for (let wakes = 0; !isEnough() && this.session.nextWake() + lateMs <= until; wakes++) {

@@ -40,7 +40,7 @@ test("the sequencer does what the node's does, byte for byte", () => {
   }
 });
 
-/** A carrier on a WebTransport that the test plays. `style` says how a browser gives the stream for writing. */
+/** Creates the client's datagram carrier on a mock WebTransport. `style` selects which browser API provides the writable stream. */
 function carried(style: "writable" | "createWritable" = "writable") {
   const [written, heard, changes, sent] = [[] as Frame[], [] as Frame[], [] as string[], [] as Uint8Array[]];
   const peer = { opened: [] as unknown[], isClosed: false, open: () => {}, fail: (_: Error) => {} };

@@ -1,4 +1,4 @@
-// What the client does for each frame and input gives the results of the plain way to do it.
+// Tests that the client's fast paths for frames and inputs give the same results as the straightforward code.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// Calls of functions in the session's machine: one with a key is repeated until the function has answered, and counts once.
+// Tests calls of backend functions in the session's state machine. A call with an idempotency key is retried until the function has
+// answered, and is applied once.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// The frames of both encodings that the server's own tests compare with, from protocol/tests/golden.
+// Loads the golden frames of the server's own tests, in both encodings, from protocol/tests/golden.
 
 import { readFileSync } from "node:fs";
 

@@ -1,4 +1,4 @@
-// Handlers that are attached to a match after `sync` or `useWorld` has waited for the first view.
+// Tests handlers that are attached to a match after `sync` or `useWorld` has waited for the first view.
 
 // biome-ignore-all lint/correctness/noComponentHookFactories: each test makes its components once.
 
@@ -15,7 +15,7 @@ import { watch } from "./window.js";
 const { act, create } = createRequire(import.meta.url)("react-test-renderer");
 Object.assign(globalThis, { IS_REACT_ACT_ENVIRONMENT: true });
 
-/** A match whose first view has not come. */
+/** Joins a match whose first view of the synced state has not arrived yet. */
 async function joined() {
   const stage = new Stage();
   const { sync } = stage.module;

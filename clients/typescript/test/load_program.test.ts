@@ -1,4 +1,4 @@
-// What `wasm-sdk/typescript/load` gives its bots in the place of the platform's own.
+// Tests the replacements for platform APIs that `wasm-sdk/typescript/load` gives its bots.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

@@ -1,4 +1,4 @@
-// Two real nodes with a game that reports its joins, and pages that can go offline and be reloaded.
+// A test fixture with two real nodes, a game that reports its joins, and pages that can go offline and be reloaded.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -54,7 +54,7 @@ export const eventually = waiter({ withinMs: 30_000, everyMs: 50 });
 
 type Join = { seat: number; name: string; team?: number; previousSeat?: number; match: string };
 
-/** All calls of the match's `join`, up to that of this seat at least. */
+/** Waits until the match has reported this seat's join, and returns all calls of its `join` so far. */
 export async function joinsOf(match: Match): Promise<Join[]> {
   const joins = () => match.state.get("joins") as Join[] | undefined;
   await eventually("the join", () => joins()?.some(({ seat }) => seat === match.seat));
@@ -63,11 +63,11 @@ export async function joinsOf(match: Match): Promise<Join[]> {
 
 export interface Page extends Rookery {
   setOnline(isOnline: boolean): void;
-  /** A new client of the same player, on a node. This one stays offline. */
+  /** Simulates a reload: returns a new client of the same player, connected to `node`. The old client stays offline. */
   reload(node?: number): Promise<Page>;
 }
 
-/** Starts the nodes before the tests of a suite, with the game under each manifest. */
+/** Starts the nodes before the tests of a suite, and publishes the game once for each of `manifests`. */
 export function lobby(manifests: object[], settings: () => Settings) {
   const { folder, remove } = temporaryFolder();
   const [nodes, pages] = [[] as Node[], [] as Page[]];

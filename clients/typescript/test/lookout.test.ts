@@ -1,4 +1,5 @@
-// A silent connection, over a network with delays: the session leaves a vanished host soon, and no other.
+// Tests a silent connection on a simulated network with delays. The session must soon leave a host that has vanished, and must stay with
+// any other.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,11 +12,11 @@ const [ONE, TWO, THREE] = ["http://one.test", "http://two.test", "http://three.t
 const NEVER = Number.POSITIVE_INFINITY;
 
 interface Network {
-  /** When the answer to a ping arrives that is sent now. */
+  /** Returns when the answer arrives to a ping that is sent at `now`. */
   pong(now: number): number;
-  /** When a socket opens that is begun now. */
+  /** Returns when a socket to `url` opens, if it starts connecting at `now`. */
   opens(now: number, url: string): number;
-  /** When a timer runs that is due then. */
+  /** Returns when a timer really fires that is due at `dueAt`. */
   timer?(dueAt: number): number;
 }
 
@@ -27,7 +28,7 @@ function seated(): Conversation {
   return talk;
 }
 
-/** Plays for so long, or until the session leaves its socket. Of what is due at one moment, the old socket's comes last. */
+/** Runs the session for `ms`, or until it gives up its socket. Among simultaneous events, an answer on the old socket is handled last. */
 function play(talk: Conversation, ms: number, network: Network): { leftAfter: number | null; pings: number; probes: number } {
   const since = talk.now;
   const pongs: number[] = [];
@@ -59,7 +60,7 @@ function play(talk: Conversation, ms: number, network: Network): { leftAfter: nu
   return { leftAfter: talk.now - since, pings, probes };
 }
 
-/** The node of the session is gone, and only this URL leads to another. */
+/** Returns a network in which the session's node is gone, and only the URL `alive` reaches another node. */
 const only = (alive: string): Network => ({ pong: () => NEVER, opens: (now, url) => (url === alive ? now + 100 : NEVER) });
 const vanished: Network = { pong: () => NEVER, opens: (now, url) => (url === ONE ? NEVER : now + 100) };
 

@@ -1,4 +1,4 @@
-// A server on loopback that says what a test wants, and a client that plays against it.
+// A test fixture with a scripted server on loopback, and a client connected to it.
 
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -24,7 +24,10 @@ after(() => {
   for (const end of endings) end();
 });
 
-/** A client that plays against `answer`: what it returns is sent at once, in one turn of the event loop. */
+/**
+ * Starts a server that replies with what `answer` returns, and returns a client of it. The replies are sent at once, in one turn of the
+ * event loop.
+ */
 export async function play(
   answer: (asked: Message, tokens: string[]) => Message[],
   keep: Keep = "memory",
@@ -59,6 +62,6 @@ export async function play(
   return { game, tokens };
 }
 
-/** Opens the session, and answers nothing else. */
+/** A server script that answers `session.open`, and nothing else. */
 export const opens = (asked: Message): Message[] =>
   asked.type === "session.open" ? [{ type: "session.opened", id: asked.id ?? null, ...OPENED }] : [];

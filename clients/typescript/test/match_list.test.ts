@@ -13,7 +13,7 @@ function watched() {
   const stop = game.watchMatches(filter, (matches) => shown.push(matches.map(({ match }) => match).join()));
   filter.label.mode = "changed later";
   const polls = () => browser.cluster.heard.filter(({ type }) => type === "match.list");
-  /** Returns how often the client polls in this time. */
+  /** Advances time by `ms`, and returns how many times the client polled meanwhile. */
   const pass = async (ms: number) => {
     const before = polls().length;
     await browser.clock.pass(ms);

@@ -1,6 +1,6 @@
 // A small model of the server's side of one match, for one player: outputs with `seq`, inputs with `n`, published values, and a session
-// that can be opened on any connection. It follows docs/reference/protocol.md and can do what a cluster does: answer as the present release or as
-// one that resumes sessions, forget old outputs, refuse inputs for their rate, and go on from a save.
+// that can be opened on any connection. It follows docs/reference/protocol.md and can do what a cluster does: answer as the present
+// release or as one that resumes sessions, forget old outputs, refuse inputs for their rate, and restart from a save.
 
 import type { Message } from "../src/frames.js";
 
@@ -13,14 +13,14 @@ interface Output {
 export const MATCH = "01m3250v00000000000000000a";
 
 export class ModelServer {
-  /** The data of every input that the match has applied, in order, in the history that counts. */
+  /** The data of every input that the match has applied, in order, without those that a restore has undone. */
   applied: unknown[] = [];
   values = new Map<string, { seq: number; data: unknown }>();
-  /** Whether sessions are resumed, or their matches are to be joined again. */
+  /** Whether a resumed session keeps its matches. If not, the client is told to join them again. */
   resumes = true;
-  /** Whether who joins again gets what they missed. */
+  /** Whether a client that joins again gets the outputs that it missed. */
   honoursSince = false;
-  /** So many outputs that the client has are sent again when it resumes. */
+  /** How many outputs that the client already has are sent again when it resumes. */
   repeats = 0;
   #outputs: Output[] = [];
   #seq = 1;
@@ -30,10 +30,10 @@ export class ModelServer {
   #connection = 0;
   #isSeated = false;
   #asksFrom: number | null = null;
-  /** What is on its way to the client on the current connection. */
+  /** The messages in flight to the client on the current connection. */
   down: Message[] = [];
 
-  /** The client has a new connection; what was on the way on the old one is gone. */
+  /** Switches to the client's new connection. Messages in flight on the old one are lost. */
   connect(connection: number): void {
     this.#connection = connection;
     this.#isSeated = false;
@@ -47,7 +47,7 @@ export class ModelServer {
     this.down = [];
   }
 
-  /** The match says something to the player: the numbers 1, 2, 3, … so that a gap shows. */
+  /** Makes the match send the player a message. The messages are the numbers 1, 2, 3, …, so that a gap is visible. */
   say(): void {
     this.#said += 1;
     // Some outputs between are for others.
@@ -65,7 +65,7 @@ export class ModelServer {
     this.#saved = { applied: [...this.applied], n: this.#n, values: new Map(this.values) };
   }
 
-  /** The match's node died, and the match goes on from its last save. */
+  /** Simulates the death of the match's node: the match continues from its last save. */
   restore(): void {
     this.applied = [...this.#saved.applied];
     this.#n = this.#saved.n;
@@ -76,7 +76,7 @@ export class ModelServer {
     if (this.#isSeated) this.#reset();
   }
 
-  /** The ring forgets all but the newest outputs. */
+  /** Drops all but the newest outputs from the match's resend buffer. */
   forget(): void {
     this.#outputs = this.#outputs.slice(-2);
   }
@@ -112,7 +112,10 @@ export class ModelServer {
     this.#catchUp(since);
   }
 
-  /** Sends what the client missed, and then how things stand; or says that some of it is gone. */
+  /**
+   * Sends the outputs that the client missed, and then the current published values. Sends a reset instead if some outputs are no longer
+   * kept.
+   */
   #catchUp(since: number): void {
     if (!this.#has(since)) return this.#reset();
     // Of published values only the current ones come, so a removed key shows by its absence.

@@ -1,4 +1,4 @@
-// A client with several addresses signs in at the one that answers first, and keeps the others.
+// Tests that a client with several addresses signs in at the one that answers first, and keeps the others.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// What only this client has on a bad network, with the minified bundles. The cases of all clients are in tests/clients.
+// Tests the behaviour on a bad network that is specific to this client, with the minified bundles. The cases that all clients share are in
+// tests/clients.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -11,7 +12,9 @@ import { Browser, loadBackend } from "./window.js";
 
 const { Backend } = loadBackend({});
 
-/** Returns a guest whose account calls `answer` may answer in the node's place, and the list of those calls. */
+/**
+ * Returns a guest client whose account calls `answer` can intercept and answer instead of the node. Also returns the list of those calls.
+ */
 async function intercepted(browser: Browser, answer: (call: string) => [status: number, body: unknown] | false) {
   const calls: string[] = [];
   const fetch = async (url: string, request: Parameters<Browser["cluster"]["fetch"]>[1]) => {

@@ -1,4 +1,4 @@
-// Calls of the public API that overlap: the last call wins, each object works until its own `leave`, and every promise settles.
+// Tests overlapping calls of the public API: the last call wins, each object works until its own `leave`, and every promise settles.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -141,18 +141,21 @@ test("queue asks three times for a reserved seat whose match is unavailable, and
   assert.deepEqual(outcomes, ["done 0", "forbidden 0", "unavailable 1"]);
 });
 
-/** One client whose calls a seed decides, with what must hold for them in the end. */
+/** Makes a seeded random sequence of calls on one client, and checks the invariants at the end. */
 async function interleave(seed: number): Promise<void> {
   const browser = new Browser(seed);
   const { clock, cluster } = browser;
   const game = browser.client({ keep: clock.pick(["memory", "tab", "browser"] as const) ?? "memory" });
   const outcomes: [string, Outcome<unknown>][] = [];
   const [matches, channels, stops] = [new Set<Match>(), new Set<Channel>(), [] as AbortController[]];
-  /** The last call that said who plays. */
+  /** The last call that changed who is signed in. */
   let wish = "close";
   let newGuests = 1;
   let hasLoggedIn = false;
-  /** The objects of sessions that a call has ended, or may have. */
+  /**
+   * Counts the calls that ended the session, or may have. `sessions` records this count for each match or channel object, to tell which
+   * belong to an ended session.
+   */
   let session = 0;
   const sessions = new Map<object, number>();
   const signal = () => (stops[stops.push(new AbortController()) - 1] as AbortController).signal;
@@ -237,7 +240,7 @@ async function interleave(seed: number): Promise<void> {
   assert.equal([...cluster.connections][0]?.channels.size, 0, "the session is in no channel that every object has left");
 }
 
-/** Three tabs of one browser that close, come back and renew as a seed decides. */
+/** Simulates three tabs of one browser that close, come back and renew their tokens in a seeded random order. */
 async function shareAccount(seed: number): Promise<void> {
   const browser = new Browser(seed);
   const { clock, cluster } = browser;

@@ -1,4 +1,5 @@
-// This client's probe for the cases that all clients share. tests/clients/README.md has its orders and reports.
+// The TypeScript client's probe: the program that runs it in the test cases that all clients share. tests/clients/README.md describes its
+// commands and reports.
 
 import { createInterface } from "node:readline";
 import { Backend } from "../src/backend.js";

@@ -1,4 +1,4 @@
-// The backend on real nodes, with a script that has functions. Nothing here depends on how long it takes.
+// Tests the backend on real nodes, with a script that has functions. No test here depends on timing.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -48,7 +48,7 @@ describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does
     remove();
   });
 
-  /** A guest whose connection breaks in the place of a frame for which `loses` returns true. */
+  /** Signs in a guest whose connection breaks instead of delivering any frame for which `loses` returns true. */
   async function guest(node: Node, name: string, encoding: Encoding, loses = (_frame: string) => false) {
     class Lossy extends WebSocket {
       override emit(event: string, ...args: unknown[]): boolean {

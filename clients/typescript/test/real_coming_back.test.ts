@@ -1,4 +1,4 @@
-// A player comes back to their match on real nodes: after a reload, after the grace period, and while its owner is replaced.
+// Tests that a player can come back to their match on real nodes: after a reload, after the grace period, and while its owner is replaced.
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";

@@ -1,4 +1,4 @@
-// One player's bad inputs on a real node, beside a player who is silent.
+// Tests one player's failing inputs on a real node, while another player sends nothing.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ test("the sender pays for bad inputs", { skip: BINARY ? false : "ROOKERY_BIN doe
     writeFileSync(join(folder, "match.js"), script(manifest));
     publish(node, join(folder, "match.js"));
   };
-  /** Returns the reasons of Eve's refusals, or their codes. Ana plays on afterwards. */
+  /** Floods a new match with Eve's bad inputs, and returns the reasons or codes of her refusals. Then checks that Ana can still play. */
   const flood = async (module: string, type: string): Promise<Set<string>> => {
     const id = await ana.create(module);
     const [good, bad] = [await ana.join(id), await eve.join(id)];

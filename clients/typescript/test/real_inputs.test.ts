@@ -1,4 +1,4 @@
-// Checked inputs, sets and defaults on a real node, from one schema that the match and the page share.
+// Tests validated inputs, sets and defaults on a real node, with one schema that the match and the page share.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -25,7 +25,7 @@ export default class {
   }
 }`;
 
-/** `t`, as a page's bundler gives it. */
+/** Returns the SDK's schema builder `t`, bundled as for a page. */
 function types() {
   const { outputFiles } = buildSync({ entryPoints: ["../../wasm-sdk/typescript/sdk/index.ts"], bundle: true, format: "cjs", write: false });
   return (load({}, outputFiles[0]?.text) as unknown as { t: Record<string, CallableFunction> }).t;

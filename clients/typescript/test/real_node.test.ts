@@ -7,7 +7,7 @@ import { waiter } from "../../../tests/rig/waiting.mjs";
 import { type Encoding, Rookery, RookeryError } from "../src/index.js";
 import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 
-/** A WebSocket that the test can cut as a network does. */
+/** The current WebSocket of each client, so that a test can cut it as a network failure would. */
 const sockets = new Map<Rookery | null, WebSocket>();
 let opening: Rookery | null = null;
 class CutSocket extends WebSocket {

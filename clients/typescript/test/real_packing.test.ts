@@ -1,4 +1,4 @@
-// Packed inputs on two real nodes, of which one is the gateway and the other the owner for one of the players.
+// Tests packed inputs on two real nodes. For one of the players, the gateway and the match's owner are different nodes.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

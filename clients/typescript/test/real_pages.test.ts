@@ -1,4 +1,4 @@
-// Room codes, joins that overlap and the frame limit, with the bundle on a real node. Nothing here depends on how long it takes.
+// Tests room codes, overlapping joins and the frame limit, with the bundle on a real node. No test here depends on timing.
 
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";

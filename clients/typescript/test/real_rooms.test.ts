@@ -1,4 +1,4 @@
-// Joins and rooms on real nodes: `start`, aborts, refusals, passwords, labels, and rooms that stay.
+// Tests joins and rooms on real nodes: `start`, aborts, refusals, passwords, labels, and rooms that persist.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

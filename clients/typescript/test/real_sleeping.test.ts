@@ -1,4 +1,4 @@
-// A player puts a match aside on real nodes, finds it asleep, and takes the seat again.
+// Tests on real nodes that a player can set a match aside, find it asleep later, and take the seat again.
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";

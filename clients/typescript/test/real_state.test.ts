@@ -1,4 +1,4 @@
-// Synced state on real nodes, with a script as the match logic. Nothing here depends on how long it takes.
+// Tests synced state on real nodes, with a script as the match logic. No test here depends on timing.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -114,7 +114,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     return { game, errors, sync: (state ?? loadState(globals)).sync };
   }
 
-  /** Drives the own car by so many predicted steps. */
+  /** Drives the player's own car for `steps` predicted steps. */
   async function race(world: World<Race>, seat: number, steps: number, halfway = () => {}) {
     const me = world.predict("cars", seat, drive, { hz: 60 });
     const goal = (me.row?.steps ?? 0) + steps;

@@ -1,4 +1,4 @@
-// Watching and replays on real nodes. Nothing here depends on how long it takes.
+// Tests watching and replays on real nodes. No test here depends on timing.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

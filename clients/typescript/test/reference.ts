@@ -1,5 +1,5 @@
-// Reads docs/reference/protocol.md, which is made from the server's own types, and writes src/protocol.ts from it. It knows how that page is laid
-// out and nothing of what the messages mean.
+// Generates src/protocol.ts from docs/reference/protocol.md, which is itself generated from the server's types. It relies only on that
+// page's layout, and knows nothing of what the messages mean.
 
 interface Field {
   name: string;
@@ -30,7 +30,7 @@ const HEADER = `// The messages of the client protocol, version 1: what a client
 export type Payload = unknown;
 `;
 
-/** Returns what the page says, sorted into what a client needs to know. */
+/** Parses the protocol's reference page into its requests, answers, pushes, types and error codes. */
 export function readReference(page: string): Reference {
   const pushed = new Set(namesOfPushes(page));
   const reference: Reference = { requests: [], answers: [], pushes: [], types: [], codes: readCodes(page) };

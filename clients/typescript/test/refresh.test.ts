@@ -1,4 +1,4 @@
-// The hooks under the runtime of Fast Refresh, as a bundler drives it when a file is saved.
+// Tests the React hooks under the Fast Refresh runtime, as a bundler drives it when a file is saved.
 
 // biome-ignore-all lint/correctness/noComponentHookFactories: a saved file makes its components anew.
 
@@ -48,7 +48,10 @@ async function mount(isStrict: boolean, clock: Clock, componentOf: (version: num
   return { settle, save, unmount: () => settle(() => root.unmount()) };
 }
 
-/** Under StrictMode a refresh discards what `useMemo` has, and without it effects run again too. */
+/**
+ * Registers a test twice, with and without StrictMode. Under StrictMode a refresh discards the values of `useMemo`, and even without it
+ * effects run again.
+ */
 function inBothModes(name: string, run: (isStrict: boolean) => Promise<void>): void {
   test(name, () => run(false));
   test(`${name}, under StrictMode`, () => run(true));

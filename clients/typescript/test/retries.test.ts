@@ -1,4 +1,4 @@
-// Account calls at a node that is busy.
+// Tests the retries of account calls to a busy node.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import type { Rookery } from "../src/index.js";
 import { Browser, watch } from "./window.js";
 
 type Call = (game: Rookery, signal?: AbortSignal) => Promise<unknown>;
-/** A refusal, or how long the node takes to answer. */
+/** The node's reaction to one call: a refusal, or the time that it takes to answer. */
 type Step = { code: string; details?: object; retry?: boolean } | number;
 
 const WITH_PASSWORD: Record<string, Call> = {
@@ -22,7 +22,7 @@ const CALLS: Record<string, Call> = {
 const isDown = ({ code }: { code: string }) => /unavailable|draining|not_ready/.test(code);
 const busy = (retry_ms: number, code = "rate_limited") => ({ code, details: { retry_ms } });
 
-/** Returns a guest whose next calls meet these steps, and the times of those calls. */
+/** Returns a guest client whose next calls get the reactions in `steps`, and the times of those calls. */
 async function guestBefore(steps: Step[]): Promise<{ game: Rookery; clock: Browser["clock"]; asked: number[] }> {
   const browser = new Browser();
   const { clock, cluster } = browser;

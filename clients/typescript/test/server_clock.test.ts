@@ -12,7 +12,10 @@ const HOUR = 3_600_000;
 const pings = (talk: Conversation) => talk.said.filter(({ type }) => type === "session.ping").length;
 const errorOf = (talk: Conversation) => (talk.session.clock.offset ?? Number.NaN) - EPOCH;
 
-/** Answers a request that takes so long to the node and back. The node's clock is `ahead` of the true time. */
+/**
+ * Answers a request that takes `upMs` to reach the node and `downMs` to return. The node's clock is `ahead` milliseconds ahead of the true
+ * time.
+ */
 function answer(talk: Conversation, type: string, upMs: number, downMs: number, ahead = 0): void {
   const now = EPOCH + talk.now + upMs + ahead;
   talk.now += upMs + downMs;

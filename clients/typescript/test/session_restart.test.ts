@@ -1,4 +1,4 @@
-// A restart of the whole server, as the session and its driver see it.
+// Tests how the session and its driver handle a restart of the whole server.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ const PARKED = { type: "match.waiting", match: "m", why: "parked" };
 const held = (n: number) => ({ resumed: true, matches: [{ match: "m", seat: 1, seq: 10, n, codec: "json" }] });
 const numbers = (talk: Conversation) => talk.said.filter(({ type }) => type === "match.send").map(({ n }) => n);
 
-/** Lets so many attempts fail, and returns the longest pause between two. */
+/** Makes `attempts` connection attempts fail, and returns the longest backoff between two of them. */
 function fail(talk: Conversation, attempts: number): number {
   const pauses = Array.from({ length: attempts }, () => {
     const before = talk.now;
@@ -23,7 +23,7 @@ function fail(talk: Conversation, attempts: number): number {
   return Math.max(...pauses);
 }
 
-/** The only node parks the match and stops. */
+/** Simulates the only node parking the match and shutting down. */
 function stop(talk: Conversation): void {
   talk.heard = [];
   talk.push(PARKED);

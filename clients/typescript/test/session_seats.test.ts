@@ -1,4 +1,4 @@
-// More of the session's rules: payloads of bytes, joins and leaves, pauses, renewals, and what is not followed any more.
+// Tests more of the session's rules: binary payloads, joins and leaves, pauses, token renewals, and what the session no longer tracks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ function opened(): Conversation {
   return talk;
 }
 
-/** Time passes on a connection whose pings are answered. */
+/** Advances time by `ms`, and answers the connection's pings meanwhile. */
 function idle(talk: Conversation, ms: number): void {
   talk.pass(ms, () => {
     while (kinds(talk).includes("session.ping")) talk.answer("session.ping", { type: "session.pong", now: 0 });

@@ -1,4 +1,4 @@
-// The move to the owner of the session's matches.
+// Tests how a session moves to the node that owns its matches.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const OPENED = {
 const data = (seq: number) => ({ type: "match.data", match: "m", seq, at: 0, data: seq });
 const kinds = (talk: Conversation) => talk.said.map(({ type }) => type);
 
-/** A seated session that has been offered the owner, and its first socket. `talk.socket` is the second one. */
+/** Returns a seated session that has been told to move to its match's owner, and its first socket. `talk.socket` is the second socket. */
 function offered(): [Conversation, number] {
   const talk = Conversation.seated();
   const first = talk.socket;

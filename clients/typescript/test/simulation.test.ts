@@ -10,7 +10,7 @@ exportSessions("simulation", { sessionsMax: 3, stepsMax: 300 });
 const SEEDS = Number(process.env.ROOKERY_SEEDS ?? 400);
 const STEPS = 400;
 
-/** One client and one match, and everything between them that can go wrong, as a seed decides. */
+/** A seeded simulation of one client and one match, with every fault that can occur between them. */
 class World {
   now = 0;
   readonly server = new ModelServer();
@@ -18,13 +18,13 @@ class World {
   readonly #recorder: Recorder;
   #random: number;
   #socket = 0;
-  /** What is on its way to the server. */
+  /** The messages in flight to the server. */
   #up: Message[] = [];
   #calls = 0;
   #seat = 0;
   #sent = 0;
   #published = 0;
-  /** The match went on from a save since the client last heard of it: what it said meanwhile may be void. */
+  /** How many times the match was restored from a save, which undoes what happened since that save. */
   restores = 0;
   heard: number[] = [];
   mayGap = true;
@@ -119,7 +119,10 @@ class World {
     this.step({ type: "send", seat: this.#seat, call: this.#calls, data: this.#sent });
   }
 
-  /** The connection breaks, with all that is on it. The client hears of it now, or finds out by itself. */
+  /**
+   * Breaks the connection, and loses all messages in flight. The client is notified at once, unless `isHalfOpen`, in which case it must
+   * detect that itself.
+   */
   cut(isHalfOpen: boolean): void {
     this.server.cut();
     this.#up = [];
@@ -144,7 +147,9 @@ class World {
     this.now = until;
   }
 
-  /** Everything works again, for less time than it takes until unanswered inputs are sent again on suspicion. */
+  /**
+   * Runs without faults for `rounds` of 100 ms. That is shorter than the timeout after which the client resends unanswered inputs anyway.
+   */
   heal(rounds: number): void {
     this.step({ type: "hint" });
     for (let round = 0; round < rounds; round++) {

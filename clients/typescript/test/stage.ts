@@ -1,4 +1,4 @@
-// One synced match in memory and in virtual time, and a window with both bundles that plays it.
+// A test fixture with a mock server for one synced match, in memory and in virtual time, and a window that plays it with both bundles.
 
 import { type Message, readFrame } from "../src/frames.js";
 import type { Encoding, Match, Rookery } from "../src/index.js";
@@ -44,7 +44,7 @@ export const RACE: State.SchemaJson = {
 export const car = (fields: Partial<Car> = {}): Car => ({ name: "", hp: 0, x: 0, angle: 0, hand: [], fuel: undefined, ...fields });
 const idOf = (name: string): string => name.padStart(26, "0");
 
-/** An input as it arrived. */
+/** An input as the mock server received it. */
 export interface Arrived {
   n: number;
   data: unknown;
@@ -58,28 +58,28 @@ export class Stage<S = Race> {
   state = { round: 0, cars: new Map([[1, car({ name: "Ana" })]]) } as S;
   id = idOf("a");
   seat = 1;
-  /** The seat's last applied input. */
+  /** The number of the seat's last applied input. */
   n = 0;
-  /** The match time less the clock's. */
+  /** The match time minus the virtual clock's time. */
   skew = 5000;
-  /** How long a frame is under way. */
+  /** Returns the network delay of the next frame. */
   lag = (): number => 0;
-  /** Applies an input. */
+  /** The mock match logic, which applies an input. */
   logic: (data: never) => void = () => {};
   /** Returns whether an input is refused as too fast. */
   isLimited = (): boolean => false;
   /** The answer to `match.leave`. */
   left: Message = { type: "match.left" };
-  /** Answers the requests that the stage does not know. */
+  /** Answers the requests that the mock server does not handle itself. */
   serve = (_asked: Message, answer: (message: Message) => void): void => answer({ type: "session.pong" });
   /** Whether a new seat gets its view at once. */
   hasView = true;
   readonly opens: Message[] = [];
   readonly arrived: Arrived[] = [];
   readonly applied: unknown[] = [];
-  /** The counts in all compact frames. */
+  /** The confirmation count from each compact frame that the client has sent. */
   readonly confirmed: number[] = [];
-  /** The uncaught errors of the bundles, and the codes of `game.on("error")`. */
+  /** The uncaught errors of the bundles. `errors` has the codes that `game.on("error")` reported. */
   readonly uncaught: unknown[] = [];
   readonly errors: string[] = [];
   game!: Rookery;
@@ -143,7 +143,7 @@ export class Stage<S = Race> {
     if (this.#encoder) this.raw(this.#encoder.frame(kind, this.state, this.time, this.n, renewed));
   }
 
-  /** Sends a step, and lets a tick pass. */
+  /** Sends a frame with the current state, and advances time by one tick. */
   async tick(kind?: Kind, renewed?: string[]): Promise<void> {
     this.send(kind, renewed);
     await this.clock.pass(50);

@@ -1,4 +1,5 @@
-// The way from frames to objects, without a session: the server's golden frames, seeded states of every shape, and damaged bytes.
+// Tests the decoding of state frames into objects, without a session: the server's golden frames, seeded random states of every shape, and
+// damaged bytes.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -17,14 +18,14 @@ import { recordState, writeTranscripts } from "./transcript.js";
 const MATCH = "0".repeat(26);
 const SEEDS = Number(process.env.ROOKERY_SEEDS ?? 20);
 
-/** Turns frames into a state, and into the past of that state. */
+/** Decodes frames into the current state, and into its history for interpolation. */
 class Viewer {
   readonly tree = new Tree(blanksOf(undefined, () => undefined));
   readonly past = new Past(
     blanksOf(undefined, () => undefined),
     [],
   );
-  /** Further ones, which only get the changes. */
+  /** Additional histories, which are only fed the changes. */
   readonly pasts: Past[] = [];
   readonly #mirror = new Mirror();
   readonly #receiver = new Receiver(
@@ -92,7 +93,10 @@ test("the past is what `asSeen` has given a match that reuses keys and syncs bet
 
 type Maker = (before?: unknown) => unknown;
 
-/** Returns a schema, and a function that makes a state of it which is like the one before. The names come from a small stock. */
+/**
+ * Generates a random schema, and a function that generates a state for it that resembles the previous one. The field names come from a
+ * small set.
+ */
 function invent({ chance }: Clock): { schema: SchemaJson; next: Maker } {
   const below = (count: number) => Math.floor(chance() * count);
   const pick = <T>(items: readonly T[]) => items[below(items.length)] as T;

@@ -6,7 +6,7 @@ type Cell = number | Uint8Array;
 export type Kind = "step" | "rest" | "catch-up" | "view";
 
 interface Row {
-  /** The keys from the root. */
+  /** The row's id: the path of keys from the root. */
   id: string;
   parent: string;
   key: unknown;
@@ -69,7 +69,7 @@ function cellsOf({ type, optional, scale = 1, bits = 0, values = [] }: FieldJson
   return optional ? [Number(value !== undefined), ...cells] : cells;
 }
 
-/** One client's channel. */
+/** Encodes the frames of synced state for one client's channel. */
 export class Encoder {
   #lists: Row[][] = [];
   #time = 0;
@@ -84,7 +84,7 @@ export class Encoder {
     return Uint8Array.of(...this.#head(4).bytes, ...utf8(match + JSON.stringify(this.schema)));
   }
 
-  /** The rows with the ids in `renewed`, and their children, are removed and added again. */
+  /** Encodes a frame of `state`. The rows with the ids in `renewed`, and their children, are removed and added again. */
   frame(kind: Kind, state: unknown, time: number, n = 0, renewed: string[] = []): Uint8Array {
     if (kind === "view") [this.#lists, this.#time, this.#n] = [[], 0, 0];
     const bits = this.#head(["step", "rest", "catch-up", "view"].indexOf(kind));

@@ -1,4 +1,4 @@
-// Handlers of one field.
+// Tests handlers that listen to a single field of the synced state.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// A page that freezes, seals or changes what the client hands out sees the same as one that only reads it.
+// Tests that a page which freezes, seals or modifies the objects that the client returns sees the same as one that only reads them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -90,7 +90,7 @@ function walk(unit: Unit | undefined): void {
   if (unit.hand.push(unit.pos.x) > 3) unit.hand.shift();
 }
 
-/** Plays a seeded match with an upgrade, and gives `touch` all that the page gets. Returns copies of all that. */
+/** Plays a seeded match with an upgrade, and passes every value that the page gets to `touch`. Returns copies of those values. */
 async function play(seed: number, touch: (value: unknown) => void): Promise<unknown[]> {
   const [stage, { chance }, seen] = [new Stage<Camp>(seed), new Clock(seed), [] as unknown[]];
   stage.schema = campWith("old");

@@ -1,4 +1,4 @@
-// Interpolation and prediction, in virtual time.
+// Tests interpolation and prediction, in virtual time.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -25,7 +25,7 @@ async function film(stage: Stage, ms: number, draw: (now: number) => void): Prom
   if (failure) throw failure;
 }
 
-/** Returns how far the own car is drawn to move in each 10 ms. */
+/** Returns how far the player's own car moves on screen in each 10 ms. */
 async function strides(stage: Stage, world: World<Race>, ms: number, before: (now: number) => void = () => {}): Promise<number[]> {
   const places = [own(world.at()).x];
   await film(stage, ms, (now) => {
@@ -162,7 +162,7 @@ function drive(car: Car, { speed }: Controls): void {
   car.x += speed + (speed === 10 ? 0 : Math.cos(car.angle) + car.fuel / 100);
 }
 
-/** A stage whose match drives the player's car, 75 ms away. */
+/** Sets up a mock match that moves the player's car by their inputs, with a one-way latency of 75 ms. */
 async function driving(seed = 1, jitter = 0) {
   const stage = new Stage(seed);
   stage.lag = () => 75 + stage.clock.chance() * jitter;

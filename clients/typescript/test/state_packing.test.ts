@@ -1,5 +1,5 @@
-// Packed inputs. The seeded ones become a transcript: the other clients must make the same frames, and node/runtime/src/matches/machine/scripts/inputs.rs plays
-// those beside their JSON.
+// Tests packed inputs. The seeded cases become a transcript: the other clients must produce the same frames, and
+// node/runtime/src/matches/machine/scripts/inputs.rs plays those frames beside their JSON.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ import { readTranscripts, toJson, writeTranscripts } from "./transcript.js";
 const number = (name: string, more = {}) => ({ name, kind: "number", ...more });
 const ANGLE = { scale: 256, unit: 2 * Math.PI };
 
-/** As the game of node/runtime/src/matches/machine/scripts/inputs.rs declares it. */
+/** The input schema, as the game in node/runtime/src/matches/machine/scripts/inputs.rs declares it. */
 const SCHEMA = JSON.stringify([
   { type: 7, fields: [{ name: "way", kind: "enum", values: ["up", "süd"], optional: true }] },
   { type: "stop", fields: [] },

@@ -1,4 +1,4 @@
-// Which frames of synced state are confirmed, passed over and refused. These cases are also transcripts for the other clients.
+// Tests which frames of synced state are confirmed, skipped and refused. These cases are also transcripts for the other clients.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";

@@ -1,4 +1,5 @@
-// Which row and which item is which: keys that are used again, and lists that shift. Some cases are also transcripts for the other clients.
+// Tests the identity of rows and list items, when keys are reused and when lists shift. Some cases are also transcripts for the other
+// clients.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -29,7 +30,10 @@ const LISTS: SchemaJson = {
 const transcripts: StateTranscript[] = [];
 after(() => writeTranscripts("state", "rows", transcripts));
 
-/** Returns the events of each value of a table after the first. A value may come with the ids of rows that are removed and added. */
+/**
+ * Sends `values` as successive states of a table, and returns the events of each state after the first. `renewed` lists for each state the
+ * ids of the rows that are removed and added again.
+ */
 function eventsOf(name: string, table: string, values: unknown[], renewed: string[][] = []): unknown[][][] {
   const encoder = new Encoder(LISTS);
   const frames = values.map((value, at) =>
@@ -40,7 +44,7 @@ function eventsOf(name: string, table: string, values: unknown[], renewed: strin
   return transcript.steps.slice(2).map(({ events = [] }) => events);
 }
 
-/** The items that events say came and went. */
+/** Formats the add and remove events as a string, with `+` or `-` before each item. */
 function comings(events: unknown[][], show: (row: never) => unknown = (row) => row): string {
   const named = events.filter(([is]) => is !== "change");
   return named.map(([is, , row]) => `${is === "add" ? "+" : "-"}${show(row as never)}`).join(" ");

@@ -1,4 +1,4 @@
-// What follows the player to a new seat.
+// Tests what carries over when the player gets a new seat.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Sets, and the defaults of a page's own schema.
+// Tests sets in synced state, and the defaults of a page's own schema.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
@@ -23,7 +23,7 @@ const CARS: TableJson = { parent: 0, path: ["cars"], key: "seat", fields: [{ pat
 const READY: TableJson = { parent: 0, path: ["ready"], key: "text", fields: MEMBER };
 const ROOM: SchemaJson = { tables: [ROOT, CARS, READY, { parent: 1, path: ["keys"], key: "int", fields: MEMBER }] };
 
-/** The members are a map for the encoder. */
+/** Sets up a mock match whose state has sets. They are given as Maps, which is how the test's encoder takes them. */
 function room() {
   const stage = new Stage<Room>();
   const [ready, keys] = [new Map([["ana", true]]), new Map([[7, true]])];

@@ -1,5 +1,5 @@
-// Handlers for the shown view, and the prediction of several and of spawned rows. In each drawing `Range` checks that the page has a sprite
-// for every row and no other, and that the handlers got the objects that are drawn.
+// Tests the `onShown` handlers, and the prediction of several rows and of spawned rows. In each drawn frame, `Range` checks that the page
+// has a sprite for every row and no other, and that the handlers got the objects that are drawn.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -10,7 +10,10 @@ import { act, glide, NAMES, Range, ship, type Volley } from "./volley.js";
 const transcripts: DrawingTranscript[] = [];
 after(() => writeTranscripts("drawing", "volley", transcripts));
 
-/** A test that the other clients replay. They may draw a place so far from this client's, since corrections fade a little differently. */
+/**
+ * Defines a test that the other clients replay as a transcript. Their drawn positions may differ from this client's by `slack`, since
+ * corrections fade a little differently.
+ */
 function recorded(name: string, slack: number, play: (range: Range) => void): void {
   test(name, () => {
     const range = new Range();
@@ -31,7 +34,7 @@ function recorded(name: string, slack: number, play: (range: Range) => void): vo
 
 const about = (range: Range, what: string) => range.heard.filter((event) => event.slice(1).startsWith(what));
 
-/** Returns a function that notes a place in each drawing, and one that returns the movements between those. */
+/** Returns a function that records a position in each drawn frame, and one that returns the movements between those positions. */
 function tracker(place: (scene: Volley) => number | undefined): [(scene: Volley) => void, () => number[]] {
   const places: number[] = [];
   const note = (scene: Volley) => void places.push(...[place(scene) ?? []].flat());

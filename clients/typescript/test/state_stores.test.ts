@@ -1,4 +1,5 @@
-// Synced state in the real stores, in their development builds: by `watch` as docs/reference/clients.md shows it, and as live rows.
+// Tests synced state in the development builds of real state management libraries: through `watch`, as docs/reference/clients.md shows it,
+// and as live rows.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// `sync`, the live copy and its handlers, and what travels upwards.
+// Tests `sync`, the live copy of the state and its handlers, and what the client sends to the server.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import type { SchemaJson, TableJson, World } from "../src/state.js";
 import { car, RACE, type Race, Stage } from "./stage.js";
 import { watch } from "./window.js";
 
-/** Notes the calls of all handlers for a name. */
+/** Registers handlers for the table `name`, and returns the list in which their calls are recorded. */
 // biome-ignore lint/suspicious/noExplicitAny: any state.
 function listen(world: World<any>, name: string, show = (row: never): unknown => row): string[] {
   const calls: string[] = [];

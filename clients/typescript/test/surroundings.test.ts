@@ -1,4 +1,4 @@
-// The client among what real pages have: values that cannot be sent, proxies, paths, old platforms and nodes that fail.
+// Tests the client under the conditions of real pages: values that cannot be sent, proxies, paths, old platforms and nodes that fail.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
 // Ten players in one match of the module `mirror`, for scripts/chaos. They play through the nodes that the arguments name until standard
-// input ends. The program fails if a line is lost, doubled or refused, or if the application gets to hear of any trouble.
+// input ends. The program fails if a message is lost, duplicated or refused, or if the application is notified of any failure.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

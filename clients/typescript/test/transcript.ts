@@ -1,4 +1,4 @@
-// The transcripts of clients/transcripts, which every client replays: how they are recorded, written and read. docs/reference/clients.md has the format.
+// Records, writes and reads the transcripts in clients/transcripts, which every client replays. docs/reference/clients.md has the format.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -41,7 +41,7 @@ export interface StateStep {
   at?: number;
   n?: number;
   state?: unknown;
-  /** Absent while it is 1. */
+  /** The rate at which the client should make inputs after this frame, as a factor. Omitted while it is 1. */
   pace?: number;
   events?: unknown[][];
   damaged?: true;
@@ -73,7 +73,7 @@ export interface DrawingTranscript {
   steps: DrawingStep[];
 }
 
-/** Returns a copy of a value as a transcript has it. */
+/** Converts a value to the JSON form used in transcripts. */
 export function toJson<T>(value: unknown): T {
   function plain(this: Record<string, unknown>, key: string, field: unknown): unknown {
     const given = this[key];
@@ -83,7 +83,7 @@ export function toJson<T>(value: unknown): T {
   return JSON.parse(JSON.stringify(value, plain));
 }
 
-/** Returns a copy of an input of a transcript as the client takes it. */
+/** Converts an input from its JSON form in a transcript to the form that the client takes. */
 export function fromJson<T>(value: unknown): T {
   return JSON.parse(JSON.stringify(value), (_, field) =>
     field?.$bytes === undefined ? field : Uint8Array.from(Buffer.from(field.$bytes, "hex")),
@@ -112,14 +112,14 @@ export function newSession(url: string, nodes: string[], seed: number): Session 
   return new Session(places, seed);
 }
 
-/** Returns what a transcript says of a step that the session has just made. */
+/** Returns what a transcript records about the step that the session has just made. */
 export function outcomeOf(session: Session, input: Input, effects: Effect[]): Omit<SessionStep, "at" | "in"> {
   const out = effects.length ? effects.map(withoutTexts) : undefined;
   const offset = input.type === "heard" && "now" in input.message ? session.clock.offset : undefined;
   return toJson({ out, wake: Math.floor(session.nextWake()), probes: session.probes.length ? session.probes : undefined, offset });
 }
 
-/** Texts for people are each client's own. */
+/** Removes the human-readable error messages from an effect, since they differ between clients. */
 function withoutTexts(effect: Effect): unknown {
   const bare = ({ code, details, retry }: { code?: unknown; details?: unknown; retry?: unknown }) => ({ code, details, retry });
   if (effect.do === "refuse") return { ...effect, refusal: bare(effect.refusal) };
@@ -131,14 +131,20 @@ function withoutTexts(effect: Effect): unknown {
   return effect;
 }
 
-/** Values that were removed while the client was away may be told in any order, so no transcript has two of them in a step. */
+/**
+ * Whether these effects report more than one published value. Values that were removed while the client was away may be reported in any
+ * order, so such a step is not recorded in a transcript.
+ */
 function hasFreeOrder(effects: Effect[]): boolean {
   return effects.filter((effect) => effect.do === "match" && effect.event.is === "value").length > 1;
 }
 
 let recording: { test: string; sessions: number; sessionsMax: number; stepsMax: number; transcripts: SessionTranscript[] } | undefined;
 
-/** Makes the tests of this file a file of transcripts: of each test the first sessions, and of each of those the first steps. */
+/**
+ * Records the tests of the calling file as a file of transcripts: up to `sessionsMax` sessions of each test, and up to `stepsMax` steps of
+ * each session.
+ */
 export function exportSessions(file: string, limits: { sessionsMax: number; stepsMax: number }): void {
   if (!process.env.ROOKERY_WRITE_GOLDEN) return;
   const transcripts: SessionTranscript[] = [];
@@ -148,7 +154,7 @@ export function exportSessions(file: string, limits: { sessionsMax: number; step
   after(() => writeTranscripts("session", file, transcripts));
 }
 
-/** A session of a test, whose steps become a transcript if the test's file is exported. */
+/** Wraps a test's session, and records its steps as a transcript if the test's file calls `exportSessions`. */
 export class Recorder {
   readonly session: Session;
   readonly #steps: SessionStep[] = [];
@@ -179,7 +185,7 @@ export class Recorder {
 
 // Synced state.
 
-/** One connection's frames of one match. */
+/** Decodes the state frames of one match on one connection, and records what each does as a step of a transcript. */
 export class StateFollower {
   readonly #tree = new Tree(blanksOf(undefined, () => undefined));
   readonly #take: (frame: Uint8Array) => void;
@@ -214,7 +220,7 @@ export class StateFollower {
     });
   }
 
-  /** Returns the step of a transcript that this frame makes. */
+  /** Decodes a frame, and returns the transcript step that describes its outcome. */
   hear(frame: Uint8Array): StateStep {
     this.#outcome = {};
     try {

@@ -1,4 +1,4 @@
-// The replay of clients/transcripts. A failure means that a rule has changed: if that is meant, write the transcripts anew with
+// Replays clients/transcripts. A failure means that a rule has changed. If that is intended, regenerate the transcripts with
 // `ROOKERY_WRITE_GOLDEN=1 npm test`, and change the other clients until they pass them.
 
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
-// A small game with shots, whose match takes one input a tick, and a page that predicts and draws it. It runs in virtual time and without a
-// session, and notes what the page hears and draws as a transcript.
+// A small game with shots, whose match takes one input a tick, and a page that predicts and draws it. It runs in virtual time and without
+// a session, and records the page's events and drawings as a transcript.
 
 import assert from "node:assert/strict";
 import { mock } from "node:test";
@@ -28,7 +28,7 @@ export interface Volley {
 
 export interface Controls {
   dx: number;
-  /** The life of a shot, in ticks. */
+  /** If set, the input fires a shot that lasts this many ticks. */
   fire?: number;
   grab?: boolean;
 }
@@ -61,7 +61,7 @@ export const begun = (seat: number): Volley => ({
   crates: new Map([[1, { holder: 0, x: 40 }]]),
 });
 
-/** The other clients' replays have this function and `glide` too. */
+/** Applies one input of a seat to the game's state. The other clients' replays implement this function and `glide` too. */
 export function act({ ball, ships, shots, crates }: Volley, { dx, fire, grab }: Controls, seat: number): void {
   const [own, crate] = [ships.get(seat), crates.get(1)];
   if (!own) return;
@@ -89,7 +89,7 @@ function round({ ball, ships, shots, crates }: Volley): void {
   for (const row of [ball, ...ships.values(), ...shots.values(), ...crates.values()]) row.x = Math.floor(row.x * 16 + 0.5) / 16;
 }
 
-/** Returns the rows of a drawing by the names of `heard`. A card goes by itself. */
+/** Returns the rows of a drawn scene, by the names that they have in `heard`. Cards have no keys, and are compared by their values. */
 function rowsOf({ cards, ships, shots, crates }: Volley): Map<string, unknown> {
   const all = (name: string, rows: Map<unknown, unknown>) => [...rows].map(([key, row]): [string, unknown] => [`${name} ${key}`, row]);
   const marks = [...ships].flatMap(([seat, { marks }]) => all(`ships.marks ${seat}`, marks));
@@ -111,7 +111,7 @@ export class Range {
   scene: Volley;
   /** The page's input for each step. */
   controls: Controls | undefined = { dx: 0 };
-  /** Changes an input as the match takes it. */
+  /** Lets a test alter each input before the match applies it. */
   judge = (input: Controls): Controls => input;
   lag = (): number => 100;
   readonly match = { id: "a".padStart(26, "0"), seat: 1, tickHz: 20, isOver: false, isSynced: true };
@@ -158,7 +158,7 @@ export class Range {
     return now;
   }
 
-  /** Lets time pass. The page draws every 25 ms, and then calls `drawn`; it does not while its tab is hidden. */
+  /** Advances time by `ms`. The page draws every 25 ms and then calls `drawn`. With `"hidden"` it does not draw, as in a hidden tab. */
   pass(ms: number, drawn: ((scene: Volley) => void) | "hidden" = () => {}): void {
     for (const until = now + ms; now < until;) {
       now += DRAW_MS;
@@ -170,7 +170,7 @@ export class Range {
     }
   }
 
-  /** Makes one step with more than the usual controls. */
+  /** Advances one tick with `controls` added to the usual ones. */
   press(controls: Partial<Controls>, drawn?: (scene: Volley) => void): void {
     const usual = this.controls;
     this.controls = { dx: 0, ...usual, ...controls };
@@ -227,7 +227,7 @@ export class Range {
     }
   }
 
-  /** Keeps a sprite for each row, as a page does. */
+  /** Registers the handlers that keep a sprite for each row of the table, as a page does. */
   #listen(name: (typeof HEARD)[number]): void {
     const note = (sign: string, row: unknown, key: unknown, parents: unknown[]) => {
       const id = [name, ...parents, name === "cards" ? row : key].join(" ");

@@ -1,4 +1,4 @@
-// Watching a running match: the bundles against cinema.ts, and the pure parts by themselves.
+// Tests watching a running match: the bundles against the mock server of cinema.ts, and the pure parts on their own.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Replays, from a node and in the timeline's frame: the bundles against cinema.ts.
+// Tests replays, both from a node and inside the timeline's iframe, with the bundles against the mock server of cinema.ts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -164,7 +164,7 @@ test("opening waits for the time that a refusal names, and handlers hear the fir
   assert.equal(calls[1]?.is, "rate_limited");
 });
 
-/** A page in the timeline's frame. `used` names what it must not touch. */
+/** Sets up a page inside the timeline's iframe. `used` records its uses of what it must not touch. */
 function framed(origin = "null") {
   const cinema = new Cinema();
   const [told, used, listeners] = [[] as Message[], [] as string[], new Set<(event: object) => void>()];

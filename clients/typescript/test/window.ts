@@ -1,4 +1,4 @@
-// Windows of a browser in one process. Each runs its own copy of the minified bundle, with its own globals, against `cluster.ts`.
+// Simulates a browser's windows in one process. Each runs its own copy of the minified bundle, with its own globals, against `cluster.ts`.
 // `ROOKERY_CLIENT` names another bundle, such as that of an earlier release.
 
 import { readFileSync } from "node:fs";
@@ -54,7 +54,7 @@ export class FakeStorage extends Map<string, string> {
   }
 }
 
-/** Exclusive Web Locks. */
+/** A fake of the Web Locks API, with exclusive locks only. */
 class FakeLocks {
   readonly #last = new Map<string, Promise<unknown>>();
 
@@ -67,7 +67,7 @@ class FakeLocks {
   }
 }
 
-/** How a promise has settled so far. */
+/** The current state of a watched promise. */
 export interface Outcome<T> {
   /** `pending`, `done`, or the code or name of the error. */
   is: string;
@@ -91,7 +91,7 @@ export class Browser {
   readonly warnings: string[] = [];
   locks: Pick<FakeLocks, "request"> | undefined = new FakeLocks();
 
-  /** The client that the windows run. */
+  /** The client bundle that the windows run. */
   script = SCRIPT;
 
   constructor(seed = 1) {

@@ -1,4 +1,5 @@
-// `rookery/vite`: loads the plugin from the `.rookery` of the game, and first writes that folder in a fresh clone.
+// The entry point `rookery/vite`. Loads the Vite plugin from the game's `.rookery` folder, and first generates that folder in a fresh
+// clone.
 
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";

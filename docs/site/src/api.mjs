@@ -1,10 +1,10 @@
-// The reference pages of the TypeScript SDK and client, which TypeDoc makes of their declarations.
+// Generates the reference pages of the TypeScript SDK and client from their declarations, with TypeDoc.
 
 import path from "node:path";
 import { Application, ReflectionKind } from "typedoc";
 import { ROOT } from "./contents.mjs";
 
-/** What users import, and the file that declares it. */
+/** Maps each module name that users import to the file that declares it. */
 export const MODULES = {
   rookery: "wasm-sdk/typescript/sdk/rookery.d.ts",
   "rookery/testing": "wasm-sdk/typescript/sdk/testing.ts",

@@ -1,10 +1,10 @@
-// The files for coding assistants, which are put together from the manual's pages.
+// Assembles the documentation files for coding assistants from the manual's pages.
 
 import path from "node:path";
 import { contents, read, relink, summary } from "./contents.mjs";
 
 const PAGE = "docs/reference/assistants.md";
-/** The guides whose traps an assistant meets in nearly every game. */
+/** The guides whose pitfalls a coding assistant meets in nearly every game. */
 const GUIDES = ["matches", "state", "hidden-state", "inputs", "prediction", "clients", "reconnecting", "matchmaking", "rewards", "testing"];
 
 /** @param {(file: string) => string} address @returns {string} */
@@ -37,5 +37,5 @@ function assistantsPage() {
     .replace("{traps}\n", () => GUIDES.map((name) => traps(`docs/guides/games/${name}.md`)).join("\n"));
 }
 
-/** The committed files, and how each is made. llms.txt quotes the first. @type {Record<string, () => string>} */
+/** The committed files for coding assistants, each with its generator. llms.txt quotes the first. @type {Record<string, () => string>} */
 export const FOR_ASSISTANTS = { [PAGE]: assistantsPage, "llms.txt": () => llmsIndex((file) => file) };

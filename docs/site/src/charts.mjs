@@ -1,4 +1,4 @@
-// The charts of the page of benchmarks, drawn from the tables that scripts/bench writes.
+// Draws the charts of the benchmarks page from the tables that scripts/bench writes.
 
 import { read } from "./contents.mjs";
 
@@ -11,7 +11,7 @@ import { read } from "./contents.mjs";
 const TABLES = "docs/internals/benchmarks.md";
 const [WIDTH, LEFT, LONGEST, ROW] = [720, 270, 330, 25];
 
-/** The figure in a table, a row and a column. The first two are given by the beginning of their first cell. @returns {Figure} */
+/** Looks up one value in the benchmark tables. `table` and `row` are prefixes of their first cell's text. @returns {Figure} */
 function figure(/** @type {string} */ table, /** @type {string} */ row, /** @type {string} */ column) {
   const paragraphs = read(TABLES).split("\n\n");
   const lines = paragraphs.find((paragraph) => paragraph.startsWith(`| ${table}`))?.split("\n") ?? [];
@@ -25,12 +25,15 @@ function figure(/** @type {string} */ table, /** @type {string} */ row, /** @typ
   return { value: Number(value), least: Number(least), greatest: Number(greatest), text: shown };
 }
 
-/** `places` has each bar's label, and its row or column. @returns {Panel} */
+/** Builds one panel of a chart. `places` maps each bar's label to the table row or column that `at` reads. @returns {Panel} */
 function panel(/** @type {string} */ title, /** @type {Record<string, string>} */ places, /** @type {(place: string) => Figure} */ at) {
   return { title, bars: Object.entries(places).map(([label, place]) => ({ label, figure: at(place) })) };
 }
 
-/** Each panel has a scale of its own, which begins at zero. @param {string} title @param {Panel[]} panels @returns {string} */
+/**
+ * Draws a bar chart as SVG. Each panel has its own scale, starting at zero. @param {string} title @param {Panel[]} panels @returns
+ * {string}
+ */
 function chart(title, panels) {
   const parts = [];
   let y = 4;
@@ -134,7 +137,7 @@ function cluster() {
   return chart("The cost of a cluster", [of("CPU time for a message", "CPU a message"), of("Round trip of a message, median", "p50")]);
 }
 
-/** The committed pictures, and how each is made. @type {Record<string, () => string>} */
+/** The committed chart files, each with the function that draws it. @type {Record<string, () => string>} */
 export const CHARTS = Object.fromEntries(
   [rooms, zone, rows, messages, cluster].map((draw) => [`docs/images/bench-${draw.name}.svg`, draw]),
 );

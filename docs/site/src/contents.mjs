@@ -1,4 +1,4 @@
-// The manual's table of contents, read from docs/README.md. The site's navigation and llms.txt are made of it.
+// Reads the manual's table of contents from docs/README.md. The site's navigation and llms.txt are generated from it.
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
@@ -37,8 +37,8 @@ export function summary(file) {
 }
 
 /**
- * Rewrites the links of a page that lead into the repository. `to` gets the file that one names; a link to nowhere becomes its text,
- * and such a picture is left out.
+ * Rewrites the links of a page that lead into the repository. `to` maps the linked file to its new URL. If it returns nothing, a link
+ * becomes plain text and an image is left out.
  * @param {string} text @param {string} page @param {(file: string) => string | undefined} to @returns {string}
  */
 export function relink(text, page, to) {

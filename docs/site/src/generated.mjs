@@ -1,4 +1,4 @@
-// Writes the committed files that are made of the manual's pages. With --check it only says which of them are out of date.
+// Regenerates the committed files that are derived from the manual's pages. With --check it only reports which are out of date.
 
 import { existsSync, writeFileSync } from "node:fs";
 import path from "node:path";

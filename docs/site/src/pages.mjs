@@ -7,10 +7,10 @@ import { llmsIndex } from "./assistants.mjs";
 import { contents, ROOT, read, relink, summary } from "./contents.mjs";
 
 export const PAGES = path.join(ROOT, "docs/site/pages");
-/** The path at which the site is served, and the address below which the repository's files are. */
+/** The path at which the site is served, and the base URL of the repository's source files. */
 export const { SITE_BASE = "/", SITE_SOURCES } = process.env;
 
-/** Pages that stand where a forge expects them. @type {Record<string, string>} */
+/** The site paths of pages that are kept outside docs/, where Git hosts expect them. @type {Record<string, string>} */
 const OUTSIDE = {
   "ARCHITECTURE.md": "internals/architecture.md",
   "CONTRIBUTING.md": "internals/contributing.md",
@@ -23,7 +23,10 @@ const OUTSIDE = {
 /** @type {Record<string, string>} */
 const CRATES = { "wasm-sdk/src/lib.rs": "rookery_sdk", "clients/rust/src/lib.rs": "rookery_client" };
 
-/** Where a file of the repository is on the site, if it is. @param {string} file @returns {string | undefined} */
+/**
+ * Returns the site path of a repository file, or `undefined` if the site does not include it. @param {string} file @returns {string |
+ * undefined}
+ */
 export function place(file) {
   if (file.startsWith("docs/")) return file.slice("docs/".length).replace("README.md", "index.md");
   const module = Object.entries(MODULES).find(([, source]) => source === file);
@@ -36,14 +39,17 @@ function write(file, text) {
   writeFileSync(path.join(PAGES, file), text);
 }
 
-/** Readers copy the files of deploy/ and of the tutorial, and may have no clone. @param {string} file @returns {string | undefined} */
+/**
+ * Publishes a file of deploy/ or of the tutorial on the site as text, and returns its path. Readers copy these files, and may have no
+ * clone. @param {string} file @returns {string | undefined}
+ */
 function attach(file) {
   if (!/^(deploy|examples\/tutorial)\//.test(file) || !statSync(path.join(ROOT, file)).isFile()) return;
   write(`public/${file}.txt`, read(file));
   return `${file}.txt`;
 }
 
-/** A forge lists these folders by itself. @returns {string} */
+/** Lists the tutorial's files for the site, which lacks the folder listings that a Git host provides. @returns {string} */
 function listTutorialFiles() {
   const files = readdirSync(path.join(ROOT, "examples/tutorial"), { recursive: true, encoding: "utf8" }).sort();
   const lines = files.map((file) => {

@@ -1,5 +1,5 @@
-//! How bots move: most of the time to the nearest pellet, sometimes after the leader, sometimes nowhere in particular. A
-//! decision holds for a while, so that bots look as if they meant it.
+//! Steers the bots: usually to the nearest pellet, sometimes after the leader, sometimes at random. A bot keeps each decision for a while,
+//! so that it looks deliberate.
 
 use rookery_sdk::Seat;
 use rookery_sdk::context::Random;
@@ -11,7 +11,7 @@ const DECISION_MS_SPREAD: u32 = 650;
 /// Bots are a little slower than players, who should be able to win.
 const BOT_PACE: f32 = 0.78;
 
-/// Lets every bot whose last decision is over decide again.
+/// Picks a new goal for every bot whose last decision has expired.
 pub(crate) fn think(world: &mut World, now_ms: u64, random: &mut Random<'_>) {
     let leader = leader(world);
     let pellets = world.pellets();

@@ -1,7 +1,7 @@
-//! An endless arena, 20 times a second: movers chase pellets, and bots keep a lonely player company. Inputs and events are bytes of its
-//! own, with numbers little-endian (README.md beside this crate says the same for authors of clients).
+//! An example match: an endless arena at 20 ticks a second, where players and bots ("movers") chase pellets. Inputs and events use a custom
+//! binary format with little-endian numbers (README.md beside this crate says the same for authors of clients).
 //!
-//! Client to match, byte 0 says what:
+//! Client to match, with the type in byte 0:
 //! - `1` steer: `i8 dx, i8 dy`, a direction of length 127 (shorter is slower, 0 0 stops),
 //! - `2` dash: a short burst in the direction of steering,
 //! - `3` colour: `u8 hue`.
@@ -10,7 +10,7 @@
 //! - the [`World`] as synced state;
 //! - sent: `1, u32 seat, u16 score` (a mover has taken a pellet), `2, u32 a, u32 b` (two movers have bumped into each other).
 //!
-//! The rules are in `world.rs`, the bots in `bots.rs`; here is the server's side: seats and bytes.
+//! The rules are in `world.rs`, the bots in `bots.rs`; this file handles seats and encoding.
 
 mod bots;
 mod world;
@@ -19,7 +19,7 @@ use rookery_sdk::prelude::*;
 
 use world::{Happening, World};
 
-/// Below this many movers the match plays some itself.
+/// The minimum number of movers (players and bots). The match adds bots to reach it.
 const MOVERS_MIN: usize = 4;
 const BOT_NAMES: [&str; MOVERS_MIN] = ["Rook", "Jackdaw", "Magpie", "Crow"];
 
@@ -27,7 +27,7 @@ struct Arena {
     world: World,
 }
 
-/// What a client may ask of its mover.
+/// A command that a client sends to its character.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Input {
     Steer { dx: i8, dy: i8 },
@@ -89,7 +89,7 @@ impl Match for Arena {
 }
 
 impl Arena {
-    /// Adds bots while there are too few movers, and sends the youngest away as players come.
+    /// Adds bots while the arena has too few movers, and removes the newest bot as players join.
     fn keep_company(&mut self, ctx: &mut Context) {
         while self.world.movers().len() < MOVERS_MIN {
             let taken = self.world.movers().filter(|mover| mover.is_bot).count();

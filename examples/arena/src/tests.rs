@@ -1,4 +1,4 @@
-//! The arena played on the mock host, read back through the state and the bytes that clients get.
+//! Tests the arena on the mock host, by checking the state and the bytes that clients get.
 
 use rookery_sdk::Value;
 use rookery_sdk::mock::Host;

@@ -1,5 +1,5 @@
-//! The arena itself: who is where, what is taken, who bumps into whom. It knows neither bytes nor the server; time and chance are
-//! given. Movers are kept by seat and pellets by place, so that the same steps always give the same world.
+//! The arena's rules: movement, pellets and collisions. It knows nothing of encoding or the server; time and randomness are passed in.
+//! Movers are ordered by seat and pellets by index, so that the same steps always give the same world.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ const PELLET_RADIUS: f32 = 7.0;
 const SPEED_PER_S: f32 = 220.0;
 const DASH_FACTOR: f32 = 2.6;
 const DASH_MS: u32 = 220;
-/// From the start of a dash to the next one.
+/// The dash cooldown, measured from the start of the previous dash.
 const DASH_AGAIN_MS: u32 = 1_400;
-/// Two movers that stay close bump once in this time, not 20 times a second.
+/// The cooldown between bumps of the same two movers, so that they do not bump 20 times a second.
 const BUMP_AGAIN_MS: u64 = 500;
 /// How far two movers that bump are pushed apart beyond touching.
 const BUMP_PUSH: f32 = 10.0;
-/// A match that slept (a take-over, a slow machine) goes on with one ordinary step and not with a leap through its walls.
+/// The longest simulation step. After a pause (a failover, a slow machine), it keeps movers from jumping through the walls.
 const STEP_MS_MAX: u32 = 200;
 
 /// A point in the arena.
@@ -56,7 +56,7 @@ impl Place {
     }
 }
 
-/// A pellet. It is no [`Place`], which clients would move smoothly to where the next one is laid.
+/// A pellet. It does not use [`Place`], which clients would interpolate to the next pellet's position.
 #[derive(Debug, Clone, Copy, Synced)]
 struct Pellet {
     x: u16,
@@ -80,7 +80,7 @@ impl Pellet {
     }
 }
 
-/// Who moves.
+/// A character in the arena, controlled by a player or a bot.
 #[derive(Debug, Clone, Synced)]
 pub(crate) struct Mover {
     #[sync(skip)]
@@ -93,15 +93,15 @@ pub(crate) struct Mover {
     pub(crate) place: Place,
     pub(crate) hue: u8,
     pub(crate) score: u16,
-    /// Where to and how fast: at most length 1.
+    /// The direction of movement. Its length, at most 1, scales the speed.
     #[sync(skip)]
     heading: (f32, f32),
-    /// What is left of the dash, and of the wait for the next one.
+    /// The time left in the current dash. The next field is the time left until another dash is allowed.
     #[sync(skip)]
     dash_ms: u32,
     #[sync(skip)]
     dash_again_ms: u32,
-    /// A bot goes on until then before it thinks again.
+    /// For a bot, the match time until which it keeps its current decision.
     #[sync(skip)]
     pub(crate) decided_until_ms: u64,
 }
@@ -115,21 +115,21 @@ impl Mover {
     }
 }
 
-/// What the players should hear of.
+/// An event in the arena that is sent to the players.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Happening {
     Scored { seat: Seat, score: u16 },
     Bumped { a: Seat, b: Seat },
 }
 
-/// The synced state, which everyone sees whole.
+/// The synced state. Every client sees all of it.
 #[derive(Debug, Synced)]
 pub(crate) struct World {
     width: u16,
     height: u16,
     movers: BTreeMap<Seat, Mover>,
     pellets: Vec<Pellet>,
-    /// When two movers may bump again.
+    /// For each pair of movers, the time from which they may bump again.
     #[sync(skip)]
     bump_again_ms: BTreeMap<(Seat, Seat), u64>,
 }
@@ -145,7 +145,7 @@ impl World {
         }
     }
 
-    /// Lays the pellets out.
+    /// Places all pellets at random positions.
     pub(crate) fn scatter(&mut self, random: &mut Random<'_>) {
         self.pellets = (0..PELLETS).map(|_| Pellet::random(random)).collect();
     }
@@ -204,7 +204,7 @@ impl World {
         }
     }
 
-    /// Lets time pass.
+    /// Advances the simulation by `elapsed_ms`, and appends the resulting events to `happenings`.
     pub(crate) fn step(
         &mut self,
         now_ms: u64,
@@ -220,7 +220,7 @@ impl World {
         self.take_pellets(random, happenings);
     }
 
-    /// Pushes movers that touch apart.
+    /// Pushes apart the movers that touch each other.
     fn bump(&mut self, now_ms: u64, happenings: &mut Vec<Happening>) {
         let seats: Vec<Seat> = self.movers.keys().copied().collect();
         for (index, a) in seats.iter().enumerate() {
@@ -255,7 +255,7 @@ impl World {
         }
     }
 
-    /// Gives each pellet that somebody touches to the nearest mover, and lays another one.
+    /// Awards each touched pellet to the nearest mover, and spawns a new one.
     fn take_pellets(&mut self, random: &mut Random<'_>, happenings: &mut Vec<Happening>) {
         for pellet in &mut self.pellets {
             let reach = MOVER_RADIUS + PELLET_RADIUS;
@@ -278,7 +278,7 @@ impl World {
 }
 
 impl Mover {
-    /// Moves for this long.
+    /// Moves this character along its heading for `elapsed_ms`.
     fn advance(&mut self, elapsed_ms: u32) {
         let speed = SPEED_PER_S * if self.dash_ms > 0 { DASH_FACTOR } else { 1.0 };
         let way = speed * elapsed_ms as f32 / 1_000.0;

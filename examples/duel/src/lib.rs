@@ -1,10 +1,10 @@
 //! A duel: two players choose in secret, both choices are shown at once, until one has no health left. Turn-based, in JSON.
 //!
-//! A client sends `{"move": "strike" | "guard" | "heal"}`. What it hears has an `event`: `view` (everything, after a join or a
+//! A client sends `{"move": "strike" | "guard" | "heal"}`. Each message to it has an `event`: `view` (everything, after a join or a
 //! gap), `begin`, `chosen` (who, not what), `round` (both moves and what came of them), or, to the sender of an input that the
 //! rules forbid and to nobody else, `error`. The outcome is `{"winner": seat or null, "why", "health"}`.
 //!
-//! The rules of a round are in `round.rs`, which has never heard of the server; here is who sits where, and time.
+//! The rules of a round are in `round.rs`, which is independent of the server; this file handles seats and timers.
 
 mod round;
 
@@ -13,16 +13,16 @@ use serde::{Deserialize, Serialize};
 
 use round::{Fighter, Move, clash};
 
-/// The only timer: the turn is over, whoever has not chosen.
+/// The id of the only timer. It ends the turn, even if a player has not chosen.
 const TURN: u32 = 1;
-/// Two may be a bad connection, three in a row is somebody who went away.
+/// A player who misses this many turns in a row counts as gone. Two could be just a bad connection.
 const MISSED_IN_A_ROW_MAX: u32 = 3;
 
-/// What the creator may ask for.
+/// The parameters that the match's creator can set.
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Params {
-    /// Shown in lists, to find a duel of one's liking.
+    /// A label shown in match lists, so that players can find the kind of duel they want.
     mode: String,
     health: i32,
     turn_ms: u32,
@@ -45,7 +45,7 @@ struct Duel {
     health_max: i32,
     turn_ms: u32,
     rounds_max: u32,
-    /// The round that is being chosen for, from 1; 0 until there are two.
+    /// The current round, from 1. It is 0 until two players have joined.
     round: u32,
     duellists: Vec<Duellist>,
 }
@@ -65,7 +65,7 @@ struct Input {
     chosen: Move,
 }
 
-/// Why an input changed nothing.
+/// The reason why an input was rejected.
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Illegal {
@@ -169,7 +169,7 @@ impl Match for Duel {
 }
 
 impl Duel {
-    /// Keeps a choice, or says why it is none.
+    /// Records a player's move for this round, or returns why it is not allowed.
     fn choose(&mut self, seat: Seat, chosen: Move) -> Result<(), Illegal> {
         let duellist = self
             .duellists
@@ -197,7 +197,7 @@ impl Duel {
         ctx.set_timer(TURN, self.turn_ms);
     }
 
-    /// Plays the round with the choices made; who made none stands on guard.
+    /// Resolves the round with the chosen moves. A player who chose none guards.
     fn end_round(&mut self, ctx: &mut Context) {
         let [left, right] = self.duellists.as_mut_slice() else {
             return;
@@ -230,7 +230,7 @@ impl Duel {
         }
     }
 
-    /// Says who has won and why, once it is over; no winner is a draw.
+    /// Returns the winner and the reason once the duel is over. A winner of `None` means a draw.
     fn verdict(&self) -> Option<(Option<Seat>, &'static str)> {
         let [left, right] = self.duellists.as_slice() else {
             return None;
@@ -263,7 +263,7 @@ impl Duel {
         ctx.finish_json(&json!({ "winner": winner, "why": why, "duellists": health }));
     }
 
-    /// The full view for one seat: what everybody may know, and its own choice.
+    /// Sends one seat its full view: the public state, plus its own choice.
     fn send_view(&self, ctx: &mut Context, seat: Seat) {
         let duellists: Vec<_> = self.duellists.iter().map(Duellist::view).collect();
         let own = self.duellists.iter().find(|duellist| duellist.seat == seat);
@@ -281,7 +281,7 @@ impl Duel {
 }
 
 impl Duellist {
-    /// What everybody may know.
+    /// Returns the duellist's public state, which excludes the chosen move.
     fn view(&self) -> impl Serialize + use<> {
         json!({
             "seat": self.seat,

@@ -1,4 +1,4 @@
-//! What comes of two moves made at once. Pure: no seats, no time, no server.
+//! Resolves a round of two simultaneous moves. Pure logic, without seats, time or the server.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,11 +8,11 @@ const HEALS: u32 = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Move {
-    /// Hurts by 2, and by 3 who heals.
+    /// Deals 2 damage, or 3 to an opponent who is healing.
     Strike,
-    /// Stops a strike, and hurts the striker by 1.
+    /// Blocks a strike, and deals 1 damage to the striker.
     Guard,
-    /// Gives 2 health back, unless struck; three times in a duel.
+    /// Restores 2 health, unless the opponent strikes. Allowed three times per duel.
     Heal,
 }
 
@@ -30,7 +30,7 @@ impl Fighter {
         }
     }
 
-    /// What this fighter's move and the other's mean for this fighter.
+    /// Applies the effect of both moves to this fighter.
     fn suffer(&mut self, own: Move, other: Move, health_max: i32) {
         let change = match (own, other) {
             (Move::Strike, Move::Strike) => -2,

@@ -1,5 +1,5 @@
-//! The smallest match: it sends every message back. What begins with `"all:` or is an object that begins with `"all"` goes to
-//! everyone. The load generator and the tests of delivery use it, so it does nothing else.
+//! The smallest example match: it echoes every message. A message that begins with `"all:`, or an object that begins with `"all"`, goes to
+//! everyone. The load generator and the delivery tests use it, so it does nothing else.
 
 use rookery_sdk::prelude::*;
 

@@ -1,4 +1,5 @@
-// node build.js [OUT]: makes the component of match.js. Every feature of the engine that would need WASI is off: a node has none.
+// Builds match.js into a WebAssembly component: `node build.js [OUT]`. All engine features that need WASI are off, because a node has no
+// WASI.
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { componentize } from '@bytecodealliance/componentize-js';

@@ -1,7 +1,7 @@
-// The conformance match in JavaScript. What it does is said in ../README.md; the same match is written beside it in four other
-// languages, and ../conformance.txt says what all five answer.
+// The conformance test match in JavaScript. ../README.md describes its behaviour. The same match exists in four other languages, and
+// ../conformance.txt has the expected output of all five.
 //
-// An export that can refuse does it by throwing a string. A thrown Error is a trap: the node undoes the call.
+// An export that can refuse does so by throwing a string. A thrown Error is a trap: the node undoes the call.
 
 import * as backfill from 'rookery:game/backfill@1.0.0';
 import * as clock from 'rookery:game/clock@1.0.0';
@@ -14,14 +14,14 @@ import * as storage from 'rookery:game/storage@1.0.0';
 
 // ---- State: variables of the module, since each match has an instance of its own ----
 
-/** How many things were heard, and a hash over all of them. */
+/** How many payloads the match has received. `hash` is a hash over all of them. */
 let count = 0;
 let hash = 2166136261;
-/** Moved by every tick: arithmetic that must give the same bits everywhere. */
+/** Updated on every tick, to check that floating-point arithmetic gives the same bits everywhere. */
 let matchClock = 0;
-/** What somebody asked to be kept. */
+/** The text that a player's command asked the match to keep. */
 let kept = '';
-/** What `grow` took. */
+/** The memory that the `grow` command allocated. */
 let held = new Uint8Array(0);
 
 const encoder = new TextEncoder();
@@ -129,7 +129,7 @@ export function load(setup, savedBy, state) {
 
 // ---- What a message asks for ----
 
-/** Does what a message says, and returns what its sender is told. */
+/** Executes the command in a message, and returns the reply for its sender, if any. */
 function obey(n, message) {
   const words = new Words(message);
   switch (words.next()) {
@@ -223,7 +223,7 @@ function obey(n, message) {
   }
 }
 
-/** Takes something into the count and the hash (FNV-1a). */
+/** Counts a received payload, and adds it to the hash (FNV-1a). */
 function hear(heard) {
   count = (count + 1) >>> 0;
   for (const byte of heard) hash = Math.imul(hash ^ byte, 16777619) >>> 0;
@@ -239,7 +239,7 @@ function view() {
   return `${count} ${hash} ${kept}`;
 }
 
-/** The words of a message, one after the other, and what is left of it. */
+/** Reads a message word by word. `rest` is the part not read yet. */
 class Words {
   constructor(rest) {
     this.rest = rest;
@@ -262,7 +262,7 @@ function number(word) {
   return value <= 4294967295 ? value : 0;
 }
 
-/** `-` is none, `.` the empty text. */
+/** Parses an optional string argument: `-` is none, and `.` is the empty string. */
 function option(word) {
   return word === '-' ? undefined : word === '.' ? '' : word;
 }
@@ -272,7 +272,7 @@ function optionBytes(word) {
   return value === undefined ? undefined : bytes(value);
 }
 
-/** `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT`, `except:SEAT`. */
+/** Parses the recipients: `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT` or `except:SEAT`. */
 function audience(word) {
   const [who, seats] = pairOf(word, ':');
   switch (who) {
@@ -294,7 +294,7 @@ function pairOf(word, mark) {
   return at < 0 ? [word, ''] : [word.slice(0, at), word.slice(at + 1)];
 }
 
-/** 64 bits as two decimal numbers, the high half first. */
+/** Formats 64 bits as two decimal numbers, the high half first. */
 function halves(bits) {
   return `${bits >> 32n} ${bits & 0xffffffffn}`;
 }

@@ -1,4 +1,4 @@
-// The conformance match as a script. Its rules are in ../README.md, and its answers in ../conformance.txt.
+// The conformance test match in TypeScript. ../README.md describes its behaviour, and ../conformance.txt has the expected output.
 
 import type { Context, LeaveReason, Manifest, Match, Outcome, Player, Saved, Seat, Setup, Signal, Storage } from "rookery";
 import { Refusal } from "rookery";
@@ -123,7 +123,7 @@ export default class Conformance implements Match {
   }
 }
 
-/** Each returns its reply, if it has one. */
+/** Command handlers by command name. Each returns its reply, if it has one. */
 type Verbs = Record<string, () => unknown>;
 
 function unlessRefused(data: unknown): string {
@@ -131,7 +131,7 @@ function unlessRefused(data: unknown): string {
   return text(data);
 }
 
-/** The verbs that only call the node. */
+/** Returns the handlers of the commands that only make a call to the node. */
 function requests(ctx: Context, words: Words): Verbs {
   const stored = (): [number, Storage] => {
     const [request, owner, collection] = [words.number(), option(words.next()), words.next()];

@@ -1,8 +1,8 @@
-// How the conformance match reads and writes its messages.
+// Helpers that parse and format the conformance test match's messages.
 
 import type { Audience } from "rookery";
 
-/** The words of a message, one after the other, and what is left of it. */
+/** Reads a message word by word. `rest` is the part not read yet. */
 export class Words {
   constructor(public rest: string) {}
 
@@ -30,7 +30,7 @@ export function number(word: string): number {
   return /^[0-9]+$/.test(word) && Number(word) < 2 ** 32 ? Number(word) : 0;
 }
 
-/** `-` is none, `.` the empty text. */
+/** Parses an optional string argument: `-` is none, and `.` is the empty string. */
 export function option(word: string): string | undefined {
   return word === "-" ? undefined : word === "." ? "" : word;
 }
@@ -43,7 +43,7 @@ export function audience(word: string): Audience {
   return who === "players" || who === "spectators" ? who : "everyone";
 }
 
-/** 64 bits as two numbers, the high half first. */
+/** Formats 64 bits as two decimal numbers, the high half first. */
 export function halves(bits: bigint): string {
   return `${bits >> 32n} ${bits & 0xffffffffn}`;
 }

@@ -1,7 +1,7 @@
-//! A race of two with dice, and its backend. The end of a match commits the winner's gold, both ratings, a score and a webhook, and the
-//! function `buy` spends that gold on boots, with which every throw goes one field further.
+//! An example match with its backend: a two-player dice race. The end of a match commits the winner's gold, both ratings, a score and a
+//! webhook. The function `buy` spends that gold on boots, which add one field to every throw.
 //!
-//! Any input is a throw, when it is the sender's turn.
+//! Any input counts as a throw, if it is the sender's turn.
 
 use rookery_sdk::backend::{self, Backend, Call, Commit, Error, Leaderboard, Period};
 use rookery_sdk::elo::{self, Side};
@@ -19,7 +19,7 @@ const FIRST_RATING: i64 = 1_000;
 const TURN_TIMER: u32 = 1;
 const TURN_MS: u32 = 20_000;
 
-/// The numbers of requests. Each runner's boots have the number of their place in `runners`.
+/// The request number for reading the ratings. The request for a runner's boots uses that runner's index in `runners`.
 const RATINGS: u32 = 2;
 const RESULT: u32 = 3;
 
@@ -56,7 +56,7 @@ async fn buy(ctx: &mut Call, Item::Boots: Item) -> Result<i64, Error> {
 #[derive(Synced, Serialize, Deserialize)]
 struct Sprint {
     runners: Vec<Runner>,
-    /// The place in `runners` of the one who throws next; none before the race.
+    /// The index in `runners` of the player who throws next. `None` before the race.
     turn: Option<usize>,
 }
 

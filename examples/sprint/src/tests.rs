@@ -1,4 +1,4 @@
-//! Matches and the shop together, on the mock.
+//! Tests the matches and the shop together, on the mock host.
 
 use rookery_sdk::mock::{CallError, Cluster, Host};
 

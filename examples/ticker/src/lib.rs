@@ -1,4 +1,4 @@
-//! A match that ticks 20 times a second and does nothing: what an idle match costs is measured with it.
+//! An example match that ticks 20 times a second and does nothing. It is used to measure the cost of an idle match.
 
 use rookery_sdk::prelude::*;
 

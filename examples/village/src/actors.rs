@@ -1,10 +1,10 @@
-//! Those whom no player plays: two who wander the whole village and a baker who does not. An actor is in one zone at a time,
-//! walks to the next one by letter, and claims a name in each, `<world>-<id>`, so that mail to the name finds them. The zone that
-//! they leave keeps the name until they have arrived, so that nobody takes them for lost while they are on the road.
+//! The non-player characters ("actors"): two who wander the whole village, and a baker who does not. An actor is in one zone at a time, and
+//! moves to the next by mail. Its zone claims the name `<world>-<id>`, so that mail to that name reaches the actor. The old zone keeps the
+//! name until the actor has arrived, so that the actor does not look lost while in transit.
 //!
-//! The name keeps them single and alive. A zone that was restored from an older state may remember an actor who has walked
-//! on: the name is taken, and it forgets them. A zone whose node died may take an actor along: nobody has the name, and the
-//! actor's home brings them back.
+//! The name ensures that each actor exists exactly once. A zone restored from an older save may still have an actor who has moved on: it
+//! finds the name taken, and drops the actor. An actor may be lost with its zone's node: then nobody holds the name, and the actor's home
+//! zone recreates it.
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -15,36 +15,37 @@ use crate::map::{self, Actor, Way};
 use crate::talk::told;
 use crate::{Purpose, Village, tell};
 
-/// An actor wanders or speaks once in so many milliseconds, and half as much again by chance.
+/// The interval at which each non-player character moves or speaks. Up to half as much again is added at random.
 const PAUSE_MS: u32 = 6_000;
-/// One thought in so many is spoken, the others are steps.
+/// A wandering character speaks in one of this many turns, and moves in the others.
 const SPEAKS_ONE_IN: u32 = 3;
-/// A name changes hands within a few letters: after so many refusals the actor is somewhere else.
+/// After this many refused claims of an actor's name, the zone concludes that the actor is elsewhere. A normal handover takes only a few
+/// letters.
 const REFUSALS_MAX: u32 = 3;
-/// Upkeeps for which the name of somebody on the road is kept; who has not arrived after a minute is lost.
+/// For how many upkeep rounds a zone keeps the name of an actor in transit. One who has not arrived after a minute counts as lost.
 const KEPT_FOR_MAX: u32 = 4;
 
-/// An actor in this zone.
+/// The state of a non-player character that is in this zone.
 #[derive(Debug, Clone, PartialEq, Eq, Synced, Serialize, Deserialize)]
 pub(crate) struct Presence {
     room: String,
-    /// Whether the name is this zone's.
+    /// Whether this zone has claimed the actor's mail name.
     #[sync(skip)]
     named: bool,
     #[sync(skip)]
     refusals: u32,
 }
 
-/// When an actor is put into their home.
+/// When a zone spawns the non-player characters whose home it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Home {
-    /// The zone begins; if the world is older than the zone, the name will tell.
+    /// At the zone's start. If the actor already exists elsewhere in the world, the claim of its name will fail.
     AtStart,
-    /// Only if nobody has their name.
+    /// Only if no zone holds the actor's name, which means that the actor was lost.
     IfLost,
 }
 
-/// Until the actors think again.
+/// Returns the randomized delay until the non-player characters act again.
 pub(crate) fn pause_ms(ctx: &mut Context) -> u32 {
     PAUSE_MS + ctx.random().below(PAUSE_MS / 2)
 }
@@ -69,7 +70,7 @@ impl Village {
         }
     }
 
-    /// Each actor here takes a step or says something.
+    /// Lets each non-player character in this zone move or speak.
     pub(crate) fn actors_think(&mut self, ctx: &mut Context) {
         let here: Vec<&'static Actor> = self.actors.keys().filter_map(|id| map::actor(id)).collect();
         for actor in here {
@@ -103,7 +104,7 @@ impl Village {
         self.narrate(ctx, next, None, &format!("{} comes in.", actor.name));
     }
 
-    /// Only an actor whose name this zone has may leave it: they are the one.
+    /// Sends an actor to another zone. Does nothing unless this zone holds the actor's name, which proves that it is not a duplicate.
     fn set_out(
         &mut self,
         ctx: &mut Context,
@@ -149,7 +150,8 @@ impl Village {
         }
     }
 
-    /// The zone they went to may have forgotten them: then nobody would ever say that they have arrived.
+    /// Releases the names of actors who have been in transit for too long. Their destination may have lost them, and would then never
+    /// confirm their arrival.
     pub(crate) fn give_lost_names_up(&mut self, ctx: &mut Context) {
         self.on_the_road.values_mut().for_each(|upkeeps| *upkeeps += 1);
         let lost: Vec<String> = self
@@ -225,7 +227,7 @@ impl Village {
         }
     }
 
-    /// After a restore: the names of who is here are claimed again, and of who is not given up.
+    /// After a restore, claims the names of the actors in this zone again, and releases the names of all others.
     pub(crate) fn settle_names(&mut self, ctx: &mut Context) {
         for actor in map::CAST {
             match self.actors.get_mut(actor.id) {
@@ -293,7 +295,7 @@ impl Village {
         self.write(ctx, sender, &reply, Purpose::Notice);
     }
 
-    /// Those near an actor see that a word has reached them.
+    /// Tells the players in an actor's room that the actor has received a message.
     fn hear(&self, ctx: &mut Context, actor: &Actor, from: &str, text: &str) {
         if let Some(presence) = self.actors.get(actor.id) {
             let line = format!("{} listens: {from} has said “{text}”.", actor.name);

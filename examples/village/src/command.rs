@@ -1,10 +1,9 @@
-//! What a player may type, read from one line. It knows words and no world: whether there is such a person, thing or way is
-//! for `lib.rs` to say.
+//! Parses a line that a player typed into a command. It checks only the syntax: `lib.rs` decides whether the person, item or exit exists.
 
-/// The longest thing that can be said, in characters; the rest is cut off.
+/// The maximum length of a spoken text, in characters. The rest is cut off.
 pub(crate) const TEXT_MAX: usize = 300;
 
-/// One line, understood.
+/// A parsed player command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Command {
     Look(Option<String>),
@@ -19,7 +18,7 @@ pub(crate) enum Command {
     Help,
 }
 
-/// Why a line means nothing, in words for whoever typed it.
+/// The error message for a player whose command was not understood.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Unclear(pub(crate) String);
 
@@ -65,7 +64,7 @@ impl Command {
     }
 }
 
-/// The first word, and what follows it.
+/// Splits a line into its first word and the rest.
 fn cut(line: &str) -> (&str, &str) {
     match line.split_once(char::is_whitespace) {
         Some((first, rest)) => (first, rest.trim()),
@@ -73,7 +72,7 @@ fn cut(line: &str) -> (&str, &str) {
     }
 }
 
-/// A thing by its last word: `the brass lantern` is `lantern`.
+/// Reduces an item's name to its last word: `the brass lantern` becomes `lantern`.
 fn word(text: &str) -> String {
     short(text.split_whitespace().next_back().unwrap_or_default()).to_ascii_lowercase()
 }

@@ -1,14 +1,14 @@
-//! A village: a small text adventure for many, of nine zones that may run on nine machines. Each zone is a match of this module;
+//! An example world: a small multiplayer text adventure in nine zones, which may run on nine machines. Each zone is a match of this module;
 //! players walk from one to the next, and do not notice. In JSON.
 //!
-//! A client sends one line of text as a JSON string (`"look"`, `"go north"`, `"tell ben hello"`; `"help"` lists them). It has a live
-//! copy of the [`Village`], with only its own room in `rooms`, `floors`, `people` and `actors`. It hears `{"event", "line"}`, where `line`
-//! is for reading, and more fields by event: `said` and `told` have `from` and `text`.
+//! A client sends one line of text as a JSON string (`"look"`, `"go north"`, `"tell ben hello"`; `"help"` lists them). It has a live copy
+//! of the [`Village`], with only its own room in `rooms`, `floors`, `people` and `actors`. It receives `{"event", "line"}`, where `line` is
+//! for reading, and more fields by event: `said` and `told` have `from` and `text`.
 //!
-//! Which zone a match is, its name says (`village/mill` is the mill of the world `village`), or its parameters,
-//! `{"zone": "mill"}`; without a world the roads to other zones are closed, and a zone that is on no map is a meadow. Zones know each other only by mail:
-//! `letter.rs` is what they write, `map.rs` where the roads lead. The rest of the rules is by subject: `walking.rs`, `things.rs`,
-//! `talk.rs`, `actors.rs`.
+//! A match learns which zone it is from its name (`village/mill` is the mill of the world `village`), or its parameters, `{"zone":
+//! "mill"}`; without a world the roads to other zones are closed, and a zone that is on no map is a meadow. Zones communicate only by mail:
+//! `letter.rs` has the messages, and `map.rs` the roads. The other rules are split by subject: `walking.rs`, `things.rs`, `talk.rs`,
+//! `actors.rs`.
 
 mod actors;
 mod command;
@@ -32,27 +32,27 @@ use sight::Scene;
 use things::Description;
 
 const PLAYERS_MAX: u32 = 100;
-/// A dropped connection is back within this, or the player has gone home.
+/// The grace period: a player who has not reconnected within this time loses their seat.
 const GRACE_MS: u32 = 30_000;
 
-/// The timers of a zone.
+/// The ids of a zone's timers.
 mod timer {
-    /// The actors of this zone think.
+    /// The timer on which this zone's non-player characters act.
     pub(crate) const ACTORS: u32 = 1;
-    /// Who is here has changed: the other zones are told, once for all changes of a moment.
+    /// The timer that sends this zone's player list to the other zones, batching changes that come close together.
     pub(crate) const ROSTER: u32 = 2;
-    /// Now and then: what got lost is said again and sought again.
+    /// The periodic timer that resends messages and repeats look-ups that may have been lost.
     pub(crate) const UPKEEP: u32 = 3;
-    /// The chapel's clock.
+    /// The timer on which the chapel's clock strikes the hour.
     pub(crate) const HOUR: u32 = 4;
 }
 
 const ROSTER_AFTER_MS: u32 = 200;
 const UPKEEP_EVERY_MS: u32 = 15_000;
-/// An hour of the village.
+/// The length of an in-game hour.
 const HOUR_MS: u32 = 60_000;
 
-/// Requests that may still be answered; the oldest is forgotten beyond, and its failure then told to nobody.
+/// The most unanswered requests that are tracked. Beyond it the oldest is forgotten, and its failure goes unreported.
 const REQUESTS_MAX: usize = 256;
 
 #[derive(Debug, Default, Deserialize)]
@@ -61,28 +61,28 @@ struct Params {
     zone: Option<String>,
 }
 
-/// One zone. Each room is a group, and a player is in that of their room.
+/// The state of one zone. Each room is a visibility group, and a player is in the group of their room.
 #[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Village {
-    /// The world's name; none when this match is a zone by itself.
+    /// The world's name. `None` if this match runs as a standalone zone.
     #[sync(skip)]
     world: Option<String>,
     zone: String,
-    /// What lies in each room.
+    /// The items lying in each room.
     #[sync(group)]
     floors: BTreeMap<String, Vec<String>>,
     #[sync(group = room)]
     people: BTreeMap<Seat, Person>,
-    /// Who is here of those whom no player plays, by id.
+    /// The non-player characters in this zone, by id.
     #[sync(group = room)]
     actors: BTreeMap<String, Presence>,
-    /// Who has set out from here and is not known to have arrived: for how many upkeeps their name was kept.
+    /// The actors who have left this zone and whose arrival is not confirmed, each with the number of upkeep rounds since.
     #[sync(skip)]
     on_the_road: BTreeMap<String, u32>,
-    /// Who is in the other zones, as they said last.
+    /// The players in each other zone, as last reported by that zone.
     #[sync(skip)]
     roster: BTreeMap<String, Vec<String>>,
-    /// How items look, as far as the shared content has said.
+    /// The item descriptions read so far from the shared content, by item id.
     catalogue: BTreeMap<String, Description>,
     #[sync(skip)]
     requests: BTreeMap<u32, Purpose>,
@@ -93,7 +93,7 @@ struct Village {
     #[serde(skip)]
     #[sync(group, manual)]
     rooms: BTreeMap<String, Scene>,
-    /// The names of all actors, by id.
+    /// The names of all non-player characters, by id.
     #[serde(skip)]
     #[sync(manual)]
     cast: BTreeMap<String, String>,
@@ -112,7 +112,7 @@ struct Person {
     carried: Vec<String>,
 }
 
-/// What a numbered request was for.
+/// The purpose of a pending request, used to handle its answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Purpose {
@@ -122,19 +122,19 @@ enum Purpose {
     Claim {
         id: String,
     },
-    /// An actor on the way to another zone; comes back if the letter cannot arrive.
+    /// An actor is moving to another zone. It comes back if the letter cannot be delivered.
     Journey {
         id: String,
     },
     Crossing {
         seat: Seat,
     },
-    /// Something a player told somebody elsewhere.
+    /// A player's private message to somebody in another zone.
     Telling {
         seat: Seat,
         to: String,
     },
-    /// Nobody waits for what becomes of it: it is said again anyway.
+    /// A letter whose outcome is ignored, because it is repeated anyway.
     Notice,
 }
 
@@ -313,12 +313,12 @@ impl Village {
         here.map(|(seat, _)| *seat).collect()
     }
 
-    /// The name of another zone's match; none when the roads are closed.
+    /// Returns the name of another zone's match, or `None` if this zone is not part of a world.
     fn address(&self, zone: &str) -> Option<String> {
         self.world.as_ref().map(|world| format!("{world}/{zone}"))
     }
 
-    /// Numbers a request.
+    /// Records a request's purpose, and returns a new number for it.
     fn ask(&mut self, purpose: Purpose) -> u32 {
         let number = self.next_request;
         self.next_request = self.next_request.checked_add(1).unwrap_or(1);
@@ -343,7 +343,7 @@ impl Village {
         }
     }
 
-    /// Says to everyone in a room, but one, what they see happen.
+    /// Sends a line of narration to everyone in a room, apart from `except`.
     fn narrate(&self, ctx: &mut Context, room: &str, except: Option<Seat>, line: &str) {
         let mut hearing = self.in_room(room);
         hearing.retain(|seat| Some(*seat) != except);
@@ -353,12 +353,12 @@ impl Village {
     }
 }
 
-/// Says something to one player.
+/// Sends an event with a line of text to one player.
 fn tell(ctx: &mut Context, seat: Seat, event: &str, line: &str) {
     ctx.send_json(seat, &json!({ "event": event, "line": line }));
 }
 
-/// `a, b and c`.
+/// Joins words into an English list: `a, b and c`.
 fn list(words: &[String]) -> String {
     match words {
         [] => "nothing".to_owned(),

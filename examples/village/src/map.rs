@@ -1,5 +1,5 @@
-//! The map of the village: nine zones of two rooms each, who lives there and what lies about when the world begins. It is
-//! constant; what moves is in `lib.rs`. How an item looks is not here but in the shared content, collection `items`.
+//! The map of the village: nine zones of two rooms each, with their characters and initial items. It is constant; the changing state is in
+//! `lib.rs`. Item descriptions are in the shared content, collection `items`.
 //!
 //! ```text
 //!     orchard ── chapel ── forest
@@ -9,7 +9,7 @@
 //!      river ─── market ──── gate
 //! ```
 
-/// Where a way leads: a room of the same zone, or one of another zone.
+/// The destination of an exit: a room in the same zone, or in another zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Way {
     Room(&'static str),
@@ -22,14 +22,14 @@ pub(crate) struct Room {
     pub(crate) title: &'static str,
     pub(crate) text: &'static str,
     pub(crate) exits: &'static [(&'static str, Way)],
-    /// What lies here when the world begins.
+    /// The items that lie in this room at the start.
     pub(crate) items: &'static [&'static str],
 }
 
 #[derive(Debug)]
 pub(crate) struct Zone {
     pub(crate) name: &'static str,
-    /// The first is where people arrive who come from nowhere.
+    /// The zone's rooms. The first is the entrance, for players who do not come from another zone.
     pub(crate) rooms: &'static [Room],
 }
 
@@ -50,16 +50,16 @@ impl Room {
     }
 }
 
-/// Somebody whom no player plays.
+/// A non-player character.
 #[derive(Debug)]
 pub(crate) struct Actor {
-    /// Claimed as `<world>-<id>`, so that `tell` finds them wherever they are.
+    /// The character's id. Its zone claims the mail name `<world>-<id>`, so that `tell` reaches it anywhere.
     pub(crate) id: &'static str,
     pub(crate) name: &'static str,
     pub(crate) home: &'static str,
     pub(crate) room: &'static str,
     pub(crate) wanders: bool,
-    /// What they say to nobody in particular, and what they answer when told something.
+    /// The lines that the character says at random. `answers` has its replies to players.
     pub(crate) says: &'static [&'static str],
     pub(crate) answers: &'static [&'static str],
 }
@@ -119,7 +119,7 @@ pub(crate) fn zone(name: &str) -> Option<&'static Zone> {
     ZONES.iter().find(|zone| zone.name == name)
 }
 
-/// A zone that a world has and the map does not: the world's operator may call zones as they like.
+/// The fallback for a zone that is not on the map, since an operator may give a world's zones any names.
 pub(crate) const MEADOW: Zone = Zone {
     name: "meadow",
     rooms: &[Room {

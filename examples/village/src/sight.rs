@@ -1,4 +1,4 @@
-//! The parts of the synced state that follow from the map and from who is where. They are not saved.
+//! Computes the parts of the synced state that derive from the map and from the players' locations. They are not saved.
 
 use rookery_sdk::prelude::*;
 
@@ -15,16 +15,16 @@ pub(crate) struct Scene {
 
 #[derive(Debug, Synced)]
 struct Exit {
-    /// The word for `go`.
+    /// The word that a player passes to `go` to take this exit.
     go: &'static str,
-    /// The title of the room behind it.
+    /// The title of the room that this exit leads to.
     to: Option<&'static str>,
-    /// The zone of that room, unless it is this one.
+    /// The zone that this exit leads to, or `None` within the same zone.
     zone: Option<&'static str>,
 }
 
 impl Village {
-    /// Fills in what a new or loaded zone lacks.
+    /// Builds the room views (`Scene`) from the map, which a new or loaded zone lacks.
     pub(crate) fn set_scenes(&mut self) {
         let exit = |(go, way): &(&'static str, Way)| {
             let (room, zone) = match *way {
@@ -62,7 +62,8 @@ impl Village {
         self.count_heads();
     }
 
-    /// Puts each player into the group of their room, and counts the village. Call it whenever somebody has come, gone or moved.
+    /// Puts each player into their room's visibility group, and recounts the village's players. Call it after every arrival, departure or
+    /// move.
     pub(crate) fn count_heads(&mut self) {
         self.viewers.clear();
         for (seat, person) in &self.people {

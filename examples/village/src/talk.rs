@@ -1,5 +1,5 @@
-//! Who says what to whom: in a room, to somebody anywhere in the village, and to everyone by the world's chat channel. Each zone
-//! tells the others who is in it; by that roster a telling finds its zone, and comes back if its hearer has just walked on.
+//! Implements talking: within a room, privately to anybody in the village, and to everyone through the world's chat channel. Each zone
+//! sends the others its player list. Private messages are routed by those lists, and bounce if the recipient has just moved on.
 
 use rookery_sdk::prelude::*;
 
@@ -8,7 +8,7 @@ use crate::letter::Letter;
 use crate::walking::other_zones;
 use crate::{Purpose, Village, list, map, tell};
 
-/// Where the hours are struck for the whole world.
+/// The zone whose clock announces the hours to the whole world.
 pub(crate) const CLOCK_ZONE: &str = "chapel";
 
 impl Village {
@@ -78,7 +78,7 @@ impl Village {
         Ok(())
     }
 
-    /// What another zone wrote.
+    /// Handles a letter from another zone.
     pub(crate) fn read(&mut self, ctx: &mut Context, sender: &str, letter: Letter) {
         match letter {
             Letter::Roster { zone, people } => {
@@ -109,7 +109,7 @@ impl Village {
         }
     }
 
-    /// Tells the other zones who is here, if they know of this one.
+    /// Sends this zone's player list to the other zones, if this zone is on the map.
     pub(crate) fn announce(&mut self, ctx: &mut Context) {
         if map::zone(&self.zone).is_none() {
             return;
@@ -124,7 +124,7 @@ impl Village {
         }
     }
 
-    /// The chapel's clock strikes for the whole world.
+    /// Advances the chapel's clock by an hour, and announces it in the world's chat channel.
     pub(crate) fn strike(&mut self, ctx: &mut Context) {
         self.hour = self.hour % 12 + 1;
         if let Some(world) = &self.world {
@@ -144,13 +144,13 @@ impl Village {
     }
 }
 
-/// People are called by their whole name or by its first word, in any case.
+/// Whether `word` refers to the person `name`: it is the whole name or its first word, ignoring case.
 pub(crate) fn answers_to(name: &str, word: &str) -> bool {
     let (name, word) = (name.to_ascii_lowercase(), word.to_ascii_lowercase());
     name == word || name.split_whitespace().next() == Some(word.as_str())
 }
 
-/// Somebody hears what was meant for them alone.
+/// Delivers a private message to a player.
 pub(crate) fn told(ctx: &mut Context, hearer: Seat, from: &str, text: &str) {
     let line = format!("{from} tells you: {text}");
     ctx.send_json(

@@ -1,4 +1,4 @@
-//! The whole village on mock hosts: nine zones, and a post between them that carries letters, players and names as nodes would.
+//! Tests the whole village on mock hosts: nine zones, and a router that carries mail, players and names between them as nodes would.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,18 +10,18 @@ use crate::Village;
 use crate::command::{Command, TEXT_MAX, Unclear};
 use crate::map::{self, Way};
 
-/// The content that is published; the fallback is tested without.
+/// The items that are published as content. The fallback is tested by not publishing them.
 const ITEMS: &[(&str, &str, &str)] = &[
     ("coin", "a worn coin", "Somebody's head, worn to a smile."),
     ("lantern", "a brass lantern", "It smells of oil."),
 ];
 
-/// All zones, and what is on the way between them.
+/// All zones, and the requests in flight between them.
 struct World {
     zones: BTreeMap<&'static str, Host<Village>>,
     names: BTreeMap<String, &'static str>,
     published: bool,
-    /// Zones that nobody reaches.
+    /// The zones that are unreachable.
     closed: Vec<&'static str>,
     said: Vec<(String, String)>,
 }
@@ -59,7 +59,8 @@ impl World {
         zone.filter(|zone| !self.closed.contains(zone))
     }
 
-    /// Carries until nothing is on the way. A zone is known to others by `id:<zone>`, as a node tells match ids.
+    /// Delivers requests between zones until none is in flight. A zone is known to others as `id:<zone>`, in place of the match id that a
+    /// node would give.
     fn deliver(&mut self) {
         let mut waiting: VecDeque<(&'static str, Request)> = VecDeque::new();
         let mut seats: BTreeMap<(&'static str, Seat), String> = BTreeMap::new();

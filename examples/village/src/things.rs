@@ -1,6 +1,5 @@
-//! Things that lie about and can be carried. A thing is its id; how it looks is the shared content `items/<id>`,
-//! `{"name": "a brass lantern", "text": "…"}`, which operators may change while the world runs. Until it is published a thing is
-//! plainly what its id says.
+//! Items that lie in rooms and can be carried. An item is just an id. Its description is the shared content `items/<id>`, `{"name": "a
+//! brass lantern", "text": "…"}`, which operators may change while the world runs. Until that is published, an item is described by its id.
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -8,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::command::Unclear;
 use crate::{Purpose, Village, list, tell};
 
-/// Where the shared content keeps how items look.
+/// The shared content collection that holds the item descriptions.
 pub(crate) const COLLECTION: &str = "items";
-/// More than this nobody can carry.
+/// The most items that a player can carry.
 const CARRIED_MAX: usize = 12;
 
 #[derive(Debug, Clone, PartialEq, Eq, Synced, Serialize, Deserialize)]
@@ -95,7 +94,8 @@ impl Village {
         }
     }
 
-    /// Asks how every thing here looks whose looks are not known: the content may not have been published yet, or the store away.
+    /// Requests the missing descriptions of this zone's items. Earlier reads may have failed because the content was unpublished or the
+    /// database was down.
     pub(crate) fn describe_unknown(&mut self, ctx: &mut Context) {
         let carried = self.people.values().flat_map(|person| &person.carried);
         let items: Vec<String> = self.floors.values().flatten().chain(carried).cloned().collect();
@@ -112,7 +112,7 @@ impl Village {
         }
     }
 
-    /// The content of an item was changed; only what this zone has met is of interest.
+    /// Reloads an item's description after its content has changed, if the item is in this zone.
     pub(crate) fn describe_again(&mut self, ctx: &mut Context, item: String) {
         self.catalogue.remove(&item);
         self.describe_unknown(ctx);
@@ -132,7 +132,7 @@ impl Village {
         }
     }
 
-    /// A thing by its id or by a word of its name.
+    /// Returns the index of the item that `word` names, by its id or by a word of its name.
     fn find(&self, items: &[String], word: &str) -> Option<usize> {
         items.iter().position(|item| {
             item == word

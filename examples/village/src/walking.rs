@@ -1,5 +1,5 @@
-//! Coming, going and crossing over. A player who crosses leaves this match and joins the next one with a `Passage`; if the next
-//! one does not take them in, they come back with the same passage, and what they carry is theirs throughout.
+//! Handles players arriving, leaving and crossing between zones. A player who crosses leaves this match and joins the next with a
+//! `Passage`. If refused there, they return with the same passage, so they keep their items throughout.
 
 use rookery_sdk::prelude::*;
 
@@ -9,7 +9,8 @@ use crate::map::{self, Way};
 use crate::{Person, Purpose, ROSTER_AFTER_MS, Village, tell, timer};
 
 impl Village {
-    /// Takes a player in: from outside at the entrance, by a passage where it leads, or where it began if they had to turn back.
+    /// Places a joining player: at the entrance without a passage, else in the passage's destination, or in its origin if the transfer was
+    /// refused.
     pub(crate) fn arrive(&mut self, ctx: &mut Context, player: &Player, passage: Option<Passage>) {
         let entrance = self.map().entrance().name;
         let (room, carried, turned_back, by_road) = match passage {
@@ -49,7 +50,7 @@ impl Village {
         self.count_heads();
     }
 
-    /// Sees a player off. Whoever leaves the world leaves behind what they carried.
+    /// Removes a departing player. One who leaves the world drops the items that they carried.
     pub(crate) fn depart(&mut self, ctx: &mut Context, seat: Seat, reason: LeaveReason) {
         let Some(person) = self.people.remove(&seat) else {
             return;
@@ -128,14 +129,14 @@ impl Village {
         Ok(())
     }
 
-    /// A player who left comes back by `join`; one who could not even leave is told here.
+    /// Tells a player that their transfer failed before they left the zone. A player who had already left returns through `join` instead.
     pub(crate) fn crossing_failed(&mut self, ctx: &mut Context, seat: Seat) {
         if self.people.contains_key(&seat) {
             tell(ctx, seat, "error", "The road is closed.");
         }
     }
 
-    /// The description of a room as a line, for those who have no `view`.
+    /// Sends a player their room's description as text, for clients that do not show the synced state.
     pub(crate) fn look(&self, ctx: &mut Context, seat: Seat) -> Result<(), Unclear> {
         let person = self.person(seat)?;
         let room = self.room(&person.room);
@@ -174,7 +175,7 @@ impl Village {
     }
 }
 
-/// The neighbours of a zone, in the order of the map.
+/// Returns all zones on the map except `zone`, in the map's order.
 pub(crate) fn other_zones(zone: &str) -> impl Iterator<Item = &'static str> + '_ {
     map::ZONES
         .iter()

@@ -1,7 +1,7 @@
-//! Looks names up. Addresses come from the system's resolver (`system.rs`), so a name resolves as it does for other programs of the
-//! machine. That resolver knows no SRV records and cannot be given another server, so for those there is a DNS client (`client.rs`).
+//! Resolves DNS names. Addresses come from the system's resolver (`system.rs`), so a name resolves as it does for other programs on the
+//! machine. That resolver supports neither SRV records nor a custom server, so those use a DNS client (`client.rs`).
 //!
-//! Nothing is cached here: when to ask again is decided in `lib.rs`, and a remembered "no such name" would hide the name's first appearance.
+//! Nothing is cached here. `lib.rs` decides when to ask again, and a cached "no such name" would hide the name's first appearance.
 
 mod client;
 mod system;
@@ -25,10 +25,10 @@ const TOO_LONG: &str = "the look-up takes too long: a name server does not answe
 /// `lib.rs`.
 const ADDRESSES_MAX: usize = 4_096;
 
-/// How many hosts of SRV records are looked up at once. One after the other a hundred of them would take longer than a look-up may.
+/// How many SRV targets are resolved concurrently. Resolving a hundred in sequence would exceed the look-up timeout.
 const HOSTS_AT_ONCE: usize = 16;
 
-/// Asks the system, or the one server given. Cloning is cheap.
+/// A DNS resolver that queries the system's resolver, or one configured server. Cloning is cheap.
 #[derive(Clone)]
 pub struct Resolver {
     server: Option<SocketAddr>,
@@ -43,7 +43,7 @@ impl Resolver {
         }
     }
 
-    /// The addresses that a source stands for now; never none of them.
+    /// Resolves a seed or DNS name to its current addresses. A successful result is never empty.
     pub async fn look_up(&self, target: &Target) -> Result<Vec<SocketAddr>, String> {
         let deadline = Instant::now() + LOOK_UP_TIMEOUT;
         let mut found = match target {
@@ -61,7 +61,7 @@ impl Resolver {
         }
     }
 
-    /// The addresses of a host, in the resolver's order and however long it takes.
+    /// Resolves a host's addresses, in the resolver's order. It has no timeout of its own.
     pub async fn addresses(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
         let found = match (host.trim_end_matches('.').parse::<IpAddr>(), self.server) {
             (Ok(ip), _) => vec![SocketAddr::new(ip, 0)],
@@ -75,7 +75,7 @@ impl Resolver {
         Ok(found.into_iter().map(with_port).collect())
     }
 
-    /// Every target of every record: priority and weight choose among servers, and we want to meet all nodes.
+    /// Resolves all targets of a name's SRV records. Priority and weight are ignored, because we want to find every node.
     async fn service(&self, name: &str, deadline: Instant) -> Result<Vec<SocketAddr>, String> {
         let client = self.server.map_or_else(Client::of_system, Client::of_server)?;
         let mut hosts = in_time(deadline, client.service(name)).await?.into_iter();

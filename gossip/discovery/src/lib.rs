@@ -1,15 +1,17 @@
-//! Finding other nodes: when to look a source up again, whom to dial. Pure; the look-ups are in [`dns`]. Every source is
-//! looked up again for as long as the node runs, more often while the node is alone, so that a node which lost everyone finds them
-//! again. A source that fails is always reported.
+//! Finds other nodes: decides when to resolve each source (a seed or DNS name) and which addresses to dial. Does no I/O; the look-ups are
+//! in [`dns`]. Sources are resolved periodically for as long as the node runs, and more often while it is alone, so that a node that lost
+//! all peers finds them again. A failing source is always reported.
 //!
-//! Which address is dialled when does not depend on how many sources name it:
-//! - one that is connected, or is our own, is not dialled;
-//! - one that was never dialled comes first, seeds before what names stand for, and then the one that was left alone for longest;
-//! - one that did not answer is left alone for 2 s, and for twice as long after each further failure: up to the poll interval for a seed,
-//!   up to six of them for what a name stands for. While the node is alone it is every 2 s;
-//! - one whose node said goodbye is treated like one that has just failed, and so is one at which that same life answers once more: it is
-//!   on its way out. Only another life clears it. A seed that restarts, and that knows nobody, is so found again within a poll interval;
-//! - one that led back to ourselves is tried again after 2 s, and then ever later up to a minute: a virtual address may lead elsewhere.
+//! When an address is dialled does not depend on how many sources name it:
+//! - An address that is connected, or is our own, is not dialled.
+//! - Addresses that were never dialled come first, seeds before DNS results. Then comes the least recently dialled.
+//! - An address that did not answer backs off for 2 s, doubling with each failure: up to the poll interval for a seed, and up to six
+//!   intervals for a DNS result. While the node is alone, it is retried every 2 s.
+//! - An address whose node said goodbye counts as having just failed. So does one where that same process answers again, since it is
+//!   shutting down. Only a different process clears that state. A restarted seed that knows no peers is thus found again within a poll
+//!   interval.
+//! - An address that led back to this node is retried after 2 s, backing off up to a minute, because a virtual address may lead elsewhere
+//!   next time.
 #![deny(clippy::disallowed_methods)]
 
 // The driver has a clock.
@@ -20,36 +22,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-/// Time since a moment of the caller's choice.
+/// A point in time, as the duration since an origin that the caller chooses.
 pub type Time = Duration;
 
-/// How often sources are looked up, and addresses dialled, while nobody else is here.
+/// How often seeds and DNS names are resolved and dialled while this node has no peers.
 const POLL_ALONE: Duration = Duration::from_secs(2);
 
-/// How long an address that turned out to be ourselves is left alone at the longest.
+/// The maximum backoff for an address that led back to this node.
 const OURSELVES_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// How long an address whose node said goodbye is left alone at the longest while nobody else is here.
+/// The maximum backoff for an address whose node said goodbye, while this node has no peers.
 const DEPARTED_WAIT_ALONE_MAX: Duration = Duration::from_secs(4);
 
-/// How long an address that a name stands for is left alone at the longest, in poll intervals. The records of the dead stay for long.
+/// The maximum backoff for an address from a DNS name, in poll intervals. It is long because records of dead nodes linger.
 const NAMED_WAIT_MAX: u32 = 6;
 
-/// How long the same failing source is not warned of again.
+/// The minimum time between two warnings about the same failing seed or DNS name.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Seeds that operators add at run time; beyond this the oldest of them is dropped.
+/// The most seeds that operators can add at run time. Beyond it, the oldest added seed is dropped.
 const ADDED_MAX: usize = 64;
 
-/// The most addresses that one source stands for. Of more than these a choice is made at each look-up, which keeps those that answered.
+/// The most addresses kept per seed or DNS name. If a look-up returns more, those that have answered are preferred.
 const ADDRESSES_MAX: usize = 1_024;
 
-/// How many dials begin at a wake, which comes five times a second while dials wait. While the node is alone, a thousand addresses take 25 s, of which only
-/// one may answer. Otherwise gossip finds the members, and dials only have to find nodes that are not in this cluster yet.
+/// How many dials may start per wake-up while the node has no peers. Wake-ups come five times a second while dials are waiting, so a
+/// thousand addresses, of which perhaps only one answers, take 25 s. A node with peers dials less: gossip finds the members, and dials only
+/// have to find nodes not yet in this cluster.
 const DIALS_ALONE: usize = 8;
 const DIALS_OTHERWISE: usize = 1;
 
-/// Returns the address with IPv4 written as IPv4, which a socket for both families reports as `::ffff:a.b.c.d`.
+/// Converts an IPv4-mapped address (`::ffff:a.b.c.d`), as a dual-stack socket reports it, to plain IPv4.
 pub fn canonical(addr: SocketAddr) -> SocketAddr {
     match addr.ip().to_canonical() {
         IpAddr::V4(ip) => (ip, addr.port()).into(),
@@ -57,10 +60,10 @@ pub fn canonical(addr: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Tells a seed from a name to look up.
+/// Whether a discovery source is a seed or a DNS name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SourceKind {
-    /// A node to join through.
+    /// A seed: the address of one node through which to join the cluster.
     Seed,
     /// A DNS name that stands for many nodes.
     Dns,
@@ -87,13 +90,13 @@ impl SourceKind {
 /// Describes the state of one seed or DNS name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceStatus<L> {
-    /// The source as it was configured.
+    /// The seed or DNS name, as it was configured.
     pub source: String,
     /// Whether it is a seed or a DNS name.
     pub kind: SourceKind,
-    /// The addresses that it stood for when it last resolved, in their order.
+    /// The addresses from the source's last successful look-up, in sorted order.
     pub addresses: Vec<AddressStatus<L>>,
-    /// Why its last look-up failed, or why nobody answers at its addresses; none when all is well or nothing has been tried yet.
+    /// Why the source's last look-up failed, or why none of its addresses answers. `None` if all is well or nothing was tried yet.
     pub last_error: Option<String>,
     /// Failed look-ups and dials since the start.
     pub failures: u64,
@@ -104,32 +107,32 @@ pub struct SourceStatus<L> {
 pub struct AddressStatus<L> {
     /// The address.
     pub addr: SocketAddr,
-    /// Whether it is this node's own, or led back to this node when it was last dialled.
+    /// Whether the address is this node's own, or led back to this node when it was last dialled.
     pub is_ourselves: bool,
-    /// Which life of which node answered there last; none when nobody did, or only this node.
+    /// The node process (life) that last answered at this address. `None` if none did, or only this node.
     pub answered_by: Option<L>,
-    /// How long ago that was; zero while that node is connected.
+    /// How long ago a node last answered at this address. Zero while that node is connected.
     pub answered_ago: Option<Duration>,
-    /// Why the last dial came to nothing; none when it was answered or has not been tried.
+    /// Why the last dial failed. `None` if it succeeded or none was made.
     pub last_error: Option<String>,
-    /// Whether somebody answered the last dial, and does not count this node as one of its cluster.
+    /// Whether a node answered the last dial, but does not accept this node as a member of its cluster.
     pub refused: bool,
-    /// Whether that was although both have the cluster's secret and name.
+    /// Whether the last dial was refused although both nodes have the same cluster secret and name.
     pub not_admitted: bool,
-    /// Dials in a row that came to nothing.
+    /// The number of consecutive failed dials.
     pub failures: u32,
 }
 
-/// What a source asks for.
+/// The parsed form of a seed or DNS name: what to resolve.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     Address(SocketAddr),
-    /// A and AAAA records.
+    /// A host name to resolve through A and AAAA records, and a port.
     Host {
         host: String,
         port: u16,
     },
-    /// SRV records.
+    /// A service name to resolve through SRV records.
     Service(String),
 }
 
@@ -162,7 +165,7 @@ impl Target {
 /// An input of [`Discovery`], from its driver.
 #[derive(Debug)]
 pub enum Input<L> {
-    /// Time has passed; who is connected, by every address that led there.
+    /// A periodic wake-up. `connected` has the connected peers, under every address known to reach them.
     Wake {
         alone: bool,
         connected: BTreeMap<SocketAddr, L>,
@@ -174,7 +177,7 @@ pub enum Input<L> {
     },
     /// A dial ended.
     Dialled { addr: SocketAddr, outcome: Outcome<L> },
-    /// The life at this address said goodbye. `name` is its node's, for the status.
+    /// The node process at this address said goodbye. `name` is its node name, for the status report.
     Departed { addr: SocketAddr, life: L, name: String },
     /// An operator adds a seed.
     Add { text: String, target: Target },
@@ -183,14 +186,14 @@ pub enum Input<L> {
 /// How a dial ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome<L> {
-    /// By whom, unless that remained unknown.
+    /// A peer answered. Holds which node process it is, if that is known.
     Reached(Option<L>),
     Ourselves,
-    /// Somebody else was dialling it already.
+    /// Another task was already dialling this address.
     Elsewhere,
-    /// Who is there has another secret or authority, or belongs to another cluster.
+    /// The node there has a different secret or certificate authority, or belongs to another cluster.
     Refused(String),
-    /// It has the cluster's secret and name, and yet one of the two does not admit the other.
+    /// The node there has the cluster's secret and name, but one side does not admit the other.
     NotAdmitted(String),
     Failed(String),
 }
@@ -203,11 +206,11 @@ pub enum Effect {
         target: Target,
     },
     Dial(SocketAddr),
-    /// To be counted.
+    /// A look-up or dial failed. The driver should count it in the metrics.
     Failed {
         kind: SourceKind,
     },
-    /// To be logged.
+    /// A seed or DNS name is failing. The driver should log a warning.
     Warn {
         source: String,
         why: String,
@@ -223,13 +226,13 @@ struct Source {
     kind: SourceKind,
     target: Target,
     asked_at: Option<Time>,
-    /// Between 0.8 and 1.2, drawn anew for each look-up, so that a thousand nodes do not ask in step.
+    /// A random factor from 0.8 to 1.2 on the poll interval, redrawn for each look-up, so that a thousand nodes do not query in step.
     jitter: f64,
     busy: bool,
     added: bool,
     addresses: BTreeSet<SocketAddr>,
     look_up_error: Option<String>,
-    /// What is wrong with it as a whole.
+    /// The source's current error: its look-up failed, or none of its addresses answers.
     last_error: Option<String>,
     failures: u64,
     warned_at: Option<Time>,
@@ -237,13 +240,13 @@ struct Source {
 
 #[derive(Debug)]
 struct Address<L> {
-    /// Some source that names it is a seed.
+    /// Whether at least one seed resolves to this address.
     is_seed: bool,
-    /// Drawn at random, so that not every node begins with the same one.
+    /// A random tie-breaker for the dial order, so that nodes do not all start with the same address.
     order: f64,
     dialling: bool,
     dialled_at: Option<Time>,
-    /// As for sources.
+    /// A random factor from 0.8 to 1.2 on the wait before the next dial, redrawn for each dial.
     jitter: f64,
     failures: u32,
     error: Option<String>,
@@ -251,11 +254,11 @@ struct Address<L> {
     not_admitted: bool,
     is_ourselves: bool,
     answered: Option<(Time, Option<L>)>,
-    /// Who said goodbye there, until somebody else answers.
+    /// The node process that said goodbye at this address. Cleared when a different one answers there.
     departed: Option<L>,
 }
 
-/// Decides when sources are looked up and addresses dialled. `L` identifies one life of a node: the same `L` is the same process.
+/// Decides when to resolve seeds and DNS names, and when to dial their addresses. `L` identifies one run of a node process.
 #[derive(Debug)]
 pub struct Discovery<L> {
     poll_interval: Duration,
@@ -268,7 +271,7 @@ pub struct Discovery<L> {
     addresses: BTreeMap<SocketAddr, Address<L>>,
     alone: bool,
     connected: BTreeMap<SocketAddr, L>,
-    /// Dials that may still begin before the next wake.
+    /// How many more dials may start before the next wake-up.
     allowance: usize,
     random: u64,
     changed: bool,
@@ -276,7 +279,7 @@ pub struct Discovery<L> {
 }
 
 impl<L: Clone + PartialEq> Discovery<L> {
-    /// `seed` is where the jitter comes from.
+    /// Creates the state machine, with no sources. `seed` initializes the random number generator for jitter.
     pub fn new(poll_interval: Duration, seed: u64) -> Self {
         Self {
             poll_interval,
@@ -294,12 +297,12 @@ impl<L: Clone + PartialEq> Discovery<L> {
         }
     }
 
-    /// This is our own address, which is never dialled.
+    /// Sets this node's own address, which is never dialled.
     pub fn own(&mut self, addr: SocketAddr) {
         self.own = Some(addr);
     }
 
-    /// A peer has reached this node at the address, which is not dialled until the node is left alone.
+    /// Records that a peer has reached this node at `addr`. That address is not dialled until this node loses all its peers.
     pub fn confirm(&mut self, addr: SocketAddr) {
         self.changed |= self.confirmed.replace(addr) != Some(addr);
     }
@@ -327,17 +330,17 @@ impl<L: Clone + PartialEq> Discovery<L> {
         self.next_source += 1;
     }
 
-    /// Whether a source is a seed or a name; none for one that has been dropped.
+    /// Returns whether a source is a seed or a DNS name, or `None` if it has been removed.
     pub fn kind_of(&self, source: usize) -> Option<SourceKind> {
         self.sources.get(&source).map(|source| source.kind)
     }
 
-    /// Nothing is warned of before this time: the nodes of a cluster start together, and one of them is the first.
+    /// Suppresses warnings before this time. A cluster's nodes start together, so the first one finds no peers for a while.
     pub fn warn_from(&mut self, time: Time) {
         self.warn_from = time;
     }
 
-    /// Whether the status is another one than when this was last asked.
+    /// Returns whether the status has changed since the last call.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)
     }
@@ -523,7 +526,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
         self.judge(now, index, true, out);
     }
 
-    /// As many of the addresses as one source may stand for: first those where somebody is or was, then any others.
+    /// Selects up to `ADDRESSES_MAX` of the addresses: first those that are connected or have answered, then others at random.
     fn choose(&mut self, addresses: &[SocketAddr]) -> BTreeSet<SocketAddr> {
         let all: BTreeSet<SocketAddr> = addresses.iter().copied().collect();
         if all.len() <= ADDRESSES_MAX {
@@ -545,7 +548,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
             .collect()
     }
 
-    /// Forgets addresses that no source names any more, and notes which ones seeds name.
+    /// Drops the addresses that no source resolves to any more, and updates which ones belong to seeds.
     fn forget_unnamed(&mut self) {
         let mut named: BTreeMap<SocketAddr, bool> = BTreeMap::new();
         for source in self.sources.values() {
@@ -559,7 +562,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
         });
     }
 
-    /// Whether addresses are due that must wait for the next wake.
+    /// Whether any address is due for a dial, but has to wait for the next wake-up.
     pub fn has_dials_waiting(&self, now: Time) -> bool {
         self.due(now).next().is_some()
     }
@@ -592,7 +595,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
         }
     }
 
-    /// How long an address is left alone after it was dialled.
+    /// Returns how long to wait after dialling an address before dialling it again.
     fn wait(&self, address: &Address<L>) -> Duration {
         let alone = self.interval_alone();
         if address.failures == 0 && !address.is_ourselves {
@@ -684,7 +687,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
         }
     }
 
-    /// Says what is wrong with a source as a whole, if that has changed.
+    /// Re-evaluates whether a source is failing, and emits a warning or a recovery notice if one is due.
     fn judge(&mut self, now: Time, index: usize, looked_up: bool, out: &mut Vec<Effect>) {
         let source = &self.sources[&index];
         let why = match &source.look_up_error {
@@ -700,7 +703,7 @@ impl<L: Clone + PartialEq> Discovery<L> {
         }
     }
 
-    /// Why nobody answers at a source's addresses; none when somebody does, or when none has been tried.
+    /// Returns why none of a source's addresses answers. `None` if one does, or if none has been tried.
     fn silence_of(&self, source: &Source) -> Option<String> {
         let named = || source.addresses.iter().map(|addr| (addr, &self.addresses[addr]));
         if named().any(|(addr, address)| self.connected.contains_key(addr) || address.answers()) {
@@ -740,7 +743,7 @@ impl<L> Address<L> {
         self.departed = None;
     }
 
-    /// Somebody answered when it was last tried, if only ourselves.
+    /// Whether the last dial of this address was answered, even if by this node itself.
     fn answers(&self) -> bool {
         self.error.is_none() && (self.answered.is_some() || self.is_ourselves)
     }
@@ -772,7 +775,7 @@ impl Source {
     }
 }
 
-/// A number from 0 to 1 (splitmix64). The machine brings its own, so that a run can be repeated.
+/// Returns a pseudo-random number from 0 to 1 (splitmix64). The state machine has its own generator so that runs are reproducible.
 fn draw(state: &mut u64) -> f64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut mixed = *state;

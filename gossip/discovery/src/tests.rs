@@ -1,4 +1,4 @@
-//! When sources are asked again and who is dialled.
+//! Tests when discovery queries its sources again, and which addresses it dials.
 
 use proptest::prelude::*;
 
@@ -76,7 +76,8 @@ fn dials(effects: &[Effect]) -> BTreeSet<SocketAddr> {
     effects.iter().filter_map(dial).collect()
 }
 
-/// At which moments an address is dialled when every dial has this outcome, until `until`, with a wake each 200 ms.
+/// Returns the times between `from` and `until` at which an address is dialled, if every dial has this outcome. Discovery is woken every
+/// 200 ms.
 fn dial_times(discovery: &mut Discovery, alone: bool, outcome: &Outcome, from: Time, until: Time) -> Vec<Time> {
     let mut times = Vec::new();
     let mut now = from;
@@ -97,7 +98,8 @@ fn dial_times(discovery: &mut Discovery, alone: bool, outcome: &Outcome, from: T
     times
 }
 
-/// The gaps between dials lie between these, less and more a fifth for jitter and a wake.
+/// Checks that the gaps between dials match `expected`, within 20 % for jitter plus the 200 ms between wakes. The last expected gap
+/// repeats.
 fn check_gaps(times: &[Time], expected: &[Duration]) {
     let gaps: Vec<Duration> = times.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert!(gaps.len() >= expected.len(), "{gaps:?}");
@@ -535,19 +537,19 @@ fn an_added_seed_is_dialled_at_once_and_the_oldest_of_too_many_is_dropped() {
     );
 }
 
-/// What lives behind an address in the simulation.
+/// What answers at an address in the simulation.
 #[derive(Debug, Clone, PartialEq)]
 enum Place {
     Nobody,
     Ourselves,
-    /// A node; after it said goodbye it answers for a while with the same life.
+    /// A node. While it is `closing`, after announcing its departure, it still answers with the same name and generation.
     Node {
         life: Life,
         closing: bool,
     },
 }
 
-/// A small world: names and seeds, places that change, look-ups and dials that take their time.
+/// A small simulated network: DNS names and seeds, addresses whose occupants change, and look-ups and dials that take time.
 struct World {
     random: u64,
     now: Time,
@@ -556,7 +558,7 @@ struct World {
     names_work: bool,
     under_way: Vec<(Time, Input)>,
     connected: BTreeMap<SocketAddr, Life>,
-    /// What it was told at the last wake.
+    /// The value of `alone` that discovery was given at its last wake.
     alone: bool,
     dialled_at: BTreeMap<SocketAddr, Vec<Time>>,
 }
@@ -644,7 +646,7 @@ impl World {
         }
     }
 
-    /// Lets 200 ms pass, with everything that comes to its end in them.
+    /// Advances time by 200 ms, and completes the look-ups and dials that are due by then.
     fn run(&mut self) {
         self.now += ms(200);
         self.under_way.sort_by_key(|(at, _)| *at);
@@ -700,7 +702,8 @@ impl World {
     }
 }
 
-/// Whatever happens, what can be found is found soon after things have come to rest, and nothing is dialled too often on the way.
+/// Runs a seeded simulation with random faults. It checks that every discoverable node is found soon after the faults stop, and that no
+/// address is dialled too often.
 fn simulate(seed: u64) {
     let mut world = World::new(seed);
     for _ in 0..300 {
@@ -746,7 +749,7 @@ fn simulation_of_places_that_come_and_go() {
 }
 
 proptest! {
-    /// Whatever text is configured is read or refused, and what is read stands for what was written.
+    /// Any configured text is either parsed or refused, and a parsed source means what was written.
     #[test]
     fn any_text_is_a_source_or_none(text in "[a-z0-9_.:\\[\\]-]{0,24}") {
         match Target::parse(&text) {
@@ -758,7 +761,7 @@ proptest! {
     }
 }
 
-/// Zeros in front of a port are no part of the number.
+/// Counts the leading zeros of the port in `text`, which parsing drops.
 fn leading_zeros(text: &str) -> usize {
     let port = text.rsplit_once(':').map_or("", |(_, port)| port);
     let port = port.strip_prefix('+').unwrap_or(port);

@@ -1,5 +1,5 @@
-//! The changes on their way to subscribers: one bounded queue that all of them read, each at its own pace. It compares nothing
-//! itself (`changes.rs` does).
+//! Delivers membership changes to subscribers, through one bounded queue that each reads at its own pace. `changes.rs` computes the
+//! changes.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,14 +11,15 @@ use tokio_util::sync::CancellationToken;
 use super::{Change, between};
 use crate::member::Members;
 
-/// Changes that wait for the slowest subscriber. A hundred nodes that start together bring about four hundred; whoever is further
-/// behind is told the difference instead.
+/// The capacity of the queue of membership changes. A hundred nodes starting together cause about four hundred. A subscriber that lags
+/// further gets the net difference instead.
 const CHANGES_LEN_MAX: usize = 512;
 
-/// Where the membership puts what it shows.
+/// Publishes the membership task's view of the members to subscribers, as a stream of changes.
 #[derive(Debug)]
 pub(crate) struct Feed {
-    /// Held while a view's changes are queued, so that a subscriber begins before all of them or after.
+    /// The last published view of the members. Locked while a view's changes are queued, so that a new subscriber starts before or after
+    /// all of them.
     shown: Mutex<Members>,
     queue: broadcast::Sender<Change>,
     stop: CancellationToken,
@@ -41,7 +42,7 @@ impl Feed {
         self.shown.lock().expect("nothing panics under this lock")
     }
 
-    /// Shows the members as they are now.
+    /// Publishes the current members, and queues the changes from the previous view.
     pub(crate) fn publish(&self, members: Members) {
         let mut shown = self.shown();
         for change in between(&shown, &members) {
@@ -63,18 +64,18 @@ impl Feed {
     }
 }
 
-/// Is a stream of what becomes of the members, this node included; see [`Cluster::changes`](crate::Cluster::changes).
+/// A stream of membership changes, including this node's own; see [`Cluster::changes`](crate::Cluster::changes).
 #[derive(Debug)]
 pub struct Changes {
     feed: Arc<Feed>,
     queue: broadcast::Receiver<Change>,
-    /// What is told before the queue: what was there at first, or the difference after a lag. At most three for each member.
+    /// Changes to deliver before reading the queue: the initial members, or the net difference after a lag. At most three per member.
     first: VecDeque<Change>,
     known: Members,
 }
 
 impl Changes {
-    /// Waits for the next change; none when the mesh has stopped and everything has been told. Dropping the future loses nothing.
+    /// Waits for the next change. Returns `None` once the mesh has stopped and all changes were delivered. Cancel-safe.
     pub async fn next(&mut self) -> Option<Change> {
         let stop = self.feed.stop.clone();
         loop {
@@ -107,7 +108,7 @@ impl Changes {
         }
     }
 
-    /// Returns the members as the changes told so far make them; without round trips.
+    /// Returns the members as of the changes delivered so far, without round-trip times.
     pub fn members(&self) -> &Members {
         &self.known
     }
@@ -117,7 +118,7 @@ impl Changes {
         change
     }
 
-    /// Too much has happened for the queue: what is left to tell is the difference between what was told and what is so now.
+    /// Recovers from a queue overflow, by replacing the backlog with the difference between the delivered and the current members.
     fn catch_up(&mut self) {
         let shown = self.feed.shown();
         self.queue = self.feed.queue.subscribe();
@@ -133,7 +134,7 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Whatever happens, and however slowly it is read: what has been told is what is shown, and only legal steps were told.
+        /// However slowly a subscriber reads, its changes add up to the published members, and each is a legal transition.
         #[test]
         fn a_subscriber_that_lags_loses_no_net_effect(
             views in prop::collection::vec((random_view(), 0..6usize), 1..40),

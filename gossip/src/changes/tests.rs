@@ -1,4 +1,5 @@
-//! Every transition is legal, none is told twice, and the fold of all of them is what is shown.
+//! Property tests of the stream of membership changes: every transition is legal, none is reported twice, and applying all of them gives
+//! the current member list.
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
@@ -6,10 +7,10 @@ use proptest::test_runner::TestCaseError;
 use super::*;
 use crate::identity::{Life, NodeId};
 
-/// One member of a view: which node, which generation, and which of [`STATES`].
+/// One member of a generated membership view: its node number, its generation, and an index into [`STATES`].
 pub(crate) type Shown = (usize, u64, usize);
 
-/// States with whether the life has departed.
+/// The member states that the tests generate, each with whether the member has departed.
 const STATES: [(MemberState, bool); 7] = [
     (MemberState::Joining, false),
     (MemberState::Ready, false),
@@ -20,7 +21,8 @@ const STATES: [(MemberState, bool); 7] = [
     (MemberState::Dead, true),
 ];
 
-/// Any view of up to four nodes; views follow each other without reason, as they do to whoever sees only some of them.
+/// Generates an arbitrary membership view of up to four nodes. Consecutive views are unrelated, as they appear to a subscriber that misses
+/// some.
 pub(crate) fn random_view() -> impl Strategy<Value = Vec<Shown>> {
     prop::collection::vec((0..4usize, 1..4u64, 0..STATES.len()), 0..5)
 }
@@ -47,7 +49,7 @@ pub(crate) fn members(view: &[Shown]) -> Members {
     Members { by_node }
 }
 
-/// The machine of the file's header.
+/// Checks each membership change against the state machine in the top comment of `changes.rs`.
 #[derive(Default)]
 pub(crate) struct Steps(BTreeMap<NodeId, (Life, bool, Option<MemberState>)>);
 

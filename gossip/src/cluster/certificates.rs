@@ -1,5 +1,5 @@
-//! Looks at the operator's files now and then, and has the mesh use what is new in them. It does not judge what they hold
-//! (`certificates.rs` does): a change that cannot be used is said once, and what was used before stays.
+//! Polls the operator's certificate files, and reloads them when they change. `certificates.rs` validates them. An invalid change is logged
+//! once, and the previous certificates stay in use.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use crate::certificates::{CertificateFiles, Certificates, Contents};
 use crate::error::CertificateError;
 use crate::quic::Quic;
 
-/// How often the files are read: three small files, so that no way in which they may be replaced (written over, renamed, or behind a
-/// symbolic link as in Kubernetes) goes unseen.
+/// How often the three small certificate files are read. Reading them detects every kind of replacement: overwriting, renaming, or a
+/// changed symbolic link as in Kubernetes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs as long as the mesh. `current` is what is in use.
+/// Reloads the certificate files on change, until the mesh stops. `current` is the contents now in use.
 pub(super) async fn watch(shared: Arc<Shared>, files: CertificateFiles, current: Contents) {
     let _vital = task::Vital::new(shared.clone(), "certificates");
     let stop = shared.stop.clone();

@@ -1,5 +1,5 @@
-//! The gossip library as the membership task uses it: starts it, states this node's keys in it, and reads what it knows of the others. It
-//! decides nothing about members.
+//! Wraps the gossip library (chitchat) for the membership task: starts it, publishes this node's keys, and reads the other nodes' state. It
+//! makes no membership decisions.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::SocketAddr;
@@ -25,13 +25,14 @@ use crate::stats::Counters;
 use crate::transport::{GossipTransport, Turns};
 use crate::view::{Report, View};
 
-/// How long gossip remembers a life that it takes for dead, and names it in its messages. With a quarter of an hour, 200 restarts in a row
-/// left 200 lives in every message. Nothing needs it longer: the view remembers who died, and suspicion probes them. A life that comes back
-/// has a higher heartbeat than when it was forgotten, so gossip accepts it again with all that it states.
+/// How long the gossip library remembers a node process that it considers dead, and lists it in its messages. With 15 minutes, 200 restarts
+/// in a row would leave 200 dead entries in every message. Nothing needs longer: `View` remembers who died, and `Suspicion` probes them. A
+/// process that comes back has a higher heartbeat, so gossip accepts it again with all its keys.
 const DEAD_GRACE: Duration = Duration::from_secs(5);
 
-/// The library's failure detector only clears away the dead; `ping_schedule.rs` finds them. It must not learn a pace of heartbeats, because that
-/// changes. With a window of one gap beside five assumed ones, it takes a life for dead after 20 s without a heartbeat, or a little more.
+/// The phi threshold of the gossip library's failure detector, which only cleans up dead nodes; `ping_schedule.rs` detects them. It must
+/// not adapt to the heartbeat rate, which varies. With a window of one measured gap plus five assumed ones, it declares a node dead after a
+/// little over 20 s without a heartbeat.
 const DETECTOR_PHI: f64 = 12.0;
 const DETECTOR_WINDOW: usize = 1;
 const DETECTOR_GAP_MAX: Duration = Duration::from_secs(20);
@@ -41,38 +42,38 @@ pub(super) struct Gossip {
     local: Life,
     turns: Arc<Turns>,
     counters: Arc<Counters>,
-    /// The heartbeat and version of each life at the last reading of chitchat's state.
+    /// The heartbeat and version of each node process, as of the last read of the gossip library's state.
     known: BTreeMap<Life, Known>,
-    /// The keys and values that chitchat states for this node.
+    /// The keys and values that the gossip library currently publishes for this node.
     stated: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Copy)]
 struct Known {
     heartbeat: Heartbeat,
-    /// The highest version, and up to which one deleted keys are forgotten.
+    /// The highest version of the node's keys, and the version up to which its deleted keys were garbage-collected.
     version: (u64, u64),
-    /// The library takes it for alive, which it does only some heartbeats and a tick after `live` is set.
+    /// Whether the gossip library considers the node alive. That happens only some heartbeats and a tick after `live` is set.
     is_alive_there: bool,
     live: bool,
-    /// The size of the life's name, keys and values in chitchat.
+    /// The total size of the node's name, keys and values in the gossip library.
     bytes: u64,
 }
 
-/// One reading of chitchat's state, and what has changed since the last.
+/// The result of reading the gossip library's state, with what has changed since the previous read.
 #[derive(Default)]
 pub(super) struct Read {
     pub(super) reports: Vec<Report>,
-    /// Lives whose first statement has come, that are no members and do not leave.
+    /// Newly discovered node processes: their first gossip state has just arrived, and they are neither members yet nor leaving.
     pub(super) brought: Vec<(Life, MemberState)>,
-    /// Some life has stated something new.
+    /// Whether any node has published something new.
     pub(super) has_news: bool,
-    /// Anything but heartbeats has changed.
+    /// Whether anything other than heartbeats has changed.
     pub(super) is_changed: bool,
 }
 
 impl Gossip {
-    /// Starts the library over our control connections. It gets no seeds: finding others is our own business.
+    /// Starts the gossip library over the mesh's control connections. It gets no seeds, because the mesh does its own discovery.
     pub(super) async fn start(
         cluster_name: &str,
         profile: Profile,
@@ -116,7 +117,7 @@ impl Gossip {
         })
     }
 
-    /// Ends when the library's task does.
+    /// Returns a future that completes when the gossip library's task ends.
     pub(super) fn terminated(&self) -> impl Future<Output = anyhow::Result<()>> + use<> {
         self.library.termination_watcher()
     }
@@ -130,13 +131,13 @@ impl Gossip {
         self.turns.clone()
     }
 
-    /// Whether the library has ticked, and whether it has taken a message, since the last call.
+    /// Returns whether the gossip library has ticked, and whether it has received a message, since the last call.
     pub(super) fn take_turns(&self) -> (bool, bool) {
         let has_ticked = self.turns.has_ticked.swap(false, Ordering::AcqRel);
         (has_ticked, self.turns.has_received.swap(false, Ordering::AcqRel))
     }
 
-    /// Starts an exchange with the peer that has this handle.
+    /// Starts a gossip exchange with a peer. `handle` is the synthetic address by which the gossip library knows that peer.
     pub(super) fn exchange_with(&self, handle: SocketAddr) {
         // An error means that gossip has ended, which `terminated` tells.
         let _ = self.library.gossip(handle);
@@ -146,12 +147,12 @@ impl Gossip {
         self.known.contains_key(life)
     }
 
-    /// How many keys it states for this node.
+    /// Returns how many keys this node publishes in gossip.
     pub(super) fn own_keys(&self) -> usize {
         self.stated.len()
     }
 
-    /// Reads all lives, and enters their addresses in the dialler's book.
+    /// Reads the gossip state of all other nodes, and records their addresses in the dialler's address book.
     pub(super) async fn read(&mut self, view: &View, dialler: &Dialler) -> Read {
         let library = self.library.chitchat();
         let library = library.lock().await;
@@ -221,7 +222,7 @@ impl Gossip {
         read
     }
 
-    /// Has the library state these keys for this node, and no others. Returns whether that is a change.
+    /// Sets the keys that this node publishes to exactly `wanted`. Returns whether anything changed.
     pub(super) async fn state(&mut self, wanted: BTreeMap<String, String>) -> bool {
         if wanted == self.stated {
             return false;
@@ -248,7 +249,7 @@ impl Gossip {
     }
 }
 
-/// The bytes of a life's name, and of its keys and values, the deleted ones too.
+/// Returns the size in bytes of a node's name, keys and values in gossip, including deleted keys.
 fn size_of_life(id: &ChitchatId, state: &NodeState) -> u64 {
     let pairs = state.key_values_including_deleted();
     let stated: usize = pairs.map(|(key, versioned)| key.len() + versioned.value.len()).sum();

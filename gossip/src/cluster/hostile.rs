@@ -1,5 +1,5 @@
-//! A peer that holds the secret but is no build of ours, and what a node makes of what it says in gossip: nothing ends, what breaks a
-//! rule is counted and not taken, and the rest of what it says is.
+//! Tests how a node handles gossip from a misbehaving peer that has the cluster secret but is not our build. Nothing may crash: invalid
+//! data is counted and dropped, and the rest is accepted.
 
 use std::net::UdpSocket;
 
@@ -37,7 +37,7 @@ fn foe_id(addr: SocketAddr) -> Vec<u8> {
     ChitchatId::new(FOE, 1, addr).serialize_to_vec()
 }
 
-/// Says that the foe lives, and up to which version it has something to say.
+/// Builds a gossip SYN from the hostile peer, announcing its heartbeat and highest version.
 fn syn(foe: SocketAddr, heartbeat: u64) -> Vec<u8> {
     let mut message = vec![2];
     message.extend(45_139u16.to_le_bytes());
@@ -51,7 +51,7 @@ fn syn(foe: SocketAddr, heartbeat: u64) -> Vec<u8> {
     message
 }
 
-/// Says what the foe states, in one plain block.
+/// Builds a gossip ACK with the hostile peer's keys, in one uncompressed block.
 fn ack(foe: SocketAddr, keys: &[(&str, &str, u64)]) -> Vec<u8> {
     let mut block = vec![0];
     block.extend(foe_id(foe));
@@ -81,11 +81,11 @@ async fn eventually(mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// A node of ours, and the foe with the control connection that it has to the node.
+/// The test fixture: a real node, and the hostile peer with its control connection to that node.
 struct Meeting {
     node: Cluster,
     stop: CancellationToken,
-    /// Keeps the foe's endpoint open.
+    /// Keeps the hostile peer's QUIC endpoint open.
     _foe: Quic,
     foe_addr: SocketAddr,
     connection: Connection,

@@ -1,7 +1,7 @@
-//! The task that owns the membership: it feeds gossip, connections, probes and look-ups to the machines (`view.rs`, `ping_schedule.rs`,
-//! `suspicion.rs`, `own_address.rs`, `rookery-discovery`) and does what they say. It holds no rules.
+//! Runs the membership task. It feeds gossip, connection events, probe results and look-ups to the state machines (`view.rs`,
+//! `ping_schedule.rs`, `suspicion.rs`, `own_address.rs`, `rookery-discovery`), and performs their effects. It has no rules of its own.
 //!
-//! At rest it runs when the gossip library has ticked, and has no timer of its own that would wake the node again.
+//! When idle, it runs on the gossip library's tick, and has no separate timer that would wake the node again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -32,32 +32,33 @@ use crate::suspend_detector::SuspendDetector;
 use crate::suspicion::{self, Sign, Suspicion, TICK, Time, Timeouts};
 use crate::view::{self, Parting, View};
 
-/// How often gossip's state is read at most. A key's way through the cluster takes longer, so this adds little.
+/// The minimum interval between reads of the gossip library's state. Keys take longer to spread through the cluster, so this adds little
+/// delay.
 const READ_EVERY: Duration = Duration::from_millis(50);
 
-/// How long after it was due the library's tick is waited for, before this task wakes by itself.
+/// How long the membership task waits for an overdue tick of the gossip library before it wakes on its own timer.
 const TICK_GRACE: Duration = Duration::from_millis(20);
 
-/// How long a peer has to show that its port is not closed, before it is suspected.
+/// How long a peer whose port was reported closed has to answer a probe, before it becomes suspect.
 const CHECK_CLOSED_FOR: Duration = Duration::from_millis(100);
 
-/// How often discovery is woken at most.
+/// The minimum interval between wake-ups of peer discovery.
 const DISCOVERY_EVERY: Duration = Duration::from_millis(180);
 
-/// How often empty groups and round trips are looked at, and gossip's state if no message comes.
+/// The interval for housekeeping: sweeping empty groups, refreshing round-trip times, and reading gossip's state if no message arrives.
 const CHORES_EVERY: Duration = Duration::from_millis(900);
 
-/// Results of probes, look-ups and dials on their way back.
+/// The capacity of the queue that returns results of probes, look-ups and dials to the membership task.
 const RESULTS_LEN_MAX: usize = 256;
 
-/// What the handle asks of the task.
+/// A command from the `Cluster` handle to the membership task.
 #[derive(Debug)]
 pub(super) enum Command {
     AddSeed {
         text: String,
         target: Target,
     },
-    /// The sender is dropped when the check is over.
+    /// Probes this peer. The sender is dropped when the probe is over.
     Check(Life, oneshot::Sender<()>),
     CheckClosed(Life),
     Report {
@@ -69,21 +70,21 @@ pub(super) enum Command {
     },
 }
 
-/// The result of a piece of work that the task had begun.
+/// The result of background work that the membership task started.
 enum Done {
-    /// The life said goodbye, and the wait for its last messages is over.
+    /// The peer said goodbye, and the wait for its last messages is over.
     Left(Life),
-    /// The life answered a direct probe.
+    /// The peer answered a direct probe.
     Answered(Life),
-    /// It answered none while the probe lasted.
+    /// The peer did not answer a direct probe in time.
     Silent(Life),
-    /// It did not answer a check.
+    /// The peer did not answer a probe requested by `Cluster::check`.
     Missed(Life),
-    /// The same, and its port is closed.
+    /// The peer did not answer a probe, after its port was reported closed.
     Closed(Life),
-    /// It answered a helper.
+    /// The peer answered an indirect probe, made by another node on our behalf.
     Vouched(Life),
-    /// A helper says that it does not.
+    /// The node `helper` reports that `suspect` has not answered its indirect probe.
     Nack {
         suspect: Life,
         helper: Life,
@@ -96,11 +97,11 @@ enum Done {
         addr: SocketAddr,
         outcome: Outcome,
     },
-    /// A peer was asked to dial this node.
+    /// The result of asking a peer to dial this node back, to test this node's advertised address.
     DialledBack(NodeId, Option<DialledBack>),
 }
 
-/// Notices when a task that must not end does, by itself or by a panic.
+/// A guard held by an essential task. If the task ends or panics, dropping the guard stops the mesh with a fault.
 pub(super) struct Vital {
     shared: Arc<Shared>,
     task: &'static str,
@@ -170,27 +171,27 @@ struct Task {
     own_address: OwnAddress,
     gossip: Gossip,
     due: Due,
-    /// This node has not yet stated that it is ready.
+    /// Whether this node is still joining, and has not yet announced that it is ready.
     is_newcomer: bool,
-    /// Lives that state that they are ready, and that are being dialled because gossip has just brought them.
+    /// The ready peers that were just discovered through gossip and are being dialled for the first time.
     first_dials: BTreeSet<Life>,
     warned_of_keys: bool,
     shown: Members,
-    /// The last member with which gossip was begun because it does not hear that member.
+    /// The last member picked for a gossip exchange because gossip had no state of it yet. It is the cursor of a round-robin.
     sought: Option<NodeId>,
     /// In which state each member is, and since when.
     since: BTreeMap<NodeId, Since>,
-    /// The members must be shown anew.
+    /// Whether the member list must be published again.
     changed: bool,
     done: mpsc::Sender<Done>,
     suspend_detector: SuspendDetector,
     timing: Timing,
 }
 
-/// From when on each job is due.
+/// The time at which each of the membership task's periodic jobs is next due.
 #[derive(Default)]
 struct Due {
-    /// None while gossip has taken no message since it was read.
+    /// When to read the gossip library's state next. `None` if it has received no message since the last read.
     read: Option<Time>,
     read_allowed: Time,
     ping_schedule: Time,
@@ -303,7 +304,7 @@ impl Task {
         }
     }
 
-    /// Reads the connections to all members, dials those that have none, and does what the vigil says.
+    /// Checks the connections to all members, dials those without one, and performs the ping schedule's effects.
     fn send_due_pings(&mut self) {
         let (shared, now) = (self.shared.clone(), self.shared.now());
         let (connected, ran) = (shared.control.connected(), self.ping_schedule.ran(now));
@@ -340,7 +341,7 @@ impl Task {
         }
     }
 
-    /// Has a peer dial the advertised address, when that is due.
+    /// Asks a peer to dial this node's advertised address, if that check is due.
     fn check_own_address(&mut self) {
         let now = self.shared.now();
         if !self.own_address.is_check_due(now) {
@@ -361,7 +362,7 @@ impl Task {
         });
     }
 
-    /// Changes what this node knows of its own address, and states the result.
+    /// Updates what this node knows about its own address, and publishes the result in gossip.
     fn with_own_address(&mut self, change: impl FnOnce(&mut OwnAddress, Time)) {
         let was_wrong = matches!(self.own_address.verdict(), Verdict::Wrong(_));
         change(&mut self.own_address, self.shared.now());
@@ -414,7 +415,8 @@ impl Task {
         }
     }
 
-    /// Tells the view of a closed control connection. A goodbye ends the data link, so it waits for the messages that came before it.
+    /// Reports a closed control connection to the membership view. After a goodbye it first waits for the peer's earlier messages, because
+    /// the report ends the data link.
     fn disconnected(&mut self, life: Life, parting: Parting, addrs: Vec<SocketAddr>) {
         for addr in addrs.into_iter().filter(|_| parting == Parting::Goodbye) {
             self.discovery(discovery::Input::Departed {
@@ -548,8 +550,8 @@ impl Task {
         }
     }
 
-    /// Begins gossip with the next member that is connected but unknown to gossip, one at a time. The first exchange on a new connection is
-    /// three datagrams, which may be lost, and a newcomer must not wait for chance to choose it again.
+    /// Starts a gossip exchange with the next connected member that gossip does not know yet, one per call. The first exchange on a new
+    /// connection is three datagrams that may be lost, and a new node must not have to wait until it is picked at random.
     fn seek_unheard(&mut self) {
         let Some(identity) = self.view.next_unheard(self.sought.as_ref()) else {
             return;
@@ -575,7 +577,7 @@ impl Task {
         self.view(view::Input::Gossip(read.reports));
     }
 
-    /// Updates what gossip states for this node.
+    /// Publishes this node's changed keys in gossip.
     async fn state_own(&mut self) {
         let wanted = {
             let mut own = self.shared.own();
@@ -683,7 +685,7 @@ impl Task {
         }
     }
 
-    /// Runs a piece of work whose result comes back to this task.
+    /// Spawns background work whose result is sent back to the membership task.
     fn begin(&self, work: impl Future<Output = Option<Done>> + Send + 'static) {
         let done = self.done.clone();
         self.run_beside(async move {
@@ -815,7 +817,7 @@ impl Task {
         }
     }
 
-    /// Shows the members to whoever watches, if they have changed.
+    /// Publishes the member list to watchers and subscribers, if it has changed.
     fn show(&mut self) {
         if !std::mem::take(&mut self.changed) {
             return;
@@ -837,7 +839,8 @@ impl Task {
         }
     }
 
-    /// Comes before the members are shown, so that whoever sees a first peer does not find the verdict of a node alone.
+    /// Updates whether the other members can reach this joining node. It runs before the members are published, so that a watcher who sees
+    /// the first peer does not read a result from when the node was alone.
     fn judge_reach(&mut self) {
         self.is_newcomer &= self.shared.own().state() == MemberState::Joining;
         if !self.is_newcomer {
@@ -893,7 +896,7 @@ impl Task {
         }
     }
 
-    /// Round trips change all the time, so subscribers are not woken for them.
+    /// Updates the round-trip times in the published members without waking subscribers, since those times change constantly.
     fn refresh_round_trips(&self) {
         if !self.shown.is_empty() {
             let members = Arc::new(self.with_round_trips(self.shown.clone()));

@@ -1,9 +1,10 @@
-//! Which data connection a link uses. Pure. Both ends take connections into use one after the other, and messages keep their order only
-//! if both do so in the same order: what one end wrote to an earlier connection must not be read after what it wrote to a later one.
+//! Decides which data connection a link uses. Does no I/O. Both ends take connections into use one after the other, and messages keep their
+//! order only if both do so in the same order: what one end wrote to an earlier connection must not be read after what it wrote to a later
+//! one.
 //!
-//! So one end decides: the one with the lower name. While it dials, and while its own connection is so young that the other end may still be
-//! answering it, it accepts no other connection. The other end accepts every connection that the first one dials; if it does so during
-//! a dial of its own, it discards the result of that dial, because the first end decided about it earlier.
+//! So one end decides: the one with the lower name. While it dials, and while its own connection is so young that the other end may still
+//! be answering it, it accepts no other connection. The other end accepts every connection that the first one dials; if it does so during a
+//! dial of its own, it discards the result of that dial, because the first end decided about it earlier.
 #![deny(clippy::disallowed_methods)]
 
 use crate::collision::{Begun, SETTLED_AFTER};
@@ -12,10 +13,10 @@ use crate::suspicion::Time;
 #[derive(Debug)]
 pub(crate) struct Choice {
     decides: bool,
-    /// Counts the connections that were taken into use.
+    /// How many connections have been taken into use, which is also the number of the latest.
     number: u64,
     current: Option<Current>,
-    /// A dial is on its way; what the number was when it began.
+    /// Set while a dial is in progress: the connection number at the time that it started.
     attempt: Option<u64>,
 }
 
@@ -45,7 +46,7 @@ impl Choice {
         self.current.is_some()
     }
 
-    /// A dial begins; false when there is no need of one.
+    /// Records the start of a dial. Returns false if none is needed, because there is a connection.
     pub(crate) fn begin_attempt(&mut self) -> bool {
         if self.current.is_none() {
             self.attempt = Some(self.number);
@@ -53,12 +54,12 @@ impl Choice {
         self.current.is_none()
     }
 
-    /// The dial came to nothing.
+    /// Records that the dial has failed.
     pub(crate) fn attempt_failed(&mut self) {
         self.attempt = None;
     }
 
-    /// Whether a connection is to be used; if not, it is a duplicate.
+    /// Whether a new connection should be used. If not, it is a duplicate.
     pub(crate) fn admits(&self, now: Time, begun: Begun) -> bool {
         match begun {
             Begun::ByUs => self.attempt == Some(self.number),
@@ -83,7 +84,7 @@ impl Choice {
         self.number
     }
 
-    /// The connection with this number broke; false when it was not in use any more.
+    /// Records that the connection with this number broke. Returns false if it was no longer in use.
     pub(crate) fn lost(&mut self, number: u64) -> bool {
         number == self.number && self.current.take().is_some()
     }

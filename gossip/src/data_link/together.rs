@@ -1,7 +1,7 @@
-//! Runs the writers of a connection's channels in one task, so that all that is due to a peer leaves in one packet.
+//! Runs the writers of all of a connection's channels in one task, so that everything pending for a peer leaves in one packet.
 //!
-//! No timer is involved. A writer that has something to do waits only for the tasks of its thread that are ready, which may have more for
-//! the same peer. With a task for each channel, QUIC would send after each of them.
+//! No timer is involved. A writer with work only yields to the ready tasks of its thread, which may queue more for the same peer. With one
+//! task per channel, QUIC would send a packet after each.
 
 use std::task::Poll;
 

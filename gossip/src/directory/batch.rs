@@ -1,4 +1,4 @@
-//! Writes the messages to one node from what waits for it (`outgoing.rs`) and the present state of the tables.
+//! Builds the directory messages for one node, from the keys pending for it (`outgoing.rs`) and the current state of the tables.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeSet;
@@ -13,10 +13,10 @@ use super::replica::ReplicaTable;
 use crate::identity::NodeId;
 use crate::suspicion::Time;
 
-/// Keys in one message: with values of a hundred bytes some 150 KiB, which a link takes in one piece.
+/// The most keys in one directory message. With values of a hundred bytes that is about 150 KiB, which a data link accepts in one piece.
 const BATCH_LEN_MAX: usize = 1_024;
 
-/// The tables from which messages are written.
+/// The directory tables from which outgoing messages are built.
 pub(super) struct Source<'a> {
     pub(super) now: Time,
     pub(super) rendezvous: &'a Rendezvous,
@@ -25,7 +25,7 @@ pub(super) struct Source<'a> {
     pub(super) lives: &'a KnownLives,
 }
 
-/// Takes the first of a set, at most a message full.
+/// Removes and returns the lowest keys of a set, as many as fit in one message.
 fn first(set: &mut BTreeSet<Key>) -> Vec<Key> {
     let mut taken = Vec::new();
     while taken.len() < BATCH_LEN_MAX
@@ -37,8 +37,8 @@ fn first(set: &mut BTreeSet<Key>) -> Vec<Key> {
 }
 
 impl Unsent {
-    /// Takes out at most one message of each kind, with the present state. Withdrawals are sent before entries, since they may be of the
-    /// same key.
+    /// Builds at most one message of each kind from the pending keys, using their current state. Withdrawals are sent before entries, since
+    /// both may concern the same key.
     pub(super) fn take(&mut self, to: &NodeId, source: &mut Source<'_>, mut send: impl FnMut(Message)) {
         let mut withdrawn = Vec::new();
         while withdrawn.len() < BATCH_LEN_MAX
@@ -105,7 +105,7 @@ impl Unsent {
         }
     }
 
-    /// The messages by which two nodes find out whether they have the same entries.
+    /// Builds the pending anti-entropy messages, with which two nodes check that they have the same entries.
     fn take_repairs(&mut self, to: &NodeId, source: &mut Source<'_>, send: &mut impl FnMut(Message)) {
         if std::mem::take(&mut self.digest) {
             send(Message::Digest(source.holder.digest(to)));

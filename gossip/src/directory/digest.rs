@@ -1,6 +1,6 @@
-//! Checksums by which a holder and a replica find out cheaply whether they have the same entries. Each keeps a checksum for each of a fixed
-//! number of buckets, and nothing else is sent while they match. It is a Merkle tree of one level; anti-entropy in Dynamo uses deeper ones
-//! (DeCandia et al., 2007), but with some thousand entries between two nodes a second level would save nothing.
+//! Checksums with which a node that holds directory entries and a replica of them cheaply check that they agree. Each keeps a checksum for
+//! each of a fixed number of buckets, and nothing else is sent while they match. It is a Merkle tree of one level; anti-entropy in Dynamo
+//! uses deeper ones (DeCandia et al., 2007), but with some thousand entries between two nodes a second level would save nothing.
 //!
 //! A checksum is the count and the wrapping sum of a 64-bit hash of (key, generation, version), so an entry is added or removed in constant
 //! time. Two different sets match by chance once in 2^64, and then only until the next change.
@@ -8,15 +8,15 @@
 
 use super::key::{BUCKETS, Key};
 
-/// The bucket of a key: its first random bits, so that the keys of a class and bucket lie side by side.
+/// Returns a key's checksum bucket. It is the key's first hash bits, so the keys of one class and bucket are adjacent in key order.
 pub(super) fn bucket(key: Key) -> u8 {
     key.bytes()[1] >> 2
 }
 
-/// How many entries, and the sum of their hashes.
+/// The checksum of a set of directory entries: their count, and the sum of their hashes.
 pub(super) type Sum = (u32, u64);
 
-/// The checksums of one node's entries at another, by bucket.
+/// The checksums, by bucket, of the entries that one node has stored on one replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Checksums {
     sums: Box<[Sum; BUCKETS]>,
@@ -62,7 +62,8 @@ impl Checksums {
     }
 }
 
-/// Twice the finaliser of splitmix64. Both ends must come to the same number in every version.
+/// Hashes an entry's key, generation and version, with two rounds of splitmix64's finaliser. The result must be the same in every release,
+/// since nodes compare it.
 fn fingerprint(key: Key, generation: u64, version: u64) -> u64 {
     let bytes = key.bytes();
     let half = |at: usize| u64::from_le_bytes(std::array::from_fn(|index| bytes[at + index]));
@@ -89,7 +90,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the order, equal sets have equal sums, and taking all out leaves nothing.
+        /// Equal sets have equal checksums in any insertion order, and removing all entries leaves the empty checksum.
         #[test]
         fn sums_are_of_sets(entries in prop::collection::btree_set((0u8..40, 0u64..3, 0u64..5), 0..60), skipped in 0usize..60) {
             let put = |checksums: &mut Checksums, (name, generation, version): &(u8, u64, u64)| {

@@ -1,5 +1,5 @@
-//! The entries that this node holds, each with the version of its last change, and for each replica the checksums of the entries that it
-//! should have (`digest.rs`). Once in [`REFRESH`] they are compared.
+//! Keeps the directory entries that this node holds, each with the version of its last change. For each replica it also keeps the checksums
+//! of the entries that the replica should have (`digest.rs`), which are compared every [`REFRESH`].
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -14,14 +14,14 @@ use super::rendezvous::Rendezvous;
 use crate::identity::NodeId;
 use crate::suspicion::Time;
 
-/// How many digests a replica is sent that should have no entry any more: a withdrawal may have been lost on its way there.
+/// How many more digests are sent to a replica that should no longer have any entry, in case a withdrawal was lost.
 const EMPTY_ROUNDS: u8 = 3;
 
 #[derive(Debug)]
 pub(super) struct Holder {
     generation: u64,
     entries: BTreeMap<Key, HeldEntry>,
-    /// The version of the last change by this life of the node.
+    /// The version number of the last change that this process made to its entries.
     version: u64,
     view: BTreeMap<NodeId, ReplicaView>,
 }
@@ -33,14 +33,14 @@ struct HeldEntry {
     value: Bytes,
 }
 
-/// What one replica should have.
+/// Tracks which of this node's entries one replica should have.
 #[derive(Debug)]
 struct ReplicaView {
     checksums: Checksums,
-    /// The checksums at the last digest, which the replica's answer refers to.
+    /// The bucket checksums as of the last digest sent, to which the replica's answer refers.
     sent: Vec<Sum>,
     due: Time,
-    /// Digests in a row that were of no entry.
+    /// How many consecutive digests covered no entries.
     empty_rounds: u8,
 }
 
@@ -54,7 +54,7 @@ impl Holder {
         }
     }
 
-    /// Returns whether anything has changed.
+    /// Adds or updates this node's entry under `key`. Returns whether anything changed.
     pub(super) fn hold(&mut self, now: Time, key: Key, epoch: u64, value: Bytes, replicas: &[NodeId]) -> bool {
         let same = |held: &HeldEntry| held.epoch == epoch && held.value == value;
         if self.entries.get(&key).is_some_and(same) {
@@ -74,7 +74,7 @@ impl Holder {
         true
     }
 
-    /// Returns the version that withdraws the entry; none when there was no entry.
+    /// Removes this node's entry under `key`. Returns the version of the withdrawal, or `None` if there was no entry.
     pub(super) fn release(&mut self, now: Time, key: Key, replicas: &[NodeId]) -> Option<u64> {
         let before = self.entries.remove(&key)?;
         self.version += 1;
@@ -100,7 +100,7 @@ impl Holder {
         self.view.get_mut(replica).expect("it was just put there")
     }
 
-    /// Counts anew which replica should have which entry, since the replicas are others now.
+    /// Recomputes which replica should have which entry, after the set of replicas has changed.
     pub(super) fn assign(&mut self, now: Time, rendezvous: &Rendezvous) {
         self.view.values_mut().for_each(|view| view.checksums.clear());
         let known: Vec<(Key, u64)> = self.entries.iter().map(|(key, held)| (*key, held.version)).collect();
@@ -128,7 +128,7 @@ impl Holder {
         due
     }
 
-    /// The digest of all that a replica should have now.
+    /// Returns the digest of all entries that a replica should have now, and remembers its checksums for the answer.
     pub(super) fn digest(&mut self, replica: &NodeId) -> Digest {
         let (count, hash) = match self.view.get_mut(replica) {
             Some(view) => {
@@ -140,8 +140,8 @@ impl Holder {
         Digest { count, hash }
     }
 
-    /// Compares the checksums that a replica had when it got the last digest, or when it found this node alive again, with those that
-    /// were sent then.
+    /// Compares a replica's bucket checksums with those of the last digest sent to it. A replica sends them when a digest does not match,
+    /// or when it finds this node alive again.
     pub(super) fn compare(&self, replica: &NodeId, known: &[Sum]) -> Differences {
         let mut found = Differences::default();
         let view = self.view.get(replica);
@@ -178,7 +178,7 @@ impl Holder {
         }
     }
 
-    /// Whether that replica has, or had a moment ago, any entry of this node.
+    /// Whether `replica` should have, or recently had, any of this node's entries.
     pub(super) fn has_for(&self, replica: &NodeId) -> bool {
         self.view.contains_key(replica)
     }
@@ -206,7 +206,8 @@ impl Holder {
     }
 }
 
-/// The buckets that match at a replica and its holder, as bits, those that are empty at the replica, and those that differ.
+/// The result of comparing bucket checksums with a replica: the matching buckets as a bit mask, the buckets that are empty at the replica,
+/// and those that differ.
 #[derive(Debug, Default)]
 pub(super) struct Differences {
     pub(super) same: u64,

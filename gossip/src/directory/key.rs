@@ -1,4 +1,4 @@
-//! Keys of the directory, and the order in which their tables are gone through.
+//! Defines the directory's keys, and helpers that iterate over tables of them.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Into how many buckets the keys of a class fall when two nodes compare what they know (`digest.rs`). Of 10,000 entries between two
-/// nodes, 160 are in each: that many are named when one of them differs.
+/// The number of buckets into which keys are split when two nodes compare checksums (`digest.rs`). With 10,000 entries between two nodes a
+/// bucket has 160, all of which are listed if one differs.
 pub(super) const BUCKETS: usize = 64;
 
-/// Names a thing in the directory: one byte that says what kind of thing, which the directory counts by, and fifteen that are
-/// as good as random. Two things have the same key with a chance of one in 2^120.
+/// A directory key: one byte for its class (the kind of thing, by which the directory counts), and fifteen bytes of hash. Two names collide
+/// with a probability of one in 2^120.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key([u8; 16]);
 
 impl Key {
-    /// Returns the key of the thing of that kind whose name are these bytes.
+    /// Derives the key for `name` in `class`, by hashing the name.
     pub fn new(class: u8, name: &[u8]) -> Self {
         let digest = ring::digest::digest(&ring::digest::SHA256, name);
         let mut key = [0; 16];
@@ -27,7 +27,7 @@ impl Key {
         Self(key)
     }
 
-    /// Returns what kind of thing it names.
+    /// Returns the key's class: the kind of thing that it names.
     pub fn class(self) -> u8 {
         self.0[0]
     }
@@ -39,7 +39,7 @@ impl Key {
         Self(key)
     }
 
-    /// The lowest key of a class in a bucket, and the highest.
+    /// Returns the lowest key of a class in a bucket.
     fn first_in(class: u8, bucket: u8) -> Self {
         let mut key = Self::first_of(class);
         key.0[1] = bucket << 2;
@@ -64,7 +64,7 @@ impl fmt::Debug for Key {
     }
 }
 
-/// The keys of a table in a bucket: side by side within each class.
+/// Iterates over a table's keys in one bucket. They form one contiguous range per class.
 pub(super) fn keys_in<V>(table: &BTreeMap<Key, V>, bucket: u8) -> impl Iterator<Item = Key> {
     debug_assert!(usize::from(bucket) < BUCKETS);
     let class_from = |class: u8| table.range(Key::first_of(class)..).next().map(|(key, _)| key.class());
@@ -75,7 +75,8 @@ pub(super) fn keys_in<V>(table: &BTreeMap<Key, V>, bucket: u8) -> impl Iterator<
     })
 }
 
-/// The part of a table whose turn it is: all of it comes once in `round`, beginning after `last`.
+/// Returns the next keys after `last` in a round-robin over the table. Their number is proportional to `passed`, so that each key comes up
+/// once per `round`.
 pub(super) fn turn<V>(table: &BTreeMap<Key, V>, last: Option<Key>, passed: Duration, round: Duration) -> Vec<Key> {
     let share = passed.as_secs_f64() / round.as_secs_f64();
     // Rounded up, so that a round is never longer than it should be.

@@ -1,4 +1,4 @@
-//! Which life of each node the directory takes for the living one, and which have ended.
+//! Tracks, for the directory, which process (generation) of each node is alive and which have ended.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -10,12 +10,12 @@ use crate::suspicion::Time;
 pub(super) struct KnownLives {
     /// The latest generation of each node, and whether it is alive.
     pub(super) known: BTreeMap<NodeId, (u64, bool)>,
-    /// The nodes that said goodbye, and when they count as ended.
+    /// The nodes that said goodbye, each with the time from which it counts as ended.
     pub(super) parting: BTreeMap<NodeId, Time>,
 }
 
 impl KnownLives {
-    /// Whether that life is known to have ended: it is dead, gone with a goodbye, or followed by another.
+    /// Whether this node process is known to have ended: it died, left, or was replaced by a newer generation.
     pub(super) fn has_ended(&self, life: &Life) -> bool {
         self.known.get(&life.node).is_some_and(|(generation, alive)| {
             *generation > life.generation || (*generation == life.generation && !alive)

@@ -1,5 +1,5 @@
-//! The messages between the directories of two nodes, and the entries in them. The names of variants and the short ones of fields are
-//! on the wire.
+//! Defines the messages between two nodes' directories, and the entries in them. The variant names and the short field names are part of
+//! the wire format.
 #![deny(clippy::disallowed_methods)]
 
 use bytes::Bytes;
@@ -9,19 +9,19 @@ use super::digest::Sum;
 use super::key::Key;
 use crate::identity::{Life, NodeId};
 
-/// What one node holds under a key.
+/// A directory entry: the value that one node holds under a key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The life of the node that holds it.
+    /// The node process that holds the entry.
     #[serde(rename = "h")]
     pub holder: Life,
-    /// What the holder gave it, for readers to choose by.
+    /// A number set by the holder, by which readers choose among several entries of one key.
     #[serde(rename = "e")]
     pub epoch: u64,
-    /// The holder's number for this state of the entry; rises with each of its changes.
+    /// The entry's version. The holder increases it with each change.
     #[serde(rename = "n")]
     pub version: u64,
-    /// What the holder stored.
+    /// The value that the holder stored.
     #[serde(rename = "v")]
     pub value: Bytes,
 }
@@ -46,7 +46,8 @@ pub struct State {
     pub(super) key: Key,
     #[serde(rename = "e")]
     pub(super) entries: Vec<Entry>,
-    /// Which holders took their entry back since the last state, and up to which version: the other replica may not know it yet.
+    /// The holders that withdrew their entry since the last state was sent, each with the withdrawal's version. The other replica may not
+    /// know of it yet.
     #[serde(rename = "w", default)]
     pub(super) withdrawn: Vec<(Life, u64)>,
 }
@@ -60,7 +61,7 @@ pub struct Digest {
     pub(super) hash: u64,
 }
 
-/// The buckets that match at a holder and a replica, one bit each.
+/// A bit mask of the buckets whose checksums match at a holder and a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Same {
     #[serde(rename = "b")]
@@ -81,44 +82,44 @@ pub struct Stand {
 /// A message between the directories of two nodes. Each is a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// From a holder to a replica: these are new, or have changed.
+    /// From a holder to a replica: new or changed entries.
     Put(Vec<Put>),
-    /// From a holder to a replica: these are gone, up to that version.
+    /// From a holder to a replica: the entries under these keys are withdrawn, up to the given version.
     Withdraw(Vec<(Key, u64)>),
     /// From a replica to a holder: these were in a [`Stand`] and are not here: send them.
     Missing(Vec<Key>),
-    /// To a replica: send me the entries of these keys, now and at each change.
+    /// To a replica: subscribes to these keys. The replica sends their entries now and on each change.
     Watch(Vec<Key>),
-    /// To a replica: no longer.
+    /// To a replica: cancels the watch on these keys.
     Unwatch(Vec<Key>),
-    /// From a replica to a watcher: these are the entries now.
+    /// From a replica to a watcher: the current entries of watched keys.
     Changed(Vec<State>),
-    /// From a holder to a replica: this is the digest of what you should have of mine. Answered only when it does not match.
+    /// From a holder to a replica: the digest of the holder's entries that the replica should have. Answered only if it does not match.
     Digest(Digest),
-    /// From a replica to a holder: these are the checksums of my buckets, which did not match your digest.
+    /// From a replica to a holder: the replica's bucket checksums, sent because the holder's digest did not match.
     Differs(Vec<Sum>),
-    /// From a holder to a replica: these buckets match.
+    /// From a holder to a replica: the buckets whose checksums match.
     Same(Same),
-    /// From a holder to a replica: these are all entries of the buckets that do not match.
+    /// From a holder to a replica: the full list of entries in each bucket whose checksums differ.
     Stand(Vec<Stand>),
-    /// From a node that is no replica of these to one that is: holders sent me these. Never forwarded again.
+    /// Entries forwarded to a replica by a node that received them but is not a replica of their keys. Never forwarded again.
     Forward(Vec<State>),
-    /// From a node that is no replica of these to one that is: that node watches these. Never forwarded again.
+    /// Watches, each with its watching node, forwarded to a replica by a node that is not a replica of their keys. Never forwarded again.
     ForwardWatch(Vec<(Key, NodeId)>),
 }
 
-/// The bytes are no message of this version.
+/// The error for bytes that do not decode to a directory message of this version.
 #[derive(Debug, thiserror::Error)]
 #[error("directory message does not decode")]
 pub struct MessageError(#[from] rmp_serde::decode::Error);
 
 impl Message {
-    /// Returns its bytes.
+    /// Encodes the message as MessagePack.
     pub fn encode(&self) -> Bytes {
         Bytes::from(rmp_serde::to_vec_named(self).expect("messages have string keys and known lengths"))
     }
 
-    /// Reads a message of another node.
+    /// Decodes a message received from another node.
     pub fn decode(bytes: &[u8]) -> Result<Self, MessageError> {
         Ok(rmp_serde::from_slice(bytes)?)
     }

@@ -1,5 +1,6 @@
-//! What waits to be sent to each node. It is kept as sets of keys, so that an entry that changes twice before it is sent is sent once, in
-//! its newest state (`batch.rs` writes the messages). A set that is full takes no more: the next digest or renewed watch repairs the loss.
+//! Tracks the directory updates pending for each node. They are kept as sets of keys, so an entry that changes twice before it is sent goes
+//! out once, in its newest state (`batch.rs` builds the messages). A full set drops new keys: the next digest or watch renewal repairs the
+//! loss.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,7 @@ use super::key::Key;
 use super::message::Message;
 use crate::identity::{Life, NodeId};
 
-/// Keys of one kind that wait for one node. Twice as many matches as a large node runs.
+/// The most keys of one kind that may be pending for one node. It is twice the number of matches on a large node.
 const WAITING_MAX: usize = 1 << 18;
 
 #[derive(Debug, Default)]
@@ -30,12 +31,12 @@ impl Outgoing {
         self.to.iter_mut()
     }
 
-    /// Takes everything for one node.
+    /// Removes and returns all updates pending for one node.
     pub(super) fn take(&mut self, node: &NodeId) -> Option<Unsent> {
         self.to.remove(node).filter(|unsent| !unsent.is_empty())
     }
 
-    /// Drops what was for nodes that are gone.
+    /// Drops the pending updates of the nodes for which `stays` returns false.
     pub(super) fn retain(&mut self, stays: impl Fn(&NodeId) -> bool) {
         self.to.retain(|node, _| stays(node));
     }
@@ -45,7 +46,7 @@ impl Outgoing {
     }
 }
 
-/// What waits for one node.
+/// The directory updates pending for one node.
 #[derive(Debug, Default)]
 pub(super) struct Unsent {
     pub(super) withdrawn: BTreeMap<Key, u64>,
@@ -53,16 +54,16 @@ pub(super) struct Unsent {
     pub(super) missing: BTreeSet<Key>,
     pub(super) unwatches: BTreeSet<Key>,
     pub(super) watches: BTreeSet<Key>,
-    /// Keys whose state a watcher is sent, with the holders that took their entry back since it was last sent.
+    /// The watched keys whose state must be sent to the node, each with the holders that withdrew their entry since the last send.
     pub(super) changed: BTreeMap<Key, BTreeMap<Life, u64>>,
-    /// A digest of what the node should have of this node's entries is due.
+    /// Whether the node is due to be sent a digest of this node's entries that it should have.
     pub(super) digest: bool,
-    /// The checksums that a digest of the node did not match.
+    /// The bucket checksums to send to the node, because its digest did not match them.
     pub(super) differs: Option<Vec<Sum>>,
-    /// The buckets that match at both ends, as bits, and those of which all entries are to be listed.
+    /// A bit mask of the buckets to report as matching. `stands` has the buckets whose entries must be listed in full.
     pub(super) same: u64,
     pub(super) stands: BTreeSet<u8>,
-    /// Keys that were sent to this node by mistake, with the holders that took their entry back.
+    /// The keys to forward to the node because this node is not their replica, each with the holders that withdrew their entry.
     pub(super) forwards: BTreeMap<Key, BTreeMap<Life, u64>>,
     pub(super) forwarded_watches: BTreeSet<(Key, NodeId)>,
 }
@@ -152,7 +153,7 @@ impl Unsent {
             && self.forwarded_watches.is_empty()
     }
 
-    /// Enters again what a message that could not be sent was about. What has changed meanwhile stays as it is.
+    /// Marks the keys of a message that could not be sent as pending again. Newer pending changes are kept.
     pub(super) fn put_back(&mut self, message: &Message) {
         match message {
             Message::Put(puts) => puts.iter().for_each(|put| {

@@ -1,5 +1,5 @@
-//! Which two nodes are the replicas of a key: those with the highest weight of (node, key) among the nodes that take work. When a node
-//! comes or goes, only the keys that it wins or had won change a replica.
+//! Picks each key's two replicas by rendezvous hashing: the ready nodes with the highest weight of (node, key). When a node joins or
+//! leaves, only the keys for which it is or was a replica move.
 #![deny(clippy::disallowed_methods)]
 
 use std::cmp::Reverse;
@@ -25,8 +25,8 @@ impl Rendezvous {
         }
     }
 
-    /// Picks among the nodes that take work. One that did and is suspected stays, since a suspicion may be wrong and moving entries costs.
-    /// Returns whether anything has changed.
+    /// Updates the candidate replicas to the ready members. A candidate that becomes suspect stays, since the suspicion may be wrong and
+    /// moving entries is costly. Returns whether anything changed.
     pub(super) fn update(&mut self, members: &Members) -> bool {
         let was = |node: &NodeId| self.nodes.iter().any(|(known, _)| known == node);
         let takes = |member: &&Member| match member.state {
@@ -46,7 +46,7 @@ impl Rendezvous {
         changed
     }
 
-    /// The replicas of a key, the heavier one first; the node itself while nobody takes work.
+    /// Returns a key's replicas, highest weight first. While no node is ready, returns only this node.
     pub(super) fn replicas(&self, key: Key) -> Vec<NodeId> {
         if self.nodes.is_empty() {
             return vec![self.local.clone()];
@@ -76,12 +76,12 @@ impl Rendezvous {
         self.replicas(key).contains(node)
     }
 
-    /// The node whose view this is.
+    /// Returns this node's name.
     pub(super) fn local(&self) -> &NodeId {
         &self.local
     }
 
-    /// The replicas of a key that were none before.
+    /// Returns the key's current replicas that were not its replicas in `before`.
     pub(super) fn replicas_not_in(&self, key: Key, before: &Rendezvous) -> Vec<NodeId> {
         let mut replicas = self.replicas(key);
         let former = before.replicas(key);
@@ -97,7 +97,8 @@ fn name_hash(node: &NodeId) -> u64 {
     })
 }
 
-/// The finaliser of splitmix64 over both: keys are as good as random already, names are not.
+/// Returns a node's rendezvous weight for a key: splitmix64's finaliser over the name's hash and the key. Keys are already well mixed, but
+/// name hashes are not.
 fn weight(name: u64, key: Key) -> u64 {
     let bytes = key.bytes();
     let half = |at: usize| u64::from_le_bytes(std::array::from_fn(|index| bytes[at + index]));

@@ -1,8 +1,8 @@
-//! What this node stores as a replica: the entries of other nodes' keys, each with an expiry, and who watches them. Nodes that hold the
+//! Stores what this node keeps as a directory replica: other nodes' entries, each with an expiry, and who watches them. Nodes that hold the
 //! same key are told of each other's entries without watching it.
 //!
-//! Of one holder only a higher (generation, version) replaces an entry; the entries of a life that ended are dropped at once. An entry
-//! expires unless its holder touches it, or sends a digest that matches what is stored of its bucket.
+//! A holder's entry is replaced only by a higher (generation, version). The entries of a process that has ended are dropped at once. An
+//! entry expires unless its holder confirms it, directly or with a digest that matches its bucket.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,9 +21,9 @@ use crate::suspicion::Time;
 #[derive(Debug)]
 pub(super) struct ReplicaTable {
     table: BTreeMap<Key, KeyRecord>,
-    /// What is stored of each holder.
+    /// The checksums and keys of the stored entries, by the node that holds them.
     holders: BTreeMap<NodeId, HolderRecord>,
-    /// When entries and watches may have expired. One that was renewed meanwhile is entered again with its new time.
+    /// The expiry queue of entries and watches. An item that was renewed meanwhile is requeued with its new time.
     expiries: BTreeSet<(Time, Key, NodeId, Expiring)>,
     kept_max: usize,
     entries: usize,
@@ -33,14 +33,14 @@ pub(super) struct ReplicaTable {
     repaired_total: u64,
 }
 
-/// What is stored of one holder that it sent itself.
+/// The bookkeeping for the entries that one holder sent directly to this replica.
 #[derive(Debug)]
 struct HolderRecord {
     checksums: Checksums,
     keys: BTreeMap<Key, ()>,
-    /// Those of them that the holder listed no longer. They expire at their own time, unless it lists them again.
+    /// The stored keys that were missing from the holder's last listing. Each expires at its own time, unless it is listed again.
     unlisted: BTreeSet<Key>,
-    /// Until when the last matching digest confirms all entries of each bucket.
+    /// For each bucket, the time until which the last matching digest keeps all its entries alive.
     confirmed_until: Box<[Time; BUCKETS]>,
 }
 
@@ -70,17 +70,17 @@ struct KeyRecord {
 #[derive(Debug)]
 struct StoredEntry {
     entry: Entry,
-    /// When it expires by itself; its bucket may be confirmed for longer.
+    /// The entry's own expiry time. A matching digest of its bucket may keep it alive for longer.
     until: Time,
     origin: Origin,
 }
 
-/// How an entry came here.
+/// How an entry reached this replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// From its holder, whose digests include it.
+    /// Sent directly by its holder, whose digests cover it.
     Direct,
-    /// Forwarded by a node that its holder took for a replica. No digest confirms it.
+    /// Forwarded by a node that the holder mistook for a replica. No digest confirms it.
     Forwarded,
 }
 
@@ -102,7 +102,7 @@ impl KeyRecord {
         self.entries.iter_mut().find(|held| held.entry.holder.node == *node)
     }
 
-    /// The nodes that are told of a change that `by` made: the watchers, and the other holders.
+    /// Returns the nodes to notify of a change that `by` made to this key: its watchers and its other holders.
     fn interested(&self, by: &NodeId) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = self.watchers.iter().map(|(node, _)| node.clone()).collect();
         let others = self.entries.iter().any(|held| held.entry.holder.node != *by);
@@ -149,7 +149,7 @@ impl ReplicaTable {
         }
     }
 
-    /// Takes entries that were sent to another node, which is no replica of theirs. The newest of each holder counts, as ever.
+    /// Stores entries forwarded by a node that is not their replica. As usual, each holder's newest version wins.
     pub(super) fn forwarded(&mut self, now: Time, states: Vec<State>, lives: &KnownLives, outgoing: &mut Outgoing) {
         for state in states {
             for (life, version) in state.withdrawn {
@@ -269,13 +269,13 @@ impl ReplicaTable {
         }
     }
 
-    /// The checksums of what is stored of a holder.
+    /// Returns the bucket checksums of a holder's stored entries.
     pub(super) fn sums(&self, holder: &NodeId) -> Vec<Sum> {
         let record = self.holders.get(holder);
         record.map(|record| record.checksums.sums()).unwrap_or_default()
     }
 
-    /// Confirms the entries of buckets that match.
+    /// Extends the lifetime of a holder's entries in the buckets whose checksums match.
     pub(super) fn same(&mut self, now: Time, from: &Life, same: &Same) {
         let Some(record) = self.holders.get_mut(&from.node) else {
             return;
@@ -286,8 +286,8 @@ impl ReplicaTable {
         record.unlisted.retain(|key| same.buckets & (1 << bucket(*key)) == 0);
     }
 
-    /// Takes the list of all entries that a holder has for this node in a bucket. Those that are missing here are asked for, and those that
-    /// are not listed expire soon. Not at once: a holder that sees other nodes as the replicas has only just sent them to those.
+    /// Handles a holder's full list of its entries in one bucket. Missing entries are requested, and unlisted ones expire soon. They are
+    /// not dropped at once, because a holder that sees other replicas has only just sent them there.
     pub(super) fn stand(
         &mut self,
         now: Time,
@@ -322,7 +322,7 @@ impl ReplicaTable {
         }
     }
 
-    /// Until when an entry is confirmed: by itself, or with its bucket.
+    /// Returns when an entry expires, considering both its own expiry and its bucket's last matching digest.
     fn stands_until(&self, key: Key, held: &StoredEntry) -> Time {
         let record = self.holders.get(&held.entry.holder.node);
         let with_bucket = record
@@ -365,7 +365,7 @@ impl ReplicaTable {
         }
     }
 
-    /// Drops the entries and watches of lives that have ended. Scans the table, once for a death or a restart.
+    /// Drops the entries and watches of node processes that have ended. It scans the whole table, once per death or restart.
     pub(super) fn drop_ended_lives(&mut self, lives: &KnownLives, outgoing: &mut Outgoing) {
         let mut gone = Vec::new();
         let mut emptied = Vec::new();
@@ -396,7 +396,7 @@ impl ReplicaTable {
         }
     }
 
-    /// Sends a node all that it watches, and what others hold beside it, since a message to it may have been lost.
+    /// Resends to a node the state of all keys that it watches or holds alongside other nodes, because a message to it may have been lost.
     pub(super) fn resend(&self, node: &NodeId, outgoing: &mut Outgoing) {
         for (key, kept) in &self.table {
             let watches = kept.watchers.iter().any(|(watcher, _)| watcher == node);
@@ -407,7 +407,7 @@ impl ReplicaTable {
         }
     }
 
-    /// Drops what was not confirmed in time.
+    /// Drops the entries and watches that were not refreshed in time.
     pub(super) fn expire(&mut self, now: Time, outgoing: &mut Outgoing) {
         while self.expiries.first().is_some_and(|(due, ..)| *due <= now) {
             let Some((_, key, node, kind)) = self.expiries.pop_first() else {
@@ -460,8 +460,8 @@ impl ReplicaTable {
         kept.filter(stands).map(|held| held.entry.clone()).collect()
     }
 
-    /// The entries of a key that holders sent to this node, for the nodes that are its replicas. Not the forwarded ones: nothing is
-    /// forwarded twice.
+    /// Returns the entries of a key to forward to its actual replicas. Only those received directly are included, so nothing is forwarded
+    /// twice.
     pub(super) fn to_forward(&self, now: Time, key: Key, withdrawn: Vec<(Life, u64)>, lives: &KnownLives) -> State {
         State {
             key,

@@ -1,4 +1,4 @@
-//! The directory alone, and a small cluster of directories whose network delays, loses, and breaks.
+//! Tests of a single directory, and of a small cluster of directories on a network that delays and loses messages and breaks connections.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -172,7 +172,7 @@ fn messages_of_any_other_kind_are_refused() {
     assert_eq!(Message::decode(&message.encode()).unwrap(), message);
 }
 
-/// A message of an earlier version still reads: the golden bytes of one state, whose fields may grow in number.
+/// Pins the encoded bytes of one `State`, so that messages of an earlier version still decode. The struct may gain fields.
 #[test]
 fn the_bytes_of_a_state_stay_what_they_are() {
     let state = Message::Changed(vec![State {
@@ -192,7 +192,7 @@ fn the_bytes_of_a_state_stay_what_they_are() {
     assert_eq!(Message::decode(&golden).unwrap(), state);
 }
 
-/// What a node of this version says and one of the version before does not know, byte for byte.
+/// Pins the encoded bytes of the repair and forward messages, which this version sends and the previous one does not know.
 #[test]
 fn the_bytes_of_repairs_and_forwards_stay_what_they_are() {
     let first = Key::first_of(7);
@@ -247,7 +247,7 @@ fn the_bytes_of_repairs_and_forwards_stay_what_they_are() {
     }
 }
 
-/// Says everything that waits at once, without loss.
+/// Delivers all queued messages between the directories immediately, without loss.
 fn exchange(now: Time, directories: &mut BTreeMap<NodeId, Directory>) {
     loop {
         let mut messages = Vec::new();
@@ -409,7 +409,7 @@ fn what_a_node_held_that_said_goodbye_stands_for_three_seconds_and_that_of_a_dea
     }
 }
 
-/// Two nodes of which the second is a replica of everything that the first one holds: it is the only other one.
+/// Returns the directories of a two-node cluster. With no other node, the second is a replica of every entry that the first holds.
 fn pair() -> (Directory, Directory) {
     let shown = ready(&["a", "b"]);
     let with = |name| {
@@ -420,7 +420,7 @@ fn pair() -> (Directory, Directory) {
     (with("a"), with("b"))
 }
 
-/// Carries everything between two nodes, and returns the messages that the first one said and how many bytes both said.
+/// Delivers all queued messages between two nodes. Returns the messages that `a` sent, and the number of bytes that both sent.
 fn carry(now: Time, a: &mut Directory, b: &mut Directory) -> (Vec<Message>, usize) {
     let (mut said, mut bytes) = (Vec::new(), 0);
     while a.has_messages() || b.has_messages() {
@@ -439,7 +439,7 @@ fn carry(now: Time, a: &mut Directory, b: &mut Directory) -> (Vec<Message>, usiz
     (said, bytes)
 }
 
-/// Lets time pass, and returns how many bytes were said meanwhile, and the longest message of the first.
+/// Advances time to `until`, waking both directories and delivering their messages. Returns the number of bytes sent meanwhile.
 fn pass(from: Time, until: Time, a: &mut Directory, b: &mut Directory) -> usize {
     let (mut now, mut total) = (from, 0);
     while now < until {
@@ -521,7 +521,8 @@ fn a_holder_that_says_no_digest_any_more_loses_its_entries_after_the_time() {
     assert_eq!((b.stats().kept, b.stats().expired_total), (0, 1));
 }
 
-/// A replica takes a holder for dead that never noticed, and hears nothing of it: both are well again as soon as it sees it alive.
+/// A replica wrongly marks a holder dead and drops its entries, and the holder never learns of it. The entries are restored as soon as the
+/// replica sees the holder alive again.
 #[test]
 fn a_holder_that_was_taken_for_dead_says_again_what_it_has_without_waiting_for_its_turn() {
     for wait in [Duration::ZERO, REFRESH * 2] {
@@ -542,7 +543,7 @@ fn a_holder_that_was_taken_for_dead_says_again_what_it_has_without_waiting_for_i
     }
 }
 
-/// The holder takes a and b for the only nodes; everybody else knows of four more.
+/// The holder `a` believes that `a` and `b` are the only nodes, so it sends to the wrong replica. All other nodes know of four more.
 #[test]
 fn what_a_node_is_told_or_asked_by_mistake_goes_on_once_to_those_whose_it_is() {
     let everybody = ["a", "b", "c", "d", "e", "f"];
@@ -604,7 +605,7 @@ fn what_a_node_is_told_or_asked_by_mistake_goes_on_once_to_those_whose_it_is() {
     assert_eq!(values(&replica.kept(later, x)), [(reader.as_str(), &b"here"[..])]);
 }
 
-/// A generator of numbers whose whole state is the seed.
+/// A pseudo-random number generator whose whole state is the seed.
 struct Chance(u64);
 
 impl Chance {
@@ -620,33 +621,33 @@ const NODES: [&str; 5] = ["a", "b", "c", "d", "e"];
 const KEYS: usize = 12;
 const STEP: Duration = Duration::from_millis(50);
 
-/// One process, as the world knows it.
+/// One node process in the simulated cluster.
 struct Process {
     generation: u64,
     state: MemberState,
     died: Option<Time>,
     directory: Directory,
-    /// What it holds and watches, by the world's own books.
+    /// The entries that this process holds, as the simulation itself records them. `watches` does the same for its watched keys.
     holds: BTreeMap<Key, (u64, Bytes)>,
     watches: BTreeSet<Key>,
-    /// The members as it sees them.
+    /// This process's view of the members: the generation and state of each node.
     sees: BTreeMap<NodeId, (u64, MemberState)>,
 }
 
-/// What is under way: when it arrives, of which life of the sender, and what.
+/// The messages in flight from one node to another: arrival time, the sender's generation, and the bytes.
 type Pipe = VecDeque<(Time, u64, Bytes)>;
 
-/// A cluster of directories. Between two nodes messages keep their order, as in a stream; they come late, and a break loses those under
-/// way and is told to both ends.
+/// A simulated cluster of directories. Messages between two nodes are delayed but keep their order, as in a stream. A broken connection
+/// loses the messages in flight, and both ends are notified.
 struct World {
     now: Time,
     chance: Chance,
     keys: Vec<Key>,
     processes: BTreeMap<NodeId, Process>,
     pipes: BTreeMap<(NodeId, NodeId), Pipe>,
-    /// Pairs between which nothing goes, in the order of their names.
+    /// Pairs of nodes that cannot reach each other. Each pair is ordered by name.
     cut: BTreeSet<(NodeId, NodeId)>,
-    /// Lives that are over, and since when.
+    /// The time of death of each node process that has ended.
     dead: BTreeMap<Life, Time>,
     epoch: u64,
 }
@@ -698,7 +699,7 @@ impl World {
         self.cut.contains(&(a.min(b).clone(), a.max(b).clone()))
     }
 
-    /// What is under way between two nodes is lost, and both hear of a new connection.
+    /// Breaks the connection between two nodes: messages in flight are lost, and both nodes are notified of a new connection.
     fn break_link(&mut self, a: &NodeId, b: &NodeId) {
         self.pipes.remove(&(a.clone(), b.clone()));
         self.pipes.remove(&(b.clone(), a.clone()));
@@ -782,7 +783,8 @@ impl World {
         }
     }
 
-    /// Each node sees each other one now and then: as it is, or as dead after four seconds of silence or behind a cut.
+    /// Updates each node's view of each other node after a random lag. A node is seen in its true state, or as dead after four seconds of
+    /// silence or across a partition.
     fn look_around(&mut self) {
         let facts: Vec<_> = self
             .processes
@@ -944,7 +946,7 @@ impl World {
     }
 }
 
-/// The seeds to run: one when it is named, so that a failure can be seen again.
+/// The seeds to run: `count` of them, or only `ROOKERY_SEED` if that is set, to reproduce a failure.
 fn seeds(count: u64) -> std::ops::Range<u64> {
     match std::env::var("ROOKERY_SEED").ok().and_then(|seed| seed.parse().ok()) {
         Some(seed) => seed..seed + 1,
@@ -974,7 +976,7 @@ proptest! {
         let _ = Message::decode(&bytes);
     }
 
-    /// Whatever is put, taken back and said twice: what waits for a node stays bounded by what there is.
+    /// However often entries are put, withdrawn and repeated, the messages queued for a node stay bounded by the number of keys.
     #[test]
     fn what_waits_is_bounded_by_the_keys(operations in prop::collection::vec((0usize..4, 0usize..6), 1..200)) {
         let mut directory = Directory::new(life("a", 1), 100);

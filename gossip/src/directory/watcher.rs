@@ -1,8 +1,7 @@
-//! The keys that this node watches, with their entries as the replicas sent them, and the keys that it holds beside other nodes.
+//! Tracks the entries that replicas have sent for the keys that this node watches, or holds alongside other nodes.
 //!
-//! The replicas of a key may differ for a while. What counts is the newest entry of each holder at any replica, unless a replica says that
-//! the holder took it back. The answer of a node that is no replica any more counts for a few seconds longer, because the next one
-//! may not have the entries yet.
+//! The replicas of a key may disagree for a while. Each holder's newest entry at any replica wins, unless a replica reports it as
+//! withdrawn. A former replica's answer stays valid for a few seconds, because the new one may not have the entries yet.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,39 +18,39 @@ use crate::suspicion::Time;
 #[derive(Debug, Default)]
 pub(super) struct Watcher {
     table: BTreeMap<Key, Sources>,
-    /// The keys of the table that are watched. The others are held here, beside other holders.
+    /// The keys that are explicitly watched. The other keys in `table` are those that this node holds alongside other nodes.
     watched: BTreeMap<Key, ()>,
     changed: BTreeSet<Key>,
     renewed: Option<Key>,
-    /// Keys with the answer of a former replica, and until when it counts.
+    /// The keys that have an answer from a former replica, with the time at which that answer expires.
     former: BTreeSet<(Time, Key)>,
 }
 
 #[derive(Debug, Default)]
 struct Sources {
     replicas: BTreeMap<NodeId, ReplicaState>,
-    /// Up to which version each holder took its entry back.
+    /// For each holder that withdrew its entry, the generation and version of the withdrawal.
     withdrawn: BTreeMap<NodeId, (u64, u64)>,
 }
 
 #[derive(Debug)]
 struct ReplicaState {
     entries: Vec<Entry>,
-    /// Set when the node stopped being a replica.
+    /// When this answer expires. Set once its sender is no longer a replica of the key.
     until: Option<Time>,
 }
 
-/// Where a state comes from, and how long it counts.
+/// The sender of a key's state, and how long that state stays valid.
 pub(super) struct Answer<'a> {
     pub(super) replica: &'a NodeId,
-    /// Set when the node is no replica of the key in this node's view: until when the state counts.
+    /// When the state expires. Set only if its sender is not a replica of the key in this node's view.
     pub(super) until: Option<Time>,
     /// Whether this node holds the key.
     pub(super) held: bool,
 }
 
 impl Watcher {
-    /// Returns whether the watch is new.
+    /// Starts watching a key. Returns whether the watch is new.
     pub(super) fn watch(&mut self, key: Key) -> bool {
         if self.watched.insert(key, ()).is_some() {
             return false;
@@ -61,7 +60,8 @@ impl Watcher {
         true
     }
 
-    /// Returns whether the key was watched. `held`: this node holds it, so other holders are still of interest.
+    /// Stops watching a key, and returns whether it was watched. If `held`, this node holds the key, so the other holders' entries are
+    /// kept.
     pub(super) fn unwatch(&mut self, key: Key, held: bool) -> bool {
         let watched = self.watched.remove(&key).is_some();
         if watched && !held {
@@ -70,7 +70,7 @@ impl Watcher {
         watched
     }
 
-    /// The key is not held here any more.
+    /// Forgets a key that this node no longer holds, unless it is watched.
     pub(super) fn released(&mut self, key: Key) {
         if !self.watched.contains_key(&key) {
             self.table.remove(&key);
@@ -87,7 +87,7 @@ impl Watcher {
         self.table.get(&key).is_some_and(|seen| !seen.replicas.is_empty())
     }
 
-    /// The newest entry of each holder that is alive and did not take it back.
+    /// Returns the key's newest entry from each holder that is alive and has not withdrawn it.
     pub(super) fn seen(&self, key: Key, lives: &KnownLives) -> Vec<Entry> {
         let Some(seen) = self.table.get(&key) else {
             return Vec::new();
@@ -110,7 +110,7 @@ impl Watcher {
         newest.into_values().cloned().collect()
     }
 
-    /// Takes the state that a replica sent; returns false when this node has no interest in the key.
+    /// Stores the state of a key that a replica sent. Returns false if this node has no interest in the key.
     pub(super) fn take(&mut self, answer: &Answer<'_>, state: State, local: &Life) -> bool {
         let key = state.key;
         if !self.watched.contains_key(&key) {
@@ -138,12 +138,12 @@ impl Watcher {
         true
     }
 
-    /// A life ended or began, so the entries of every key may have changed.
+    /// Marks every key as changed, because a node process has started or ended.
     pub(super) fn lives_changed(&mut self) {
         self.changed.extend(self.table.keys().copied());
     }
 
-    /// The replicas are others now; the answers of the former ones count until then.
+    /// Handles a change of the replicas: the answers of former replicas stay valid only until `until`.
     pub(super) fn replicas_changed(&mut self, until: Time, rendezvous: &Rendezvous) {
         for (key, seen) in &mut self.table {
             let replicas = rendezvous.replicas(*key);
@@ -177,7 +177,7 @@ impl Watcher {
         self.watched.keys().copied()
     }
 
-    /// The watches that are to be renewed after this much time.
+    /// Returns the next watches to renew, given that `passed` has elapsed. Renewals are spread evenly over `WATCH_REFRESH`.
     pub(super) fn due(&mut self, passed: Duration) -> Vec<Key> {
         let due = turn(&self.watched, self.renewed, passed, WATCH_REFRESH);
         self.renewed = due.last().copied().or(self.renewed);

@@ -1,10 +1,10 @@
-//! Gossip messages put together from parts, well-formed or not, for tests and fuzz targets: the library writes none that it would
-//! not survive itself.
+//! Builds gossip messages from parts, well-formed or not, for tests and fuzz targets. The gossip library itself cannot write the malformed
+//! ones that would crash it.
 
 const MAGIC: u16 = 45_139;
 const VERSION: u8 = 0;
 
-/// The kinds of messages.
+/// The type byte of a gossip SYN message. The following constants are the other message types.
 pub(crate) const SYN: u8 = 0;
 pub(crate) const SYN_ACK: u8 = 1;
 pub(crate) const ACK: u8 = 2;
@@ -18,12 +18,12 @@ const OP_NODE: u8 = 0;
 const OP_KEY_VALUE: u8 = 1;
 const OP_MAX_VERSION: u8 = 2;
 
-/// A message, or a part of one.
+/// A builder for the bytes of a gossip message, or of a part of one.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Written(pub(crate) Vec<u8>);
 
 impl Written {
-    /// The beginning of a message of this kind.
+    /// Starts a message with the header for this message type.
     pub(crate) fn head(kind: u8) -> Self {
         let mut bytes = MAGIC.to_le_bytes().to_vec();
         bytes.extend([VERSION, kind]);
@@ -44,7 +44,7 @@ impl Written {
         self
     }
 
-    /// A life at an address that is made of its generation.
+    /// Appends a node's id: its name, its generation, and a loopback address whose port is derived from the generation.
     pub(crate) fn life(self, node: &str, generation: u64) -> Self {
         let port = (generation as u16).to_le_bytes();
         self.text(node)
@@ -53,7 +53,7 @@ impl Written {
             .bytes(&port)
     }
 
-    /// What is known of some lives: heartbeat, deletions, version.
+    /// Appends a digest of these nodes, each with its heartbeat, garbage-collected version and highest version.
     pub(crate) fn digest(self, lives: &[(&str, u64, [u64; 3])]) -> Self {
         let count = u16::try_from(lives.len()).unwrap_or(u16::MAX).to_le_bytes();
         lives
@@ -65,7 +65,8 @@ impl Written {
             })
     }
 
-    /// What follows is about this life: up to which version keys were forgotten, and after which this begins.
+    /// Appends the operation that starts a node's part of a delta. `forgotten` is the version up to which its deleted keys were
+    /// garbage-collected, and `after` the version after which the delta starts.
     pub(crate) fn node(self, node: &str, generation: u64, [forgotten, after]: [u64; 2]) -> Self {
         self.bytes(&[OP_NODE])
             .life(node, generation)

@@ -1,8 +1,8 @@
-//! Limits how many lives of nodes the gossip library knows. Pure.
+//! Limits how many lives (runs of a node process) the gossip library knows. Does no I/O.
 //!
-//! Each message of the library has a digest of all lives that it knows, those that died within the last half hour included. It subtracts the
-//! digest's length from 64 KiB to learn how much else fits in. With some 1,100 lives the result is negative, and the library's task ends.
-//! Nodes that crash in a loop make as many lives, and so does a peer that names lives which never existed.
+//! Each of the library's messages has a digest of all lives that it knows, including those that died in the last half hour. The library
+//! subtracts the digest's length from 64 KiB to find the remaining space. At about 1,100 lives the result is negative, and its task
+//! crashes. Nodes in a crash loop can create that many, and so can a peer that invents lives.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -13,26 +13,28 @@ use chitchat::{ChitchatId, Deserializable, Serializable};
 use super::{InvalidGossip, SYN, SYN_ACK, read};
 use crate::suspicion::Time;
 
-/// What the digest of all lives may take of a message's 64 KiB; a quarter is left for what they state. It is room for some 900 lives with
-/// names like `rookery-12` and IPv4 addresses. So a cluster may have 400 nodes, all of which are restarted within half an hour.
+/// The most bytes of a 64 KiB gossip message that the digest may use; a quarter is left for key updates. That fits about 900 node processes
+/// with names like `rookery-12` and IPv4 addresses. So a cluster may have 400 nodes, all of which restart within half an hour.
 const DIGEST_LEN_MAX: usize = 48 << 10;
 
-/// What stands beside each life in a digest: heartbeat, deletions, version.
+/// The bytes of each digest entry besides the node's id: its heartbeat, garbage-collected version and highest version.
 const NUMBERS_LEN: usize = 24;
 
-/// A life that no message has named for this long is not counted. The library forgets the dead after half of it.
+/// A node process that no message has named for this long stops counting against the limit. The gossip library forgets dead nodes after
+/// half this time.
 const NAMED_FOR: Duration = Duration::from_secs(30 * 60);
 
-/// The lives that messages have named.
+/// Tracks the node processes that gossip messages have named, to keep the library's digest within its size limit.
 #[derive(Debug, Default)]
 pub(crate) struct LifeLimiter {
-    /// When each was named last.
+    /// When each node process was last named in a message.
     named: BTreeMap<ChitchatId, Time>,
     digest_len: usize,
 }
 
 impl LifeLimiter {
-    /// Takes note of the lives in a message that `check` has passed; refused, and not noted, when there is no room for the new ones.
+    /// Records the node processes named in a message that has passed `check`. If the new ones do not fit the limit, refuses the message and
+    /// records nothing.
     pub(crate) fn admit(&mut self, now: Time, message: &[u8]) -> Result<(), InvalidGossip> {
         let named = named_in(message)?;
         let wanted = named
@@ -61,7 +63,7 @@ fn digest_len(id: &ChitchatId) -> usize {
     id.serialized_len() + NUMBERS_LEN
 }
 
-/// A delta changes only lives that a digest has named.
+/// Returns the node processes named in a message's digest. Its delta is ignored, since a delta only changes nodes that a digest has named.
 fn named_in(message: &[u8]) -> Result<Vec<ChitchatId>, InvalidGossip> {
     let (head, mut rest) = message.split_at_checked(4).ok_or(InvalidGossip::Malformed)?;
     if !matches!(head[3], SYN | SYN_ACK) {

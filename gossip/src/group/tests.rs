@@ -1,4 +1,4 @@
-//! Groups: what is stated and for how long, the bound of what they add to gossip, and the encoding of their names.
+//! Tests of groups: which are advertised in gossip and for how long, the limit on the keys that they add, and the encoding of their names.
 
 use proptest::prelude::*;
 
@@ -72,12 +72,12 @@ fn a_group_that_was_left_makes_room_when_its_deleted_key_is_gone() {
     groups.join(second(1_819), "c", 2).unwrap();
 }
 
-/// One thing that happens: who, whether it joins, and how much later.
+/// One generated step: the group's number, whether it is joined or left, and the time since the previous step.
 type Happening = (u8, bool, u64);
 
 proptest! {
-    /// Whatever comes and goes: gossip states every group with members, and never carries more keys of groups than the limit,
-    /// deleted ones included.
+    /// For any sequence of joins and leaves, gossip advertises every group that has members. It never carries more group keys than the
+    /// limit, deleted keys included.
     #[test]
     fn every_group_is_stated_and_what_gossip_carries_is_bounded(
         happenings in prop::collection::vec((0u8..40, any::<bool>(), 0u64..90), 1..600),

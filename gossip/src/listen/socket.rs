@@ -1,8 +1,8 @@
-//! The kernel's UDP socket as QUIC uses it. It is quinn's own for tokio with one system call less for each wake-up: a read that leaves
-//! buffers empty has drained the socket, so no second read has to find that out.
+//! Adapts the kernel's UDP socket for quinn. It is like quinn's own tokio socket, with one system call less per wake-up: a read that leaves
+//! buffers empty has drained the socket, so no second read is needed.
 //!
-//! That is one of Linux's fast paths. Elsewhere it sends and receives plain datagrams, one a call, and sets none of quinn's options, which
-//! Wine refuses.
+//! That fast path is for Linux. Elsewhere it sends and receives plain datagrams, one per call, and sets none of quinn's socket options,
+//! which Wine refuses.
 
 use std::fmt;
 use std::io::{self, IoSliceMut};
@@ -19,12 +19,12 @@ use tokio::net::UdpSocket;
 #[derive(Debug)]
 pub(super) struct Socket {
     io: UdpSocket,
-    /// None for plain datagrams.
+    /// quinn's socket state for the Linux fast path. `None` if the socket sends and receives plain datagrams.
     state: Option<UdpSocketState>,
 }
 
 impl Socket {
-    /// Must be called within the runtime that is to drive it.
+    /// Wraps a bound UDP socket. Must be called within the runtime that is to drive it.
     pub(super) fn new(socket: std::net::UdpSocket) -> io::Result<Self> {
         let state = rookery_platform::has_fast_paths().then(|| UdpSocketState::new((&socket).into()));
         Self::with(socket, state.transpose()?)
@@ -119,7 +119,7 @@ impl AsyncUdpSocket for Socket {
     }
 }
 
-/// Tells one connection when the socket has room. Tokio's `poll_send_ready` would wake only the last connection that asked.
+/// Wakes one connection when the socket is writable. Tokio's `poll_send_ready` would wake only the last connection that polled.
 struct RoomPoller {
     socket: Arc<Socket>,
     waiting: Option<Room>,

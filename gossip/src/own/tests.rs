@@ -1,4 +1,5 @@
-//! What this node states: the checks of keys, values and names, the budgets, and that nothing that passes can break gossip.
+//! Tests of the state that a node advertises in gossip: validation of keys, values and names, the budgets, and that no accepted input can
+//! break gossip.
 
 use std::time::Duration;
 
@@ -126,8 +127,8 @@ fn any_say() -> impl Strategy<Value = Say> {
 }
 
 proptest! {
-    /// Nothing that this node can be made to say breaks gossip: every key begins with a letter of ours and is printable ASCII, keys
-    /// and values are short, and there are no more than the budgets allow.
+    /// No input makes a node advertise state that breaks gossip: every key begins with one of Rookery's prefix letters and is printable
+    /// ASCII, keys and values are short, and their number stays within the budgets.
     #[test]
     fn nothing_that_is_stated_can_break_gossip(says in prop::collection::vec(any_say(), 1..120)) {
         let mut own = own(8, 16);

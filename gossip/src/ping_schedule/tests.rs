@@ -1,4 +1,5 @@
-//! Vigils that ping each other, in steps of 10 ms. A ping is acknowledged at once by a node that runs, and by a paused one when it wakes.
+//! Simulates the ping schedules of several nodes in steps of 10 ms. A running node acknowledges a ping immediately, and a paused one when
+//! it resumes.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +15,12 @@ struct World {
     timing: Timing,
     ping_schedules: Vec<PingSchedule>,
     next_wake: Vec<Time>,
-    /// By sender and receiver.
+    /// The traffic between nodes, indexed by sender and then by receiver.
     traffic: Vec<Vec<Traffic>>,
     stopped: BTreeSet<usize>,
     /// Stopped nodes that the others have dropped from their members.
     gone: BTreeSet<usize>,
-    /// When each doubted each for the first time.
+    /// When each node first doubted that another was alive, keyed by the pair of nodes.
     doubts: BTreeMap<(usize, usize), Time>,
     pings: usize,
 }
@@ -36,7 +37,7 @@ fn index(node: &NodeId) -> usize {
 }
 
 impl World {
-    /// At rest. `phases` say how far into the interval each node wakes.
+    /// Creates an idle, healthy cluster. `phases` gives each node's wake-up offset within the interval.
     fn new(profile: Profile, phases: &[u32]) -> Self {
         let (timing, count) = (profile.timing(), phases.len());
         let mut world = Self {
@@ -111,7 +112,7 @@ impl World {
         }
     }
 
-    /// Whether each node pings as few as it does at rest.
+    /// Runs ten intervals, and returns whether the nodes sent only as many pings as an idle, healthy cluster does.
     fn rests(&mut self) -> bool {
         let count = self.ping_schedules.len() - self.gone.len();
         let each = if count - 1 <= ALL_PINGED_UP_TO { count - 1 } else { 1 };

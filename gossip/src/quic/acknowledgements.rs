@@ -1,11 +1,11 @@
-//! Has QUIC's acknowledgements ride along with data. By default every second packet is acknowledged at once, with a packet of its own if
-//! the answer is not written yet, and that packet wakes the peer for nothing.
+//! Configures QUIC to piggyback acknowledgements on data. By default every second packet is acknowledged at once, with a packet of its own
+//! if the answer is not written yet, and that packet wakes the peer for nothing.
 //!
 //! A peer is asked to wait for more packets (the ACK frequency extension, which every released version understands). It still
 //! acknowledges a gap at once, and everything after 25 ms, so losses are noticed as early as by default.
 //!
 //! The invariant: the congestion window holds more packets than a peer waits for. Otherwise a sender whose window has shrunk after
-//! losses would stand still for those 25 ms after every few packets.
+//! losses would stall for those 25 ms after every few packets.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const UNACKNOWLEDGED_MAX: u32 = 7;
 /// The least congestion window, in full packets. It is the window with which QUIC begins (RFC 9002, 7.2).
 const WINDOW_PACKETS_MIN: u64 = 10;
 
-/// Makes the peers of such connections acknowledge seldom.
+/// Configures connections so that the peer acknowledges less often, which lets acknowledgements piggyback on data.
 pub(super) fn ride_along(config: &mut TransportConfig) {
     let mut frequency = AckFrequencyConfig::default();
     frequency
@@ -32,7 +32,7 @@ pub(super) fn ride_along(config: &mut TransportConfig) {
         .congestion_controller_factory(Arc::new(FlooredCubic));
 }
 
-/// Makes QUIC's default congestion controller, with a floor under its window.
+/// A factory for QUIC's default congestion controller (Cubic), with a minimum window size.
 struct FlooredCubic;
 
 impl ControllerFactory for FlooredCubic {

@@ -1,4 +1,4 @@
-//! Why a connection ends or never comes about, in the words that the log, `/readyz` and `rookery doctor` share.
+//! Defines the reasons why a peer connection fails or is closed, and their texts for the log, `/readyz` and `rookery doctor`.
 
 use std::net::SocketAddr;
 
@@ -16,21 +16,21 @@ pub(crate) enum CloseCode {
     Duplicate,
     /// We dialled ourselves.
     Ourselves,
-    /// A newer life of the node is known.
+    /// A newer generation (a later run) of the node is known.
     Superseded,
     /// The cluster's names differ.
     OtherCluster,
-    /// The life that this connection belongs to is over for us.
+    /// This node considers the peer's generation (process run), to which the connection belongs, to have ended.
     Gone,
-    /// What came did not follow the format.
+    /// The received data was malformed.
     Malformed,
     /// Cut by hand, in a test or by an operator.
     Cut,
     /// The certificate does not name the node, or the node holds none of our secrets.
     NotBelieved,
-    /// The node has as many peers as it may.
+    /// The node has reached its maximum number of peers.
     Crowded,
-    /// The node's owner does not admit the peer; the reason is in the closing frame.
+    /// The application that embeds the mesh does not admit the peer. The close frame carries the reason.
     NotAdmitted,
     /// The peer has acknowledged nothing for too long.
     Silent,
@@ -52,7 +52,7 @@ impl CloseCode {
         CloseCode::Silent,
     ];
 
-    /// Codes on the wire start at one: zero is what a dropped connection says by itself.
+    /// The QUIC error code for this reason. Codes start at 1, because a connection that is simply dropped closes with 0.
     pub(super) fn wire(self) -> VarInt {
         let index = Self::ALL
             .iter()
@@ -80,7 +80,7 @@ impl CloseCode {
     }
 }
 
-/// Why there is no connection.
+/// Why a dial to a peer failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DialError {
     #[error("{}", .0.in_short())]
@@ -93,7 +93,7 @@ pub(crate) enum DialError {
     Failed(String),
     #[error("no answer within {} s", DIAL_TIMEOUT.as_secs())]
     TimedOut,
-    /// It timed out, as it must if the address is another machine's.
+    /// The dial timed out, which is inevitable: this node is bound to the given loopback address and the target is not on loopback.
     #[error("no answer, and this node listens on loopback only ({0})")]
     FromLoopback(SocketAddr),
     #[error("this node listens on {0}, and cannot send to the other IP family")]
@@ -103,7 +103,7 @@ pub(crate) enum DialError {
 }
 
 impl DialError {
-    /// What an operator can do about it.
+    /// Advice for an operator on how to fix this error, if there is any.
     pub(crate) fn remedy(&self) -> Option<&'static str> {
         match self {
             DialError::Refused(refusal) => refusal.remedy(),

@@ -12,49 +12,49 @@ use serde::{Deserialize, Serialize};
 
 use crate::identity::NodeId;
 
-/// Longer than any greeting or reply.
+/// The size limit for reading a greeting or its reply, in bytes. Every valid one is shorter.
 pub(super) const LEN_MAX: usize = 4 << 10;
 
-/// The most characters that are taken of a peer's text. It must fit into the packet that closes a connection.
+/// How many characters of a peer's text are kept. The text must fit into the packet that closes a connection.
 const TEXT_LEN_MAX: usize = 400;
 
-/// What each end tells the other about addresses.
+/// The address report that each end of a connection sends: where it sees the other end, and whether its own advertised address is a guess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sight {
-    /// The receiver's address on this connection, as the sender has it.
+    /// The receiver's address on this connection, as the sender sees it.
     pub(crate) you_at: SocketAddr,
     /// The sender only guessed the address that it advertises.
     pub(crate) is_guess: bool,
 }
 
-/// What a dialler wants.
+/// The first message of a dialling node, which tells the acceptor what the connection is for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Greeting {
-    /// To use the connection.
+    /// The dialler wants to use the connection as a peer.
     Join(Sight),
-    /// To say why it does not admit the acceptor.
+    /// The dialler does not admit the acceptor, for this reason.
     Refuse(String),
-    /// To be dialled by the acceptor. It is answered with a [`DialledBack`], and makes no member.
+    /// The dialler asks the acceptor to dial it back. The answer is a [`DialledBack`]. The dialler does not become a member by this.
     DialBack(DialBack),
 }
 
-/// Where an acceptor is to look for the dialler.
+/// The address at which a node asks a peer to dial it back, to check that it is reachable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DialBack {
-    /// With an unspecified IP address it is the one that the request comes from.
+    /// The address to dial back. An unspecified IP address stands for the one that the request came from.
     pub(crate) addr: SocketAddr,
-    /// `host:port`, which the acceptor resolves itself: the dialler's hosts file may map its own name to loopback.
+    /// The `host:port` to dial back. The acceptor resolves it itself, because the dialler's hosts file may map its own name to loopback.
     pub(crate) name: Option<String>,
 }
 
-/// What an acceptor found where it was asked to look.
+/// The result of dialling a node back at the address that it asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DialledBack {
-    /// The dialler's node.
+    /// The node that asked for the dial-back answered at this address.
     Reached(SocketAddr),
-    /// Another node.
+    /// A different node than the one that asked answered at this address.
     Other(SocketAddr, NodeId),
-    /// Nothing, and why.
+    /// No node was reached, for this reason.
     Failed(String),
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     rmp_serde::from_slice(bytes).ok()
 }
 
-/// A peer's text, fit for a log line.
+/// Makes a peer's text safe to log: removes control characters and truncates it.
 pub(crate) fn printable(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(TEXT_LEN_MAX).collect()
 }
@@ -77,7 +77,7 @@ mod tests {
 
     use super::*;
 
-    /// Later releases must read these bytes.
+    /// Pins the greeting's wire format, which later releases must still read.
     #[test]
     fn a_greeting_keeps_its_bytes() {
         let join = Greeting::Join(Sight {

@@ -1,6 +1,8 @@
-//! The hello: by which each end of a connection says which life of its node it is, where the certificates are an operator's and cannot
-//! say so. It is the first stream of each end and comes before the welcome. TLS says that it comes from who holds the certificate; that
-//! the certificate names the node is checked in `quic.rs`.
+//! Defines the hello message, by which each end of a connection states its node and generation. It is used only with operator-provided
+//! certificates, which cannot carry that.
+//!
+//! The hello is each end's first stream, and comes before the welcome. TLS proves that it comes from the certificate's holder; `quic.rs`
+//! checks that the certificate names the node.
 //!
 //! Fields are only added, and unknown ones are ignored.
 
@@ -10,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use super::{DialError, tls};
 use crate::identity::{Identity, NodeId, Peer};
 
-/// Longer than any hello: two names and two addresses.
+/// The size limit for reading a hello message, in bytes. A valid one, with two names and two addresses, is shorter.
 const HELLO_LEN_MAX: usize = 4 << 10;
 
-/// The most fingerprints that are read from a hello; a node has one secret, or two while it changes.
+/// The most secret fingerprints that are read from a hello message. A node has one secret, or two during a rotation.
 const SECRETS_MAX: usize = 8;
 
-/// What one end says about itself.
+/// The message by which a node identifies itself on a connection that uses operator-provided certificates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
     pub(crate) node: NodeId,
@@ -24,8 +26,8 @@ pub(crate) struct Hello {
     pub(crate) addr: String,
     pub(crate) gossip_addr: String,
     pub(crate) cluster: String,
-    /// The fingerprints of the cluster secrets it holds, the current one first. With an operator's certificates the secret lets nobody in,
-    /// but players' tokens are signed with it.
+    /// The fingerprints of the sender's cluster secrets, the current one first. With operator-provided certificates the secret does not
+    /// authenticate nodes, but it still signs players' tokens.
     #[serde(default)]
     pub(crate) secrets: Vec<String>,
 }
@@ -42,7 +44,7 @@ impl Hello {
         }
     }
 
-    /// Whom it is about; none when it makes no sense.
+    /// The sender's identity. `None` if its gossip address cannot be parsed.
     pub(crate) fn identity(&self) -> Option<Identity> {
         Some(Identity {
             peer: Peer {
@@ -68,7 +70,7 @@ impl Hello {
     }
 }
 
-/// Says ours and hears theirs. The caller bounds the time.
+/// Sends our hello message and reads the peer's. The caller must apply a timeout.
 pub(super) async fn exchange(connection: &Connection, ours: &Hello) -> Result<Hello, DialError> {
     let failed = |error: &dyn std::fmt::Display| DialError::Failed(error.to_string());
     let said = async {

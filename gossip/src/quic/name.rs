@@ -4,14 +4,14 @@
 use x509_parser::nom::Parser;
 use x509_parser::prelude::{AttributeTypeAndValue, X509CertificateParser, X509Name};
 
-/// One of the two names.
+/// A certificate's issuer or subject name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Name {
     pub(crate) common_name: Option<String>,
     pub(crate) organisation: Option<String>,
 }
 
-/// Both names of a certificate, and its end.
+/// A certificate's issuer, subject and expiry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Names {
     pub(crate) issuer: Name,
@@ -20,7 +20,7 @@ pub(crate) struct Names {
     pub(crate) not_after_s: Option<u64>,
 }
 
-/// Reads the names; none when the bytes are no certificate.
+/// Parses issuer, subject and expiry from a DER certificate. `None` if the bytes are not a certificate.
 pub(crate) fn read(certificate: &[u8]) -> Option<Names> {
     let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
     let (_, certificate) = parser.parse(certificate).ok()?;

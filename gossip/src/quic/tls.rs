@@ -1,12 +1,12 @@
-//! Mutual TLS 1.3 between nodes, under an authority of one of two sorts.
+//! Sets up mutual TLS 1.3 between nodes, with a certificate authority (CA) from one of two sources.
 //!
-//! From the cluster secret: it gives an ed25519 certificate authority, the same on every node; each start mints a leaf whose name carries
-//! node, generation and addresses, and the cluster's name. Whoever shows a leaf of our authority holds the secret and is who its name
-//! says. Or from an operator's files (`certificates.rs`): whoever shows a certificate of the operator's authority is the node that it
-//! names, and says the rest in its hello (`hello.rs`).
+//! From the cluster secret: every node derives the same ed25519 CA, and at each start issues itself a leaf certificate whose subject
+//! carries node, generation, addresses and cluster name. A peer that presents a leaf of our CA holds the secret, so its subject is trusted.
+//! From an operator's files (`certificates.rs`): a peer that presents a certificate of the operator's CA is the node that it names, and
+//! sends the rest in its hello (`hello.rs`).
 //!
-//! The secret's authority carries the fingerprint of its key in its name, and the dialler puts the sort and fingerprint of its own into
-//! the server name it asks for. So each end can tell, and say, what differs, although neither trusts a byte of the other's certificate.
+//! The derived CA has its key's fingerprint in its name, and the dialler puts the source and fingerprint of its own CA into the server name
+//! (SNI). So each end can report what differs, although it trusts nothing in the other's certificate.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -31,19 +31,19 @@ use crate::certificates::{Certificates, fingerprint, in_words};
 use crate::identity::{Identity, Peer};
 use crate::secret::Secret;
 
-/// The name in every leaf of the secret, and what every server name that is asked for ends in.
+/// The host name in every leaf certificate derived from the secret. It is also the suffix of every server name (SNI) that a dialler sends.
 const LEAF_HOST: &str = "rookery.internal";
 
-/// What stands between the fingerprint and the host in a server name when the authority is an operator's.
+/// The label between fingerprint and host in the TLS server name, which marks an operator-provided CA.
 const OPERATOR_LABEL: &str = "pki";
 
-/// What stands before the fingerprint in the name of an authority.
+/// The prefix of a secret-derived CA's name. The fingerprint follows it.
 const AUTHORITY_PREFIX: &str = "rookery mesh ";
 
-/// What stands before an ed25519 seed to make it a private key in PKCS#8.
+/// The bytes that turn an ed25519 seed into a PKCS#8 private key when put before it.
 const PKCS8_ED25519_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
-/// The cryptography of all TLS in a node.
+/// Returns the rustls crypto provider that all TLS in a node uses.
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but is small and builds for every system with a C compiler alone"
@@ -54,35 +54,35 @@ pub fn crypto_provider() -> CryptoProvider {
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Where the authority comes from. All nodes of a cluster use the same sort.
+/// Where the certificate authority comes from: the cluster secret, or an operator's files. It is the same for all nodes of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sort {
     Secret,
     Operator,
 }
 
-/// What this node shows and whom it believes.
+/// The certificates that this node presents, and the authorities that it trusts.
 pub(crate) struct Credentials {
     provider: Arc<CryptoProvider>,
     shown: Arc<Shown>,
     roots: Arc<RootCertStore>,
 }
 
-/// What this node shows: a leaf for each secret that we hold, the current one first, or the operator's certificate.
+/// The certificates that this node presents: a leaf for each cluster secret, the current one first, or the operator's certificate.
 #[derive(Debug)]
 struct Shown {
     sort: Sort,
     leaves: Vec<Leaf>,
-    /// The fingerprints of all authorities that we believe, the one of our first leaf first.
+    /// The fingerprints of all trusted CAs, starting with the issuer of our first leaf certificate.
     authorities: Vec<String>,
-    /// Shown by an acceptor to who names an authority of which we have no leaf. We may believe it all the same.
+    /// The certificate presented to a dialler that names a CA from which we have no leaf. We may still trust that CA.
     to_strangers: Arc<CertifiedKey>,
 }
 
 #[derive(Debug)]
 struct Leaf {
     fingerprint: String,
-    /// The authority's name; none of an operator's, of whom there is one leaf for everybody.
+    /// The name of the CA that issued this leaf. `None` for an operator's CA, where the same leaf is presented to every peer.
     authority: Option<DistinguishedName>,
     certified: Arc<CertifiedKey>,
 }
@@ -97,24 +97,25 @@ impl Shown {
     }
 }
 
-/// What the dialler's check found wrong with the certificate that it was shown.
+/// Why the dialler rejected the acceptor's certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mistrust {
-    /// It is of an authority like ours with another key; the fingerprint is not known when the peer did not show the authority.
+    /// The certificate's CA has the same source as ours (secret or operator) but another key. Its fingerprint is unknown if the peer did
+    /// not present the CA.
     OtherAuthority { theirs: String },
-    /// It is of an authority of the other sort.
+    /// The certificate's CA is operator-provided while ours is derived from the secret, or the other way round.
     OtherSort { theirs: String },
-    /// It is of no authority that we know.
+    /// The certificate was not issued by any CA that we know.
     Stranger,
-    /// It is of our authority, and yet not fit: expired, or not meant for this.
+    /// The certificate is from our CA but unusable: it has expired, or is not meant for this purpose.
     Unfit { why: String },
 }
 
-/// Where the check leaves its finding; TLS itself passes on no more than "bad certificate".
+/// A slot in which the certificate verifier stores why it rejected a certificate. TLS itself reports only "bad certificate".
 pub(crate) type MistrustSlot = Arc<Mutex<Option<Mistrust>>>;
 
 impl Credentials {
-    /// Makes them from the cluster secret, and the next one.
+    /// Derives credentials from the cluster secret and, during a rotation, also from the next secret.
     pub(crate) fn of_secret(
         secret: &Secret,
         secret_next: Option<&Secret>,
@@ -148,7 +149,7 @@ impl Credentials {
         })
     }
 
-    /// Makes them from an operator's certificates.
+    /// Builds credentials from an operator's certificates.
     pub(crate) fn of_operator(certificates: Certificates) -> Self {
         let shown = Shown {
             sort: Sort::Operator,
@@ -171,17 +172,17 @@ impl Credentials {
         self.shown.sort
     }
 
-    /// The fingerprint of the authority of what we show: that of the current secret, or of the operator's authority.
+    /// The fingerprint of the CA that issued this node's certificate: the current secret's CA, or the operator's.
     pub(crate) fn fingerprint(&self) -> &str {
         &self.shown.authorities[0]
     }
 
-    /// Whether we believe the authority with this fingerprint.
+    /// Whether this node trusts the CA with this fingerprint.
     pub(crate) fn believes(&self, fingerprint: &str) -> bool {
         self.shown.believes(fingerprint)
     }
 
-    /// The server name that we ask for.
+    /// The TLS server name (SNI) that this node sends when it dials. It encodes the source and fingerprint of our CA.
     pub(crate) fn server_name(&self) -> String {
         server_name(self.shown.sort, self.fingerprint())
     }
@@ -200,7 +201,7 @@ impl Credentials {
         Ok(QuicServerConfig::try_from(config)?)
     }
 
-    /// A configuration for one dial, and the slot in which its check leaves what it found.
+    /// Builds the TLS configuration for one dial, and the slot in which its verifier stores why it rejected a certificate.
     pub(crate) fn client_config(&self, kind: Kind) -> Result<(QuicClientConfig, MistrustSlot), BoxError> {
         let slot = MistrustSlot::default();
         let verifier = PeerVerifier {
@@ -221,7 +222,7 @@ impl Credentials {
     }
 }
 
-/// The server name that a dialler with this authority asks for.
+/// Formats the TLS server name (SNI) that a dialler with this CA sends.
 fn server_name(sort: Sort, fingerprint: &str) -> String {
     match sort {
         Sort::Secret => format!("{fingerprint}.{LEAF_HOST}"),
@@ -229,7 +230,7 @@ fn server_name(sort: Sort, fingerprint: &str) -> String {
     }
 }
 
-/// The authority in a server name; none when the name is not of the mesh.
+/// Parses the CA's source and fingerprint from a TLS server name. `None` if the name does not have the mesh's format.
 pub(crate) fn authority_in(server_name: &str) -> Option<(Sort, &str)> {
     let labels = server_name.strip_suffix(LEAF_HOST)?.strip_suffix('.')?;
     let (sort, fingerprint) = match labels.strip_suffix(OPERATOR_LABEL) {
@@ -239,7 +240,7 @@ pub(crate) fn authority_in(server_name: &str) -> Option<(Sort, &str)> {
     is_fingerprint(fingerprint).then_some((sort, fingerprint))
 }
 
-/// Fingerprints of strangers go into our log, so they must look like one.
+/// Whether the text has a fingerprint's format. Fingerprints from unauthenticated peers are logged, so they are validated first.
 pub(crate) fn is_fingerprint(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
@@ -262,8 +263,8 @@ fn authority(
     Ok((Issuer::new(params, key), root))
 }
 
-/// Mints a leaf with a fresh key. Its validity is left as wide as it can be: nodes with a wrong clock must still find each other, and
-/// what ends a leaf is the rotation of the secret.
+/// Issues a leaf certificate with a fresh key. Its validity period is as wide as possible, because nodes with a wrong clock must still
+/// connect. Rotating the secret is what invalidates a leaf.
 fn leaf(
     provider: &CryptoProvider,
     authority: &Issuer<'static, KeyPair>,
@@ -295,7 +296,7 @@ fn subject(identity: &Identity) -> String {
     )
 }
 
-/// Reads whom a verified certificate is about: the identity, and the cluster's name.
+/// Reads the node's identity and the cluster's name from a verified certificate's subject.
 pub(crate) fn identify(certificate: &[u8]) -> Option<(Identity, String)> {
     let subject = name::read(certificate)?.subject;
     let common_name = subject.common_name?;
@@ -317,7 +318,7 @@ pub(crate) fn identify(certificate: &[u8]) -> Option<(Identity, String)> {
 }
 
 impl ResolvesServerCert for Shown {
-    /// Shows the dialler the leaf of the authority that it names, if we have one.
+    /// Selects the server certificate: the leaf from the CA that the dialler names, if we have one.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let theirs = hello.server_name().and_then(authority_in);
         let of_theirs = |leaf: &&Leaf| theirs == Some((self.sort, leaf.fingerprint.as_str()));
@@ -327,7 +328,7 @@ impl ResolvesServerCert for Shown {
 }
 
 impl ResolvesClientCert for Shown {
-    /// Shows the acceptor a leaf of an authority that it says it believes.
+    /// Selects the client certificate: a leaf from a CA that the acceptor says it trusts.
     fn resolve(&self, root_hint_subjects: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let believed = |leaf: &&Leaf| {
             let authority = leaf.authority.as_ref();
@@ -342,8 +343,8 @@ impl ResolvesClientCert for Shown {
     }
 }
 
-/// Checks that an acceptor's certificate is of an authority of ours, and takes down why it was refused. Which node it is about is
-/// checked when the connection is there (`Quic::identify`): who dials a seed does not know whom it will meet.
+/// Verifies that an acceptor's certificate comes from a trusted CA, and records the reason if not. The node's identity is checked after the
+/// handshake (`Quic::identify`), because the dialler of a seed does not know which node will answer.
 #[derive(Debug)]
 struct PeerVerifier {
     provider: Arc<CryptoProvider>,

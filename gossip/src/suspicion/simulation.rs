@@ -1,7 +1,9 @@
-//! A small cluster of the membership's machines (views and suspicions) over a fabric that loses, delays, cuts and pauses; thousands of
-//! seeds in seconds. What carries gossip is made up here, as simple as it can be: each node counts its heartbeat, and now and then tells
-//! some others all counts that it knows. The real mesh in virtual time is in `tests/sim`; this one asks what the rules themselves do.
-//! `ROOKERY_SEED=17 cargo test -p rookery-gossip --lib suspicion::simulation` runs one seed.
+//! Simulates the membership state machines (views and suspicions) of a small cluster, with lost and delayed packets, partitions and paused
+//! nodes. Thousands of seeds run in seconds.
+//!
+//! Gossip is replaced by a minimal model: each node counts its heartbeats, and periodically sends all counts that it knows to some others.
+//! This tests only the rules; `tests/sim` runs the real mesh in virtual time. `ROOKERY_SEED=17 cargo test -p rookery-gossip --lib
+//! suspicion::simulation` runs one seed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,28 +22,31 @@ use crate::view::{self, Parting, Report, View};
 
 const SEEDS: u64 = 1_000;
 
-/// The figures of the `lan` profile.
+/// The timeouts of the `lan` profile. `GOSSIP_INTERVAL` is from that profile too.
 const TIMEOUTS: Timeouts = Timeouts {
     direct_probe: Duration::from_millis(500),
     confirm: Duration::from_millis(1_200),
 };
 const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After this long without a new heartbeat the made-up detector takes a life for silent; what the real one needs at most.
+/// The simulated failure detector considers a node silent after this long without a new heartbeat. It is the longest that the real detector
+/// takes.
 const SILENT_AFTER: Duration = Duration::from_millis(2_300);
 
 /// A connection on which nothing arrives is lost after this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often time is looked at; the real driver reads gossip as often.
+/// The interval at which the simulation checks timers. The real driver reads gossip at the same rate.
 const POLL: Duration = Duration::from_millis(50);
 
-/// When a helper says that the suspect is silent (`control.rs`), and how often a probe asks again.
+/// How long the helper of an indirect probe waits before it reports the suspect as silent (as in `control.rs`). `ASK_AGAIN` is the retry
+/// interval of a probe.
 const NACK_AFTER: Duration = Duration::from_millis(400);
 const HELP_FOR: Duration = Duration::from_secs(1);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// How long things go wrong, and how long there is to heal: a verdict that was put off, and a member held down for flapping.
+/// How long faults are injected. `HEALING` is the time allowed for recovery afterwards, which covers a postponed death verdict and a member
+/// held down for flapping.
 const TROUBLE: Duration = Duration::from_secs(12);
 const HEALING: Duration = Duration::from_secs(25);
 
@@ -49,7 +54,7 @@ type NodeNo = usize;
 
 #[derive(Debug, Clone)]
 enum Packet {
-    /// Counts and states of all lives that the sender knows.
+    /// The heartbeat count and state of every node generation that the sender knows.
     Gossip(BTreeMap<Life, (u64, MemberState)>),
     Ask {
         probe: u64,
@@ -71,14 +76,15 @@ enum Packet {
     },
 }
 
-/// A question to a node that is asked again until there is an answer.
+/// A probe of a node, which is resent until it is answered.
 #[derive(Debug, Clone)]
 struct Asking {
     suspect: Life,
     of: NodeNo,
     began: Time,
     until: Time,
-    /// Who wants to know, if it is not ourselves, and whether they were told that there is no answer so far.
+    /// For an indirect probe: the node that requested it, and whether that node was already told that there is no answer yet. `None` for a
+    /// node's own probe.
     behalf_of: Option<(NodeNo, bool)>,
 }
 
@@ -88,7 +94,7 @@ struct Known {
     state: MemberState,
     raised_at: Time,
     raised: u32,
-    /// Since the last report.
+    /// Whether a new heartbeat has arrived since the last report to the membership view.
     heard: bool,
     changed: bool,
 }
@@ -103,16 +109,16 @@ struct Process {
     count: u64,
     gossips_at: Time,
     asking: BTreeMap<u64, Asking>,
-    /// When something could last pass both ways, for each peer that we have a connection to.
+    /// For each connected peer: its generation, and when packets could last pass in both directions.
     connected: BTreeMap<NodeNo, (Life, Time)>,
     asleep_until: Time,
     awake_since: Time,
     shown: Members,
     steps: Steps,
     folded: Members,
-    /// When a sign of each life came in last.
+    /// When each node generation last gave a sign of life.
     signs: BTreeMap<Life, Time>,
-    /// The lives that suspicion declared dead.
+    /// The node generations that this process's suspicion machine has declared dead.
     judged: BTreeSet<Life>,
     suspected: BTreeMap<NodeId, u32>,
     arrivals: BTreeMap<NodeId, u32>,
@@ -125,12 +131,12 @@ struct World {
     now: Time,
     processes: Vec<Option<Process>>,
     generations: Vec<u64>,
-    /// What is on its way, by when it arrives.
+    /// The packets in flight, ordered by arrival time.
     in_flight: BTreeMap<(Time, u64), (NodeNo, NodeNo, Packet)>,
     packets_sent: u64,
     loss: f64,
     cuts: BTreeMap<(NodeNo, NodeNo), Time>,
-    /// Until when each node was last paused, cut off, or not running: a verdict about it, or by it, may have its cause there.
+    /// Until when each node was last paused, cut off or down. Such a disturbance can excuse a death verdict about that node or by it.
     disturbed: Vec<Time>,
     deaths: u64,
     false_suspicions: u64,
@@ -413,7 +419,8 @@ impl World {
         }
     }
 
-    /// A connection is there while something can pass both ways, and breaks some time after.
+    /// Updates a node's simulated connections. A connection exists while packets can pass both ways, and breaks some time after they no
+    /// longer can.
     fn look_at_connections(&mut self, no: NodeNo) {
         for peer in (0..self.processes.len()).filter(|peer| *peer != no) {
             let passes = self.is_awake(peer) && !self.is_cut(no, peer) && !self.is_cut(peer, no);
@@ -530,7 +537,7 @@ impl World {
         }
     }
 
-    /// What must hold of every verdict.
+    /// Records that node `no` has declared `dead` dead, and checks the invariants of such a verdict.
     fn judge(&mut self, no: NodeNo, dead: &Life) {
         let (seed, now, other) = (self.seed, self.now, number(&dead.node));
         self.deaths += 1;
@@ -556,7 +563,7 @@ impl World {
         );
     }
 
-    /// What must hold of what is shown.
+    /// Updates the member list that node `no` reports, and checks that each change is legal.
     fn show(&mut self, no: NodeNo) {
         let seed = self.seed;
         let process = self.process(no);
@@ -600,7 +607,7 @@ impl World {
         self.disturbed[no] = self.disturbed[no].max(until);
     }
 
-    /// Lets one thing go wrong.
+    /// Injects one random fault.
     fn trouble(&mut self) {
         let (now, nodes) = (self.now, self.processes.len());
         let no = self.random.random_range(0..nodes);
@@ -638,7 +645,7 @@ impl World {
         }
     }
 
-    /// The node says that it leaves, and ends; whom its goodbye reaches is chance.
+    /// Makes a node announce that it is leaving, and stops it. Its goodbye reaches a random subset of the others.
     fn leave(&mut self, no: NodeNo) {
         self.process(no).state = MemberState::Leaving;
         self.gossip(no);
@@ -692,7 +699,7 @@ impl World {
         processes.all(|process| (0..self.processes.len()).all(|no| sees(process, no)))
     }
 
-    /// All is well again, and nobody has heard of it more often than need be.
+    /// Checks at the end of a run that all views are correct again, and that no node was suspected more often than flap damping allows.
     fn check_the_end(&self) {
         let seed = self.seed;
         for process in self.processes.iter().flatten() {
@@ -758,7 +765,7 @@ fn whatever_goes_wrong_no_verdict_is_wrong_and_all_heals() {
     assert!(wanted.is_some() || (deaths > count && false_suspicions > count));
 }
 
-/// A crash in an otherwise quiet cluster is known everywhere within what the profile promises.
+/// All nodes detect a crash in an otherwise healthy cluster within the time that the profile promises.
 #[test]
 fn a_crash_is_known_to_all_within_four_seconds() {
     let mut longest = Duration::ZERO;
@@ -792,7 +799,8 @@ fn a_crash_is_known_to_all_within_four_seconds() {
     println!("known to all within {longest:?}");
 }
 
-/// The verdict on a life falls at the first word of the gossip that brings the next one.
+/// A node's old generation is declared dead while the gossip that announces its new generation is being processed. The verdict must apply
+/// only to the old one.
 #[test]
 fn a_verdict_that_comes_with_the_next_life_is_about_the_one_before() {
     let mut world = (0..).map(World::new).find(|world| world.processes.len() > 2).unwrap();

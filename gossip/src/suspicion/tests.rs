@@ -1,4 +1,4 @@
-//! A peer's fate under silence, late answers, and a node that is itself late.
+//! Tests when a peer is declared dead: with silence, with late answers, and when the local node is itself running late.
 
 use proptest::prelude::*;
 
@@ -9,12 +9,12 @@ const TIMEOUTS: Timeouts = Timeouts {
     confirm: Duration::from_secs(2),
 };
 
-/// The machine with its clock, and all that it ever said.
+/// The suspicion state machine under test, with its clock and every effect that it has emitted.
 struct World {
     suspicion: Suspicion,
     now: Time,
     said: Vec<(Time, Effect)>,
-    /// What helpers do that are asked; without a word from them our health suffers.
+    /// Whether the helpers of an indirect probe answer with a nack. If they stay silent, the node's local health score worsens.
     helpers_nack: bool,
 }
 
@@ -83,7 +83,7 @@ impl World {
         }
     }
 
-    /// Lets time pass without anybody being awake.
+    /// Advances time without waking the state machine, as if the process were paused.
     fn sleep_through(&mut self, duration: Duration) {
         self.now += duration;
     }
@@ -125,7 +125,8 @@ fn a_doubt_is_probed_directly_then_through_others_and_then_a_verdict() {
     assert_eq!(world.deaths().len(), 1);
 }
 
-/// When a peer whose port is closed dies, if its two helpers and others say this 100 ms later.
+/// Returns when a peer whose port is closed is declared dead, if ever. `said` holds the inputs from its two helpers and other nodes, which
+/// arrive 100 ms after the port is found closed.
 fn death_behind_a_closed_port(peers: usize, said: Vec<Input>) -> Option<Time> {
     let mut world = World::new(peers);
     world.helpers_nack = false;
@@ -593,9 +594,9 @@ fn a_helper_that_starts_again_is_not_blamed_for_its_former_silence() {
 enum Happening {
     Doubt(usize),
     Sign(usize, Sign),
-    /// The node's next life is here.
+    /// The peer restarts with a new generation.
     Restart(usize),
-    /// Something is said of the life before.
+    /// An input about the peer's previous generation.
     OfFormer(usize, Word),
     Pass(u64),
     Sleep(u64),
@@ -632,7 +633,8 @@ fn happening() -> impl Strategy<Value = Happening> {
 }
 
 proptest! {
-    /// The invariants of the file's header, over arbitrary histories; and what is doubted and never answers is dead in the end.
+    /// Checks the invariants in the top comment of `suspicion.rs` over arbitrary histories. Also checks that a doubted peer that never
+    /// answers is eventually declared dead.
     #[test]
     fn no_verdict_without_a_whole_round_of_silence(happenings in prop::collection::vec(happening(), 1..60)) {
         let mut world = World::new(4);

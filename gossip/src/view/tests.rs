@@ -1,4 +1,4 @@
-//! Who is a member, through restarts, deaths, goodbyes and late news.
+//! Tests of the membership view across restarts, deaths, graceful leaves and delayed gossip.
 
 use proptest::prelude::*;
 
@@ -418,7 +418,7 @@ fn input() -> impl Strategy<Value = Input> {
     })
 }
 
-/// What is shown of every life but one.
+/// Returns the members that the view shows, except for `life`.
 fn shown_beside(view: &View, life: &Life) -> Vec<Member> {
     let members = members(view);
     members
@@ -429,9 +429,9 @@ fn shown_beside(view: &View, life: &Life) -> Vec<Member> {
 }
 
 proptest! {
-    /// Whatever happens: generations only rise while a node is remembered, and every life that arrives is told gone exactly once
-    /// before it, or a newer one, arrives again. One life of a node is watched at a time, doubts and signs are about that one, and a
-    /// verdict changes nothing for any life but the one that it names.
+    /// Checks these invariants for any inputs. A node's generation only rises while the node is remembered. Every generation that arrives
+    /// is reported gone exactly once before it, or a newer one, arrives again. One generation of a node is watched at a time, and doubts
+    /// and signs of life refer to that one. A death verdict affects only the generation that it names.
     #[test]
     fn lives_arrive_and_go_in_turn(inputs in prop::collection::vec(input(), 0..80)) {
         let mut view = view();

@@ -1,4 +1,4 @@
-//! Nodes whose advertised address is a guess or a mistake, owners that turn a peer away, and the examination of `rookery doctor`.
+//! Tests of nodes whose advertised address is guessed or wrong, of applications that refuse a peer, and of the checks of `rookery doctor`.
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;

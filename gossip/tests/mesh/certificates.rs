@@ -1,5 +1,5 @@
-//! Nodes with certificates of an operator's authority: who gets in, who does not and what is said about it, and what happens when the
-//! files change.
+//! Tests of nodes with certificates from an operator's certificate authority: which are admitted, how refusals are reported, and what
+//! happens when the certificate files change.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::harness::{Node, NodeOptions, ONE, eventually, log, number, secret};
 
-/// An operator's authority.
+/// An operator's certificate authority.
 struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -36,14 +36,14 @@ impl Authority {
         }
     }
 
-    /// What a node of this name would be given; tests spoil it.
+    /// Returns valid certificate parameters for a node with this DNS name. Tests modify them to get invalid certificates.
     fn request(dns_name: &str) -> CertificateParams {
         let mut params = CertificateParams::new(vec![dns_name.to_owned()]).unwrap();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params
     }
 
-    /// Writes what a node needs into a directory.
+    /// Issues a certificate, and writes the certificate files that a node needs into `directory`.
     fn issue(&self, request: CertificateParams, directory: &Path) -> CertificateFiles {
         self.issue_believing(&[self], request, directory)
     }
@@ -69,7 +69,8 @@ impl Authority {
     }
 }
 
-/// The fingerprints of authorities differ from run to run, so tests in this process do not find each other's lines.
+/// Returns node options with these certificates and seeds. Each authority has a random fingerprint, so tests in the same process do not
+/// match each other's log lines.
 fn options(files: &CertificateFiles, seeds: Vec<String>) -> NodeOptions {
     NodeOptions {
         certificates: Some(files.clone()),

@@ -1,4 +1,4 @@
-//! Finding each other by DNS, against a DNS server that the test runs.
+//! Tests of node discovery by DNS, against a DNS server that the test runs.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Groups: who is in them, what is told to them, and how many a node may be in.
+//! Tests of groups: their membership, broadcasts to them, and the limit on groups per node.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ fn nodes_of(node: &Node, group: &str) -> BTreeSet<String> {
     node.cluster.nodes(group).iter().map(ToString::to_string).collect()
 }
 
-/// What a node received of a group, by sender.
+/// Returns the numbers that a node received as broadcasts to `group`, by sender.
 fn received(node: &Node, group: &str) -> BTreeMap<String, Vec<u64>> {
     let mut received: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for (from, name, bytes) in node.inbox.broadcasts() {
@@ -127,7 +127,7 @@ async fn more_groups_than_a_node_may_be_in_are_refused() {
     assert!(node.cluster.join("9").is_ok());
 }
 
-/// Two hundred groups a second are joined and left among five nodes, each for a second, and one of seven stays.
+/// Five nodes together join 200 groups a second, and leave each after a second. One group in seven is not left.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn churn_leaves_nothing_behind_and_loses_nothing() {
     let nodes = Node::cluster(5, NodeOptions::default()).await;

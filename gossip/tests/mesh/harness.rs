@@ -1,4 +1,4 @@
-//! Nodes of a mesh for tests, what they received, and what they logged.
+//! The harness of the mesh tests: starts nodes, and records what they receive and log.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -33,7 +33,7 @@ pub(crate) fn secret(byte: u8) -> Secret {
     Secret::new([byte; 32]).unwrap()
 }
 
-/// Waits until something is so; fails after 15 s.
+/// Waits until `condition` is true. Fails the test after 15 s.
 #[track_caller]
 pub(crate) fn eventually(condition: impl FnMut() -> bool) -> impl Future<Output = ()> {
     eventually_for(Duration::from_secs(15), condition)
@@ -51,12 +51,12 @@ pub(crate) fn eventually_for(bound: Duration, mut condition: impl FnMut() -> boo
     }
 }
 
-/// Everything that was logged in this process, and nothing of it on the terminal.
+/// Captures this process's log output in memory instead of printing it.
 #[derive(Clone, Default)]
 pub(crate) struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Log {
-    /// How many lines contain this text, followed by nothing that would lengthen its last word.
+    /// Counts the log lines that contain `text` not directly followed by a letter or digit.
     pub(crate) fn count(&self, text: &str) -> usize {
         let log = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
         let ends = |rest: &str| !rest.starts_with(|c: char| c.is_ascii_alphanumeric());
@@ -90,7 +90,7 @@ pub(crate) fn log() -> Log {
     .clone()
 }
 
-/// Keeps what a node is handed.
+/// Records everything that the mesh delivers to a test node.
 #[derive(Default)]
 pub(crate) struct Inbox {
     name: String,
@@ -119,7 +119,7 @@ impl Inbox {
         self.events.lock().unwrap().iter().map(|(_, event)| *event).collect()
     }
 
-    /// How often each channel heard that something may be lost.
+    /// Counts the `LinkEvent::Lost` events (messages may have been lost) of each channel.
     pub(crate) fn lost(&self) -> BTreeMap<Channel, u64> {
         let mut lost = BTreeMap::new();
         for event in self.events() {
@@ -192,7 +192,7 @@ pub(crate) struct NodeOptions {
     pub(crate) advertise: Option<String>,
     pub(crate) is_guess: bool,
     pub(crate) stays_joining: bool,
-    /// Nodes that its owner does not admit.
+    /// The names of the peers that the application on this node refuses to admit.
     pub(crate) unwanted: Arc<Mutex<Vec<&'static str>>>,
     pub(crate) queue_bytes: usize,
     pub(crate) groups_max: usize,
@@ -260,7 +260,7 @@ pub(crate) struct Node {
     pub(crate) cluster: Cluster,
     pub(crate) inbox: Arc<Inbox>,
     shutdown: CancellationToken,
-    /// A runtime of its own, for a node that is to be killed.
+    /// The node's own tokio runtime, if the test needs to kill the node.
     runtime: Option<Runtime>,
 }
 
@@ -308,7 +308,7 @@ impl Node {
         node
     }
 
-    /// Stops a node that was started apart as a crash would, without a word to anybody. Returns its port.
+    /// Kills a node that was started with `start_apart`, without notifying its peers, like a crash. Returns its port.
     pub(crate) fn kill(mut self) -> u16 {
         let port = self.cluster.local().addr.rsplit_once(':').unwrap().1.parse().unwrap();
         self.runtime
@@ -320,7 +320,7 @@ impl Node {
         port
     }
 
-    /// Holds up everything that a node which was started apart does, as a stopped process would be.
+    /// Blocks all work of a node that was started with `start_apart` for `duration`, as if its process were stopped.
     pub(crate) fn pause(&self, duration: Duration) {
         let runtime = self
             .runtime
@@ -375,7 +375,7 @@ impl Node {
         self.cluster.members().borrow().get(&name.parse().unwrap()).cloned()
     }
 
-    /// Whether folding the stream up to now gives the members that are shown.
+    /// Returns whether applying all changes so far gives the node's current member list.
     pub(crate) fn agrees(&self, changes: &mut Changes) -> bool {
         while changes.try_next().is_some() {}
         let shown = self.cluster.members().borrow().clone();
@@ -405,7 +405,7 @@ impl Drop for Node {
     }
 }
 
-/// A killed node's socket may take a moment to go.
+/// Binds a UDP port on loopback. Retries, because a killed node's socket may take a moment to close.
 async fn bind(port: u16) -> UdpSocket {
     let addr = SocketAddr::from(([127, 0, 0, 1], port));
     let start = Instant::now();

@@ -1,5 +1,5 @@
-//! Peers that hold the cluster's secret and mean harm, and crowds that hold nothing: what they can cost a node is bounded and counted,
-//! and its other peers do not notice.
+//! Tests with malicious peers that know the cluster's secret, and with floods of clients that do not. Their cost to a node is bounded and
+//! counted, and its other peers are unaffected.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -21,12 +21,13 @@ use crate::refusals::Gullible;
 const CONTROL: &str = "rookery-control/2";
 const DATA: &str = "rookery-data/2";
 
-/// First bytes of streams and datagrams, as a node writes them.
+/// The first byte of a gossip message, as a node writes it. `TAG_REQUEST` and `TAG_CHANNEL` are the first bytes of request and channel
+/// streams.
 const TAG_GOSSIP: u8 = 2;
 const TAG_REQUEST: u8 = 3;
 const TAG_CHANNEL: u8 = 6;
 
-/// Somebody who has the secret and a QUIC library, and follows no rule beyond.
+/// A hostile peer that knows the cluster's secret and speaks QUIC, but follows no other rule of the protocol.
 struct Holder {
     endpoint: Endpoint,
     secret: Secret,
@@ -35,7 +36,7 @@ struct Holder {
 }
 
 impl Holder {
-    /// Says that it is this life of this node, reachable where it listens.
+    /// Creates a hostile peer that claims this node name and generation, and advertises the address on which it listens.
     fn new(secret: &Secret, node: &str, generation: u64) -> Self {
         Self::at("127.0.0.1".parse().unwrap(), secret, node, generation)
     }
@@ -71,7 +72,7 @@ impl Holder {
         holder
     }
 
-    /// Answers handshakes, and never says welcome.
+    /// Makes this peer accept QUIC handshakes. It never sends the welcome message that should follow.
     fn listen(&mut self) {
         let mut tls = rustls::ServerConfig::builder_with_provider(Arc::new(rookery_gossip::crypto_provider()))
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -116,7 +117,7 @@ impl Holder {
         Ok(connection)
     }
 
-    /// Connects and waits until it is in.
+    /// Connects to the node and waits until the node has admitted this peer.
     async fn enter(&self, to: &Node, protocol: &str) -> Connection {
         self.enter_with(to, protocol, patient()).await
     }
@@ -142,7 +143,7 @@ fn greeting(you_at: SocketAddr) -> Vec<u8> {
     [&b"\x81\xa4Join\x82\xa6you_at"[..], &you_at, b"\xa8is_guess\xc2"].concat()
 }
 
-/// Keeps its connections alive, as a peer does.
+/// Returns a QUIC transport configuration with keep-alives, as a real peer has.
 fn patient() -> TransportConfig {
     let mut transport = TransportConfig::default();
     transport.keep_alive_interval(Some(Duration::from_secs(1)));
@@ -158,8 +159,8 @@ async fn two_nodes(secret_byte: u8) -> (Node, Node, Secret) {
     (nodes.next().unwrap(), nodes.next().unwrap(), secret(secret_byte))
 }
 
-/// Gossip, requests and messages between the two still get through, and neither has taken the other for dead. (On a starved machine one
-/// may be suspected for a moment.)
+/// Asserts that gossip, requests and messages still pass between the two nodes, and that neither has declared the other dead. (On an
+/// overloaded machine one may be suspected briefly.)
 async fn unharmed(n0: &Node, n1: &Node, mark: &str) {
     n1.cluster.set_fact("mark", mark).unwrap();
     eventually(|| {
@@ -431,7 +432,8 @@ async fn a_peer_that_stops_reading_costs_its_queue_and_delays_nobody() {
     unharmed(&n0, &n1, "beside a stuck peer").await;
 }
 
-/// Passes what comes on to the node, and never brings an answer: to the node, somebody who begins handshakes and goes away.
+/// Starts a UDP relay that forwards datagrams to `to` and drops the replies, and returns its address. The node sees clients that begin
+/// handshakes and vanish.
 fn one_way(to: SocketAddr) -> SocketAddr {
     let (front, back) = (
         UdpSocket::bind("127.0.0.1:0").unwrap(),

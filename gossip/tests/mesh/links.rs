@@ -1,4 +1,4 @@
-//! Messages, requests and the connections under them.
+//! Tests of messages and requests between nodes, and of the connections that carry them.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Who is here: arriving, leaving, dying, coming back.
+//! Tests of cluster membership: nodes that join, leave, die and come back.
 
 use std::time::{Duration, Instant};
 
@@ -268,7 +268,7 @@ async fn the_changes_of_a_member_come_each_once_and_in_order() {
     assert!(!watcher.cluster.is_isolated());
 }
 
-/// Two nodes, and one that can be paused, which has a data link to the first.
+/// Starts two nodes, and a third that can be paused and has a data link to the first.
 async fn with_sleeper(profile: Profile) -> (Vec<Node>, Node) {
     let options = NodeOptions {
         profile,

@@ -1,4 +1,4 @@
-//! Who does not get in, and what is said about it.
+//! Tests which peers a node refuses, and how the refusals are reported.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex};
@@ -93,8 +93,8 @@ async fn secrets_are_rotated_node_by_node() {
     eventually(|| only_new.inbox.count(ONE) == 1 && both.inbox.count(ONE) == 1).await;
 }
 
-/// Every mixture that a rolling change can bring about, and the two that it must not: whoever dials, the two ends meet exactly when they
-/// share a secret.
+/// Tries every combination of secrets that a rolling change of the secret can produce, and the two that it must not. Whichever node dials,
+/// they connect if and only if they share a secret.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_nodes_meet_when_they_share_a_secret_whatever_else_they_hold_and_whoever_dials() {
     let (old, new) = (secret(0x23), secret(0x24));
@@ -139,7 +139,7 @@ async fn two_nodes_meet_when_they_share_a_secret_whatever_else_they_hold_and_who
     }
 }
 
-/// Believes everybody.
+/// A certificate verifier that accepts every certificate.
 #[derive(Debug)]
 pub(crate) struct Gullible(pub(crate) Arc<CryptoProvider>);
 
@@ -178,7 +178,7 @@ impl ServerCertVerifier for Gullible {
     }
 }
 
-/// A QUIC client that is no node of ours: it believes our certificate and shows its own, or none.
+/// A QUIC client that is not a node of the cluster. It trusts the node's certificate, and presents its own or none.
 struct Stranger {
     endpoint: quinn::Endpoint,
     config: quinn::ClientConfig,
@@ -209,7 +209,7 @@ impl Stranger {
         }
     }
 
-    /// Connects, tries to talk, and says how it ended. The dial itself may well succeed.
+    /// Connects, tries to communicate, and returns how the connection ended. The connection attempt itself may succeed.
     async fn visit(&self, addr: SocketAddr, server_name: &str) -> String {
         let connecting = self
             .endpoint
@@ -299,7 +299,7 @@ async fn plaintext_gets_no_answer() {
     assert_eq!(node.members(), ["n0"]);
 }
 
-/// Passes datagrams on between whoever comes first and `to`, and keeps a copy of each.
+/// Starts a UDP relay between the first sender and `to`, and returns its address. Copies every datagram into `seen`.
 fn relay(to: SocketAddr, seen: Arc<Mutex<Vec<u8>>>) -> SocketAddr {
     let front = tokio::net::UdpSocket::from_std(nonblocking());
     let back = tokio::net::UdpSocket::from_std(nonblocking());

@@ -1,6 +1,6 @@
-//! The system's random numbers, replaced by seeded ones on the thread that runs a simulation. Hash maps, tokio's `select!`, gossip's
-//! choice of peers, keys and certificates all draw from the system, through libc's `getrandom` or through the system call; with both
-//! replaced, a seed is a trace. Other threads get true random numbers.
+//! Replaces the system's random numbers with seeded ones on the thread that runs a simulation. Hash maps, tokio's `select!`, gossip's
+//! choice of peers, keys and certificates all use either libc's `getrandom` or the system call. With both replaced, the seed determines the
+//! whole run. Other threads get true random numbers.
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
@@ -12,14 +12,14 @@ const SYS_GETRANDOM: c_long = 318;
 #[cfg(target_arch = "aarch64")]
 const SYS_GETRANDOM: c_long = 278;
 
-/// "The next definition after this one", for `dlsym`.
+/// The `dlsym` handle that looks up the next definition of a symbol after the one in this binary.
 const RTLD_NEXT: *mut c_void = -1isize as *mut c_void;
 
 thread_local! {
     static SEEDED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// From now on this thread draws everything from `seed`.
+/// Makes all further random numbers of this thread derive from `seed`.
 pub(crate) fn seed_this_thread(seed: u64) {
     SEEDED.set(Some(seed));
 }
@@ -53,7 +53,7 @@ unsafe fn fill(buffer: *mut u8, len: usize) -> bool {
     true
 }
 
-/// Takes the place of libc's.
+/// Overrides libc's `getrandom`, so that a seeded thread gets seeded bytes.
 ///
 /// # Safety
 /// As for getrandom(2).
@@ -97,7 +97,7 @@ fn real_syscall() -> Syscall {
     unsafe { std::mem::transmute::<*mut c_void, Syscall>(real) }
 }
 
-/// Takes the place of libc's, because some crates go around `getrandom`.
+/// Overrides libc's `syscall`, because some crates make the system call directly instead of calling `getrandom`.
 ///
 /// # Safety
 /// As for syscall(2).

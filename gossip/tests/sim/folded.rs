@@ -1,4 +1,5 @@
-//! What a subscriber to the changes of members was told, folded by rules of its own: not by `Members::apply`, which is under test.
+//! Rebuilds the member list from the changes that a subscriber received. It has its own rules, independent of `Members::apply`, which is
+//! under test.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ pub(crate) struct FoldedChanges {
 struct About {
     generation: u64,
     addr: String,
-    /// The last word about its life has been said.
+    /// Whether the departure of this generation of the node has been reported.
     is_over: bool,
     state: MemberState,
     facts: Arc<BTreeMap<String, String>>,
@@ -22,7 +23,7 @@ struct About {
 }
 
 impl FoldedChanges {
-    /// Takes the next change. Says what is wrong with it, if it does not follow from what was told before or tells nothing new.
+    /// Applies the next change. Returns an error if it is inconsistent with earlier changes, or changes nothing.
     pub(crate) fn take(&mut self, change: &Change) -> Result<(), String> {
         let Change { peer, kind } = change;
         let about = self.by_node.get_mut(&peer.node);
@@ -103,7 +104,7 @@ impl FoldedChanges {
         Ok(())
     }
 
-    /// What was told must be what is shown. Says where it is not.
+    /// Checks that the member list rebuilt from the changes equals `members`. The error describes the difference.
     pub(crate) fn compare(&self, members: &Members) -> Result<(), String> {
         let told = |member: &Member| {
             self.by_node.get(&member.peer.node).is_some_and(|about| {

@@ -1,5 +1,5 @@
-//! What the nodes log. Always that a probe was answered and that a member is dead, in the order in which it happened; and all the rest, each line with the network's
-//! time and the node's name, when a single seed is looked at.
+//! Captures the logs of simulated nodes. Answered probes and death verdicts are always recorded, in order. When a single seed is run, all
+//! other lines are printed too, each with the network time and the node's name.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -19,7 +19,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 #[derive(Clone, Copy)]
 struct Running {
     node: usize,
-    /// A moment of the node's clock, and the network's time at it.
+    /// An instant on the node's clock. `began_at_network` is the same moment in network time.
     began_at: Instant,
     began_at_network: Duration,
 }
@@ -29,7 +29,7 @@ thread_local! {
     static FINDINGS: RefCell<Vec<Finding>> = const { RefCell::new(Vec::new()) };
 }
 
-/// From now on it is this node that logs.
+/// Attributes this thread's further log lines to `node`.
 pub(crate) fn running(node: usize, began_at: Instant, began_at_network: Duration) {
     RUNNING.set(Some(Running {
         node,
@@ -50,7 +50,7 @@ pub(crate) struct Finding {
     pub(crate) at: Duration,
     pub(crate) observer: usize,
     pub(crate) node: String,
-    /// Which of its lives.
+    /// The generation of the probed node.
     pub(crate) generation: u64,
     pub(crate) kind: FindingKind,
 }
@@ -64,12 +64,12 @@ pub(crate) enum FindingKind {
     Other,
 }
 
-/// What was found out since the last time, in that order.
+/// Takes the probe results that were logged since the last call, in order.
 pub(crate) fn findings() -> Vec<Finding> {
     FINDINGS.take()
 }
 
-/// The target of the events about probes and verdicts.
+/// The log target of the events about probes and death verdicts.
 const VERDICTS: &str = "rookery_gossip::cluster::task";
 
 struct Findings;
@@ -121,8 +121,8 @@ impl FormatTime for NetworkTime {
     }
 }
 
-/// Takes down answers and verdicts; and logs to the terminal, as much as `RUST_LOG` asks for or else what happens to members, if that is
-/// wanted. The first call of a process counts.
+/// Starts recording probe answers and death verdicts. With `to_the_terminal`, also prints the log, filtered by `RUST_LOG` or by default to
+/// membership events. Only the first call in a process has an effect.
 pub(crate) fn begin(to_the_terminal: bool) {
     static BEGUN: std::sync::Once = std::sync::Once::new();
     BEGUN.call_once(|| subscribe(to_the_terminal));

@@ -1,13 +1,13 @@
-//! The mesh in virtual time: real `Cluster`s with real QUIC over a network in memory (`rookery_gossip::sim`), under whatever a seed makes
-//! go wrong. Each seed runs in a process of its own, in which everything that is drawn at random comes from the seed, so that a seed
-//! is a trace: it can be run again, step by step, with more logging.
+//! Simulates the mesh in virtual time: real `Cluster`s with real QUIC over an in-memory network (`rookery_gossip::sim`), with faults chosen
+//! by a seed. Each seed runs in its own process, where all randomness comes from the seed. So a run can be repeated exactly, with more
+//! logging.
 //!
 //! | | |
 //! | --- | --- |
 //! | `ROOKERY_SEED=17 cargo test -p rookery-gossip --test sim` | runs one seed and shows its plan and what the nodes log (`RUST_LOG`) |
 //! | `ROOKERY_SIM_SEEDS=2000 cargo test -p rookery-gossip --test sim` | runs that many, as `scripts/test sim` does |
 //!
-//! `plan.rs` says what goes wrong, `promises.rs` what must hold all the while, and `world.rs` what must hold in the end.
+//! `plan.rs` generates the faults, `promises.rs` checks the invariants at every step, and `world.rs` checks the final state.
 
 mod entropy;
 mod folded;
@@ -26,17 +26,17 @@ use std::time::Duration;
 use plan::Plan;
 use world::World;
 
-/// How many seeds run when nobody says; a few, because these run beside all other tests.
+/// The default number of seeds. It is small, because they run together with all other tests.
 const SEEDS: u64 = 30;
 
-/// So many failures are enough to look at.
+/// The run stops after this many seeds have failed.
 const FAILURES_MAX: usize = 5;
 
-/// The test by which a seed runs in a process of its own, and the variable that says which one.
+/// The name of the test that runs one seed in a child process. `CHILD_SEED` is the environment variable that passes the seed.
 const CHILD: &str = "a_run_keeps_every_promise";
 const CHILD_SEED: &str = "ROOKERY_SIM_CHILD";
 
-/// Before the line that a run which kept its promises ends with.
+/// The prefix of the final line that a run prints if all invariants held.
 const KEPT: &str = "kept: ";
 
 fn variable(name: &str) -> Option<u64> {
@@ -47,7 +47,7 @@ fn variable(name: &str) -> Option<u64> {
     )
 }
 
-/// Runs a seed in a process of its own. Returns what it printed: the line about what it did, or all of it when a promise was broken.
+/// Runs a seed in a child process. Returns its summary line, or its whole output as the error if an invariant was violated.
 fn run_apart(seed: u64) -> Result<String, String> {
     let output = Command::new(std::env::current_exe().unwrap())
         .args([CHILD, "--exact", "--nocapture", "--test-threads=1"])
@@ -63,7 +63,7 @@ fn run_apart(seed: u64) -> Result<String, String> {
     }
 }
 
-/// Runs one seed for somebody who looks on.
+/// Runs one seed, and prints its plan and the nodes' logs.
 fn run_and_show(seed: u64) {
     print!("{}", Plan::draw(seed));
     let status = Command::new(std::env::current_exe().unwrap())
@@ -77,7 +77,7 @@ fn run_and_show(seed: u64) {
     assert!(status.success(), "seed {seed} breaks a promise");
 }
 
-/// What it runs in this process is the one seed that it is told, or the first one.
+/// Runs one seed in this process: the one in the `CHILD_SEED` variable, or seed 0.
 #[test]
 fn a_run_keeps_every_promise() {
     let seed = variable(CHILD_SEED).unwrap_or(0);
@@ -138,7 +138,7 @@ fn every_seed_keeps_every_promise() {
     );
 }
 
-/// What all runs did together.
+/// Summarizes the figures of all successful runs.
 fn summary(kept: &[String], took: Duration) -> String {
     let mut lines = Vec::new();
     for line in kept {

@@ -1,5 +1,4 @@
-//! One simulated node: a real `Cluster` in a runtime of its own, with a clock of its own, so that it can stand still and be dropped as a
-//! process can.
+//! One simulated node: a real `Cluster` with its own runtime and clock, so that it can be paused and killed like a process.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -23,10 +22,10 @@ use crate::plan::{GROUPS, Plan};
 
 pub(crate) const CHANNEL: Channel = Channel::new(0);
 
-/// How long an answer is waited for.
+/// The timeout of a request to another node.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// What a node was told by the mesh.
+/// Records the messages and events that the mesh delivers to a node.
 #[derive(Default)]
 pub(crate) struct Inbox {
     heard: Mutex<Vec<Heard>>,
@@ -37,11 +36,11 @@ pub(crate) enum Heard {
     Link(Peer, LinkEvent),
     Message(Peer, u64),
     Request(Peer, Bytes),
-    /// What a request was, and what came back.
+    /// A request that this node sent, and its result.
     Answer(Bytes, Result<Bytes, RequestError>),
 }
 
-/// What a request says: long enough that a byte too many or too few shows.
+/// Returns the payload of request `number`. It is long enough to reveal an extra or missing byte.
 pub(crate) fn question(number: u64) -> Bytes {
     number.to_le_bytes().repeat(4).into()
 }
@@ -74,7 +73,7 @@ impl Inbound for Inbox {
     }
 }
 
-/// One life of a node.
+/// One run (generation) of a simulated node's process.
 pub(crate) struct Life {
     node: usize,
     pub(crate) generation: u64,
@@ -82,17 +81,17 @@ pub(crate) struct Life {
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) members: tokio::sync::watch::Receiver<Arc<Members>>,
     changes: Changes,
-    /// What it says about itself.
+    /// The state that the node advertises for itself.
     pub(crate) state: MemberState,
     pub(crate) facts: BTreeMap<String, String>,
     pub(crate) groups: BTreeMap<&'static str, Vec<Membership>>,
     pub(crate) is_paused: bool,
     leaving: Option<JoinHandle<()>>,
-    /// The network's time up to which it has run.
+    /// The network time up to which this node has run.
     clock: Duration,
     began_at: Instant,
     began_at_network: Duration,
-    /// Dropped last, and with it everything that the node was doing.
+    /// The node's runtime. It is dropped last, which ends all of the node's tasks.
     pub(crate) runtime: Runtime,
 }
 
@@ -100,7 +99,7 @@ pub(crate) fn name(node: usize) -> String {
     format!("n{node:02}")
 }
 
-/// Where a node starts first, and addresses beyond.
+/// Returns the address at which a node first starts. Numbers beyond the node count give spare addresses.
 pub(crate) fn addr(node: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, 1], 7_001 + node as u16))
 }
@@ -169,7 +168,8 @@ impl Life {
         life
     }
 
-    /// Runs everything that is due up to the network's time `until`. A node that stood still finds its clock ahead by as much.
+    /// Runs all of the node's work that is due up to the network time `until`. If the node was paused, its clock first jumps ahead by
+    /// `slept`.
     pub(crate) fn run(&mut self, until: Duration, slept: Duration) {
         log::running(self.node, self.began_at, self.began_at_network);
         let deadline = self.began_at + (until - self.began_at_network);
@@ -182,12 +182,12 @@ impl Life {
         self.clock = until;
     }
 
-    /// The network's time up to which it has run.
+    /// The network time up to which this node has run.
     pub(crate) fn clock(&self) -> Duration {
         self.clock
     }
 
-    /// The changes of members since the last time.
+    /// Takes the membership changes since the last call.
     pub(crate) fn changes(&mut self) -> Vec<Change> {
         std::iter::from_fn(|| self.changes.try_next()).collect()
     }
@@ -230,7 +230,7 @@ impl Life {
         self.leaving = Some(self.runtime.spawn(async move { cluster.leave().await }));
     }
 
-    /// Why its mesh has ended by itself, if it has.
+    /// Returns the fault that shut down this node's mesh, if there was one.
     pub(crate) fn fault(&self) -> Option<Fault> {
         let mut closed = std::pin::pin!(self.cluster.closed());
         self.runtime.block_on(std::future::poll_fn(|context| {

@@ -1,4 +1,5 @@
-//! What goes wrong in one run, and when: drawn from the seed before the run begins, so that the promises can be checked against it.
+//! Generates the faults of one simulation run and their times. The plan is drawn from the seed before the run begins, so that the invariant
+//! checks can refer to it.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use rookery_gossip::sim::Path;
 
 use crate::entropy;
 
-/// Draws from a seed.
+/// A seeded random number generator.
 pub(crate) struct Dice(u64);
 
 impl Dice {
@@ -24,12 +25,12 @@ impl Dice {
         self.below(count) == 0
     }
 
-    /// A number from 0 to 1.
+    /// Draws a random number from 0 to 1.
     pub(crate) fn share(&mut self) -> f64 {
         (entropy::next(&mut self.0) >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// Whole milliseconds in a range.
+    /// Draws a random duration of whole milliseconds, from `from` to `to` inclusive.
     pub(crate) fn ms(&mut self, from: u64, to: u64) -> Duration {
         Duration::from_millis(from + entropy::next(&mut self.0) % (to - from + 1))
     }
@@ -40,41 +41,41 @@ pub(crate) struct Plan {
     pub(crate) seed: u64,
     pub(crate) profile: Profile,
     pub(crate) nodes: usize,
-    /// How many facts and groups each node states before it warns.
+    /// How many facts and groups a node can advertise in gossip before it logs a warning.
     pub(crate) keys_soft: usize,
     /// When each node starts first.
     pub(crate) starts: Vec<Duration>,
     /// Which nodes each node joins through.
     pub(crate) seeds: Vec<Vec<usize>>,
-    /// How all paths are that nothing is wrong with.
+    /// The delay and loss of every network path that has no fault.
     pub(crate) calm: Path,
-    /// In the order of time.
+    /// The scheduled steps, sorted by time.
     pub(crate) steps: Vec<(Duration, Step)>,
-    /// From here on nothing goes wrong any more.
+    /// The time after which there are no more faults.
     pub(crate) healed_at: Duration,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum Step {
-    /// The node stands still, as after SIGSTOP.
+    /// The node is paused, as by SIGSTOP.
     Pause(usize),
     Resume(usize),
-    /// The node is gone without a word.
+    /// The node stops without notifying its peers.
     Crash(usize),
     Leave(usize),
     /// The node starts (again), with a higher generation.
     Start(usize, Place),
-    /// A newer life of the node starts while the present one stands still, which wakes up later.
+    /// A new generation of the node starts while the current one is paused. The old one resumes later.
     Replace(usize, Place),
-    /// The life that was replaced goes on.
+    /// The node's old generation, which `Replace` superseded, resumes.
     ResumeFormer(usize),
-    /// One direction changes.
+    /// Sets the network path from one node to another, in that direction only.
     Path {
         from: usize,
         to: usize,
         path: Path,
     },
-    /// One direction is as all others.
+    /// Resets the network path from one node to another to the fault-free default.
     Reset {
         from: usize,
         to: usize,
@@ -83,17 +84,17 @@ pub(crate) enum Step {
     Drain(usize),
     Join(usize, usize),
     Part(usize, usize),
-    /// A message over the data connection.
+    /// The first node sends a message to the second over the data connection.
     Send(usize, usize),
-    /// A question to another node.
+    /// The first node sends a request to the second.
     Ask(usize, usize),
 }
 
-/// Where a node starts: addresses are handed out anew, as among containers, and then one may have been another node's before.
+/// The address at which a node starts. Addresses are reused, as among containers, so it may have been another node's before.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Place {
     Same,
-    /// One that is free, counted around.
+    /// The free address with this index, modulo the number of free addresses.
     Free(usize),
 }
 
@@ -102,21 +103,21 @@ pub(crate) enum Place {
 enum Fault {
     Pause,
     Stutter,
-    /// A crash, or a node that leaves; it mostly comes back.
+    /// A node crashes or leaves. It usually restarts later.
     Down,
-    /// A newer life takes over somewhere else while the older one only stands still.
+    /// A new generation of a node starts at another address while the old one is only paused.
     Replaced,
-    /// One direction of one pair.
+    /// The path between two nodes is cut or degraded in one direction.
     OneWay,
     Pair,
-    /// The node hears nobody.
+    /// All paths to one node are cut or degraded.
     Deaf,
-    /// Nobody hears the node.
+    /// All paths from one node are cut or degraded.
     Mute,
     Alone,
-    /// Two sides.
+    /// The nodes are split into two sides, and the paths between the sides are cut or degraded.
     Split,
-    /// About half of all directions.
+    /// About half of all one-way paths, chosen at random, are cut or degraded.
     Scattered,
 }
 
@@ -176,7 +177,7 @@ impl fmt::Display for Plan {
 }
 
 impl Plan {
-    /// Draws a run from its seed. Most have few nodes, as most faults of a protocol need few.
+    /// Generates a plan from its seed. Most plans have few nodes, since most protocol bugs need only a few.
     pub(crate) fn draw(seed: u64) -> Self {
         let mut dice = Dice::new(seed ^ 0x726f_6f6b_6572_7921);
         let sizes = [3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 6, 6, 7, 8, 9, 10, 11, 12];
@@ -223,7 +224,7 @@ impl Plan {
         plan
     }
 
-    /// A run of a plan that was written by hand, over paths with nothing wrong.
+    /// Returns a plan with these explicit steps, on a network that has no other faults.
     pub(crate) fn by_hand(nodes: usize, steps: &[(Duration, Step)]) -> Self {
         Self {
             seed: 0,
@@ -238,7 +239,8 @@ impl Plan {
         }
     }
 
-    /// Each run has about half of all kinds of faults: what only shows under one kind, again and again, is otherwise hidden by the rest.
+    /// Adds random faults to the plan. Each run uses only about half of the fault kinds, because the other kinds would hide a bug that
+    /// needs one kind repeated.
     fn draw_faults(&mut self, dice: &mut Dice, from: Duration) {
         let mut kinds: Vec<Fault> = Fault::ALL.into_iter().filter(|_| dice.one_in(2)).collect();
         if kinds.is_empty() {
@@ -309,7 +311,7 @@ impl Plan {
         until
     }
 
-    /// Stands still for a moment, again and again, as a starved process does.
+    /// Adds a series of short pauses of `node`, like those of a CPU-starved process. Returns when the series ends.
     fn stutter(&mut self, dice: &mut Dice, at: Duration, node: usize) -> Duration {
         let mut at = at;
         for _ in 0..3 + dice.below(8) {
@@ -324,7 +326,8 @@ impl Plan {
         at
     }
 
-    /// Node 0 is everybody's seed and always comes back: without it two halves might never hear of each other.
+    /// Adds a crash or graceful leave of `node`, usually followed by a restart. Node 0 is every node's seed and always restarts: without
+    /// it, two halves of the cluster might never find each other.
     fn down(&mut self, dice: &mut Dice, at: Duration, node: usize) -> Duration {
         let leaves = dice.one_in(3);
         self.steps
@@ -374,7 +377,7 @@ impl Plan {
         }
     }
 
-    /// What nodes do meanwhile, so that views have something to agree about.
+    /// Adds ordinary node activity to the plan (facts, drains, groups, requests and messages), so that the views have state to converge on.
     fn draw_work(&mut self, dice: &mut Dice) {
         for _ in 0..2 + dice.below(4 * self.nodes) {
             let at = self.healed_at.mul_f64(dice.share());

@@ -1,4 +1,4 @@
-//! What must hold, checked at every step of a run. A breach ends the run with a panic that says when, where and why.
+//! The invariants that are checked at every step of a simulation run. A violation panics with the time, the node and the reason.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,41 +11,41 @@ use crate::folded::FoldedChanges;
 use crate::log::{Finding, FindingKind};
 use crate::node::{Heard, name};
 
-/// A path that loses more, or takes longer, excuses a verdict.
+/// A path that loses more than this fraction of datagrams, or is slower than `DELAY_MAX`, excuses a false death verdict.
 const LOSS_MAX: f64 = 0.05;
 const DELAY_MAX: Duration = Duration::from_millis(60);
 
-/// A pause that is shorter may go unnoticed.
+/// A node may fail to notice that it was paused for less than this.
 const HICCUP: Duration = Duration::from_millis(160);
 
-/// What the promises need to know of a node at one moment.
+/// The current state of a node, as the invariant checks need it.
 pub(crate) struct Condition<'a> {
-    /// Of the life that runs; none when the node is down or on its way out.
+    /// The generation of the running process. `None` if the node is down or leaving.
     pub(crate) generation: Option<u64>,
     pub(crate) members: Option<&'a Arc<Members>>,
 }
 
-/// What is known from outside about one node.
+/// The simulation's own record of one node: its start, its pauses and its newest generation.
 #[derive(Default)]
 struct Outside {
-    /// When the life that runs now began.
+    /// When the node's current process started.
     began_at: Duration,
-    /// From when until when it stood still, the last ones.
+    /// The start and end of each pause of the node's current process.
     pauses: Vec<(Duration, Duration)>,
     /// The highest generation that was ever started.
     newest: u64,
 }
 
-/// What one life of a node has shown so far.
+/// What one run of a node has reported so far about its peers.
 #[derive(Default)]
 struct Shown {
     members: Arc<Members>,
     folded: FoldedChanges,
-    /// When each life last answered a probe, and when it was last declared dead.
+    /// When each peer, by name and generation, last answered a probe. `declared_dead` holds when it was last declared dead.
     answered: BTreeMap<(String, u64), Duration>,
     declared_dead: BTreeMap<(String, u64), Duration>,
     generations: BTreeMap<NodeId, u64>,
-    /// What was heard of each peer's link, by its generation.
+    /// The state of the data link to each peer, by node and generation, according to the events received.
     links: BTreeMap<(NodeId, u64), Link>,
 }
 
@@ -59,33 +59,33 @@ struct Link {
 pub(crate) struct Counts {
     pub(crate) suspicions: u64,
     pub(crate) verdicts: u64,
-    /// Verdicts on nodes that lived, where something excused it.
+    /// How often a running node was declared dead and an injected fault excused it.
     pub(crate) excused: u64,
-    /// Crashes to which nothing else happened, and which everybody knew of in time.
+    /// Crashes that coincided with no other fault, and that all nodes detected in time.
     pub(crate) known_deaths: u64,
-    /// Answers to probes that were heard.
+    /// The number of probe answers received.
     pub(crate) answers: u64,
     /// Requests that were answered.
     pub(crate) answered: u64,
-    /// Changes of members that were told.
+    /// The number of membership changes reported to subscribers.
     pub(crate) changes: u64,
 }
 
 pub(crate) struct Promises {
-    /// How long silence must last at least before it is a verdict, and what goes before.
+    /// How far back a fault can excuse a death verdict: the minimum silence before a verdict, plus the time leading up to it.
     window: Duration,
-    /// A pause of this length is never taken for death.
+    /// A node that is paused for at most this long must never be declared dead.
     pause_max: Duration,
     confirm: Duration,
     outside: Vec<Outside>,
     shown: Vec<Shown>,
-    /// Who crashed and has not come back, when, and which life it was.
+    /// The nodes that crashed and have not restarted, each with the time of the crash and its generation.
     crashed: BTreeMap<usize, (Duration, u64)>,
-    /// Within what time of a crash everybody knows.
+    /// The time within which all nodes must detect a crash.
     known_within: Duration,
     /// When a node crashed or left last.
     ended_at: Option<Duration>,
-    /// When a direction was last bad.
+    /// When each one-way path was last cut, lossy or slow.
     bad_until: BTreeMap<(usize, usize), Duration>,
     pub(crate) counts: Counts,
 }
@@ -132,7 +132,8 @@ impl Promises {
         self.crashed.values().any(|(at, _)| now >= *at + self.known_within)
     }
 
-    /// Looks whether those who crashed long enough ago are known to be dead by all to whom nothing else has happened.
+    /// Checks that all nodes have detected a crash that is older than `known_within`. Skips the check if another fault happened around that
+    /// time.
     pub(crate) fn dead_are_known(&mut self, now: Duration, conditions: &[Condition]) {
         let due = |(_, (at, _)): &(&usize, &(Duration, u64))| now >= *at + self.known_within;
         let Some((node, (at, generation))) = self.crashed.iter().find(due).map(|(node, crash)| (*node, *crash)) else {
@@ -171,7 +172,7 @@ impl Promises {
         }
     }
 
-    /// Takes note, at every step, of a node that has stood still since then.
+    /// Records that `node` has been paused from `since` until `now`. Called at every step of the pause.
     pub(crate) fn stands_still(&mut self, now: Duration, node: usize, since: Duration) {
         let pauses = &mut self.outside[node].pauses;
         match pauses.last_mut() {
@@ -180,28 +181,28 @@ impl Promises {
         }
     }
 
-    /// Takes note of a direction, at every step at which it is not calm.
+    /// Records that a one-way path is bad, if it is cut or too lossy or slow. Called at every step at which the path has a fault.
     pub(crate) fn path(&mut self, now: Duration, from: usize, to: usize, path: Path) {
         if path.is_cut || path.loss > LOSS_MAX || path.delay + path.jitter > DELAY_MAX {
             self.bad_until.insert((from, to), now);
         }
     }
 
-    /// Nothing was wrong between the two, in either direction, since then.
+    /// Whether the paths between `a` and `b` have been good in both directions since `since`.
     fn was_good(&self, a: usize, b: usize, since: Duration) -> bool {
         [(a, b), (b, a)]
             .iter()
             .all(|pair| self.bad_until.get(pair).is_none_or(|until| *until < since))
     }
 
-    /// For how long the node stood still since then.
+    /// The total time for which `node` has been paused since `since`.
     fn stood_still(&self, node: usize, since: Duration) -> Duration {
         let within = |(from, until): &(Duration, Duration)| until.saturating_sub((*from).max(since));
         self.outside[node].pauses.iter().map(within).sum()
     }
 
-    /// Looks at what a node found out about another one: no verdict within the confirm time of an answer. After it neither, in the same
-    /// instant, if the node had stood still until then: the answer was there, and had not been read.
+    /// Checks a probe result. A node must not declare a peer dead within the confirm timeout after the peer answered. A node that resumes
+    /// from a pause must not declare a peer dead just before reading an answer that was already queued.
     pub(crate) fn found(&mut self, finding: &Finding) {
         let Finding {
             at,
@@ -238,7 +239,7 @@ impl Promises {
         }
     }
 
-    /// Looks at what a node shows now.
+    /// Checks the member list that `observer` currently reports.
     pub(crate) fn members(&mut self, now: Duration, observer: usize, conditions: &[Condition]) {
         let Some(members) = conditions[observer].members else {
             return;
@@ -298,7 +299,7 @@ impl Promises {
         }
     }
 
-    /// One node declares another one dead: may it?
+    /// Checks that `observer` was justified in declaring `node` dead.
     fn verdict(&mut self, now: Duration, observer: usize, node: usize, generation: u64, conditions: &[Condition]) {
         let who = format!("{now:?}: {} declares {} dead", name(observer), name(node));
         // A verdict on the life before is none on this one.
@@ -348,7 +349,7 @@ impl Promises {
         self.counts.excused += 1;
     }
 
-    /// Looks at the changes that a node was told of since the last step; what they amount to must be what it shows.
+    /// Applies the membership changes that `observer` received since the last step, and checks that the result equals its member list.
     pub(crate) fn changes(&mut self, now: Duration, observer: usize, changes: &[Change], members: &Members) {
         let folded = &mut self.shown[observer].folded;
         self.counts.changes += changes.len() as u64;
@@ -358,7 +359,7 @@ impl Promises {
         }
     }
 
-    /// Looks at what a node was told of its links.
+    /// Checks the link events, messages, requests and answers that `observer` received.
     pub(crate) fn heard(&mut self, now: Duration, observer: usize, heard: &[Heard]) {
         for heard in heard {
             let peer = match heard {
@@ -414,7 +415,7 @@ impl Promises {
     }
 }
 
-/// Which node bears this name.
+/// Returns the index of the node with this name.
 pub(crate) fn index(node: &NodeId) -> usize {
     node.as_str()[1..].parse().unwrap()
 }

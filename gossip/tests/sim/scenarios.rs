@@ -1,4 +1,4 @@
-//! Single runs that were written by hand: each is one thing that a seed found first.
+//! Simulation runs with fixed plans. Each reproduces a problem that a random seed found first.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! One run: all nodes of a plan over one simulated network, driven in steps no longer than a datagram takes at least, so that within a
-//! step no node can learn of what another one does in it. At the end of each step the promises are checked.
+//! Drives one simulation run: all nodes of a plan on one simulated network. A step is no longer than the minimum datagram delay, so no node
+//! can observe what another does in the same step. The invariants are checked after each step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,15 +21,16 @@ use crate::promises::{Condition, Counts, Promises};
 /// a row is shown suspect for some seconds although it answers (`suspicion.rs`).
 const CONVERGED_WITHIN: Duration = Duration::from_secs(15);
 
-/// How long they must then stay as they are, and how often that is looked at.
+/// How long the views must stay unchanged after they have converged. The next constant is the interval between checks.
 const STAYS_FOR: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// How many tasks a node may have in the end: its own, and for each peer those of two connections and of two channels, both ways.
+/// The most tasks that a node may have for itself at the end of a run. `TASKS_PER_PEER_MAX` is allowed on top for each peer: the tasks of
+/// two connections and two channels, in both directions.
 const TASKS_MAX: usize = 10;
 const TASKS_PER_PEER_MAX: usize = 8;
 
-/// What came of a run in which every promise held.
+/// The result of a run in which every invariant held.
 pub(crate) struct Outcome {
     pub(crate) nodes: usize,
     /// The digest of everything that happened; two runs with the same one were the same.
@@ -38,7 +39,7 @@ pub(crate) struct Outcome {
     pub(crate) converged: Duration,
     pub(crate) lasted: Duration,
     pub(crate) datagrams: u64,
-    /// The most tasks of a node in the end.
+    /// The highest number of tasks that any node had at the end of the run.
     pub(crate) tasks: usize,
     pub(crate) counts: Counts,
 }
@@ -74,9 +75,9 @@ struct Slot {
     generation: u64,
     addr: SocketAddr,
     life: Option<Life>,
-    /// A life that was replaced while it stood still, and where it is.
+    /// An older generation of this node that was replaced while it was paused, and its address.
     former: Option<(Life, SocketAddr)>,
-    /// Numbers what it sends.
+    /// The counter that numbers the messages this node sends.
     messages: u64,
 }
 
@@ -86,7 +87,7 @@ pub(crate) struct World {
     now: Duration,
     slots: Vec<Slot>,
     promises: Promises,
-    /// Directions that are not calm.
+    /// The one-way paths that currently have a fault, by sender and receiver.
     worsened: BTreeMap<(usize, usize), rookery_gossip::sim::Path>,
 }
 
@@ -109,7 +110,7 @@ impl World {
         }
     }
 
-    /// Runs to the end.
+    /// Runs the whole plan, and returns its outcome.
     pub(crate) fn run(mut self) -> Outcome {
         let starts = self.plan.starts.iter().enumerate();
         let mut steps: Vec<(Duration, Step)> = starts.map(|(node, at)| (*at, Step::Start(node, Place::Same))).collect();
@@ -224,7 +225,7 @@ impl World {
         }
     }
 
-    /// Starts the next life of a node.
+    /// Starts a node with its next generation.
     fn start(&mut self, node: usize, place: Place) {
         let others = self.slots.iter().enumerate().filter(|(other, _)| *other != node);
         let mut taken: BTreeSet<SocketAddr> = others
@@ -266,7 +267,7 @@ impl World {
         self.promises.started(self.now, node, slot.generation);
     }
 
-    /// What is wrong with a node's paths goes with it to its new address.
+    /// Moves the faults of a node's network paths to its new address.
     fn move_paths(&mut self, node: usize, at: SocketAddr) {
         for ((from, to), path) in &self.worsened {
             let (old_from, old_to) = (self.slots[*from].addr, self.slots[*to].addr);
@@ -280,7 +281,7 @@ impl World {
         }
     }
 
-    /// Acts for a node, unless it is down, on its way out, or stands still.
+    /// Calls `act` on a node, unless the node is down, leaving or paused.
     fn with(&mut self, node: usize, act: impl FnOnce(&mut Life)) {
         let life = self.slots[node].life.as_mut();
         if let Some(life) = life.filter(|life| !life.is_leaving() && !life.is_paused) {
@@ -288,7 +289,7 @@ impl World {
         }
     }
 
-    /// Runs every node for one step, and checks the promises.
+    /// Runs every node for one step, and checks the invariants.
     fn advance(&mut self) {
         self.now += self.plan.calm.delay;
         let now = self.now;
@@ -364,7 +365,7 @@ impl World {
         }
     }
 
-    /// The first way in which a view differs from what is so.
+    /// Describes the first difference between any node's view and the true state of the cluster. `None` if all views are correct.
     fn disagreement(&self) -> Option<String> {
         let living: BTreeMap<String, &Life> = self
             .slots
@@ -428,7 +429,7 @@ impl World {
         self.slots.iter().filter_map(|slot| slot.life.as_ref())
     }
 
-    /// What is left behind, and what somebody hears who asks for changes only now.
+    /// Checks that no node has leaked tasks or data connections, and that a new subscriber to changes gets the correct member list.
     fn nothing_leaked(&self) {
         let living: Vec<&Life> = self.living().collect();
         for life in &living {

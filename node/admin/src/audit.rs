@@ -1,7 +1,7 @@
 //! Writes the audit log, and deletes its old entries. `ops::entry` decides what an entry says.
 //!
-//! A request waits for its entry, but not for a database that is away: operators must be able to drain a node then. Such an entry goes to
-//! the node's log at once, and to the database when that is back.
+//! A request waits until its entry is written, except while the database is unavailable: operators must still be able to drain a node then.
+//! Such an entry goes to the node's log at once, and to the database when that is back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,21 +18,21 @@ use ulid::Ulid;
 
 use crate::tokens::unix_ms;
 
-/// Writes that wait for the database, of a few hundred bytes each. Further ones are only logged.
+/// How many audit entries, of a few hundred bytes each, may be queued for the database. Further ones only go to the node's log.
 const WAITING_MAX: usize = 10_000;
 
-/// The most writes in one statement.
+/// The most audit entries that one statement writes.
 const BATCH_LEN_MAX: usize = 200;
 
-/// How long a request waits for its entry.
+/// How long an operator's request waits for its audit entry to be written.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// The time between two sweeps, unless entries are kept for less.
+/// How often old audit entries are deleted, unless the retention period is shorter.
 const SWEEP_EVERY: Duration = Duration::from_secs(600);
 
-/// The pause between the statements of a long sweep.
+/// The pause between two statements while many old audit entries are being deleted.
 const SWEEP_PAUSE: Duration = Duration::from_millis(100);
 
 type Write = (AuditRow, oneshot::Sender<()>);
@@ -45,7 +45,7 @@ pub struct Audit {
     last_id: Mutex<u128>,
     writes: mpsc::Sender<Write>,
     waiting: tokio::sync::Mutex<mpsc::Receiver<Write>>,
-    /// A request has waited in vain, and nothing was written since. The next ones do not wait.
+    /// Set when a request has timed out waiting for its audit entry, until the next successful write. Meanwhile requests do not wait.
     is_behind: AtomicBool,
 }
 
@@ -69,7 +69,7 @@ impl Audit {
         tokio::join!(self.write_all(), self.sweep(keep));
     }
 
-    /// Returns an entry with its id, time and node. The ids of one node rise, also within a millisecond.
+    /// Creates an audit entry with its id, time and node filled in. One node's ids always increase, even within a millisecond.
     pub(crate) fn new_entry(&self) -> AuditRow {
         let (at, mut last_id) = (unix_ms(), self.last_id.lock());
         *last_id = Ulid::from_parts(at, rand::random()).0.max(*last_id + 1);
@@ -133,7 +133,7 @@ impl Audit {
         }
     }
 
-    /// Repeats a write until it succeeds, or until the database says that it never will.
+    /// Writes audit entries, retrying until that succeeds or the database reports a permanent error. Returns whether they were written.
     async fn append(&self, rows: &[&AuditRow]) -> bool {
         loop {
             match self.store.append_audit(rows).await {

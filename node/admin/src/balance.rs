@@ -1,10 +1,10 @@
-//! Evens out matches, backups and sessions between the nodes, a few at a time. Pure: it is given what each node holds, and returns what
-//! each shall give to whom. The leader runs it, so that no two nodes fill the same gap.
+//! Plans the rebalancing of matches, backups and sessions between nodes, a few at a time. No IO: it is given each node's load, and returns
+//! what each node should hand to which other. Only the leader runs it, so that no two nodes fill the same gap.
 //!
-//! Invariants: nothing moves while the nodes are within a quarter of their share, or before they have been further apart for some time.
-//! Once begun it goes on until they are much closer than that, so it does not begin again at once. Nothing moves to a node that has
-//! more than its giver afterwards, and no backup moves into its owner's zone from another one. Each region is evened out by itself:
-//! nothing moves from one to another, except a match that returns to the region in which it was created.
+//! Invariants: nothing moves while the nodes are within a quarter of their even share, or until they have been further apart for some time.
+//! Once started, rebalancing continues until they are much closer than that, so it does not restart immediately. No move leaves the
+//! receiver with more than the giver, and no backup moves into its owner's zone from another one. Each region is balanced separately:
+//! nothing moves between regions, except a match that returns to the region in which it was created.
 #![deny(clippy::disallowed_methods)]
 
 // The driver reads the clock.
@@ -16,15 +16,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_protocol::NodeName;
 use rookery_protocol::peer::{Holdings, Shed};
 
-/// For how long the nodes must have been uneven, with the same members. Most steps of a rolling restart follow each other sooner.
+/// How long the load must have been uneven, with unchanged membership, before rebalancing starts. Most steps of a rolling restart come
+/// sooner than this.
 const UNEVEN_FOR_MS: u64 = 10_000;
 
 /// The most matches that one node sends back to their regions in a round.
 const HOMEWARD_MAX: u64 = 32;
 
-/// What all nodes hold.
+/// Each node's load: its matches, backups and sessions.
 pub type Survey = BTreeMap<NodeName, Holdings>;
-/// What each node shall give away.
+/// One round of rebalancing: what each node is to hand to other nodes.
 pub type Plan = BTreeMap<NodeName, Vec<Shed>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +38,8 @@ enum Kind {
 impl Kind {
     const ALL: [Self; 3] = [Self::Matches, Self::Backups, Self::Sessions];
 
-    /// By how many a node may differ from its share in any case, and how many it may give away in one round in any case.
+    /// Two lower bounds for this kind of load: the deviation from an even share that is always tolerated, and how many a node may always
+    /// give away per round.
     fn floors(self) -> (u64, u64) {
         match self {
             Self::Matches => (2, 4),
@@ -72,17 +74,17 @@ impl Kind {
     }
 }
 
-/// When the cluster is evened out by itself.
+/// The state of automatic rebalancing, which decides when a round is due.
 #[derive(Debug, Default)]
 pub(crate) struct Balance {
-    /// Since when each kind is uneven, or is being evened out.
+    /// For each kind of load, since when it has been uneven or is being rebalanced.
     since_ms: BTreeMap<Kind, u64>,
     /// Since when there are matches that could return to their regions.
     abroad_since_ms: Option<u64>,
 }
 
 impl Balance {
-    /// Returns the next round. The caller begins with a new [`Balance`] whenever the members change.
+    /// Returns the plan for the next round of rebalancing. The caller must start with a new [`Balance`] whenever the membership changes.
     pub(crate) fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
         let (mut plan, afterwards) = homeward(survey);
         self.abroad_since_ms = (!plan.is_empty()).then(|| self.abroad_since_ms.unwrap_or(now_ms));
@@ -106,7 +108,7 @@ impl Balance {
     }
 }
 
-/// Returns the next round for an operator who does not want to wait. It is empty when the nodes are as even as they get.
+/// Plans a round of rebalancing immediately, at an operator's request. The plan is empty if the nodes are as even as they can get.
 pub(crate) fn round_now(survey: &Survey) -> Plan {
     let (plan, afterwards) = homeward(survey);
     followed_by(plan, round(&by_region(&afterwards), &Kind::ALL))
@@ -149,7 +151,7 @@ fn followed_by(mut plan: Plan, more: Plan) -> Plan {
     plan
 }
 
-/// Nodes without a region count as one.
+/// Splits the survey into one per region. Nodes without a region form one group.
 fn by_region(survey: &Survey) -> Vec<Survey> {
     let mut regions: BTreeMap<_, Survey> = BTreeMap::new();
     for (name, holdings) in survey {
@@ -184,7 +186,8 @@ fn round_within(survey: &Survey, kinds: &[Kind]) -> Plan {
     plan
 }
 
-/// How many go from which node to which, by the node that carries it out. Each goes from the fullest node to the emptiest that takes it.
+/// Plans the moves of one kind of load, as counts by (executing node, source, destination). Each move goes from the fullest node to the
+/// emptiest one that can take it.
 fn transfers(survey: &Survey, kind: Kind) -> BTreeMap<(&NodeName, &NodeName, &NodeName), u64> {
     let mut counts = kind.counts(survey);
     let close_enough = (counts.values().sum::<u64>() / counts.len().max(1) as u64 / 10).max(1);

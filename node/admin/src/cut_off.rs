@@ -1,6 +1,7 @@
-//! Sends the players of a node that is cut off to the other nodes. `cluster::node_leases` decides when it is.
+//! Redirects players to other nodes when this node is cut off from the cluster. `cluster::node_leases` decides when that is the case.
 //!
-//! A node that lacks the store too keeps its players for as long as the others wait for a silent region. After that no win would be paid.
+//! A node that has also lost the database keeps its players for as long as the other nodes wait for a silent region. After that, players
+//! could no longer be rewarded for a win here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +12,10 @@ use rookery_cluster::node_leases::Standing;
 use rookery_gateway::outbox::Close;
 use rookery_session::hub::Hub;
 
-/// How often the players are sent on while the node is cut off, or lacks the store and a majority.
+/// How often to check whether players must be redirected, while this node is cut off or has lost both the database and a majority.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// Runs until the node stops.
+/// Redirects all sessions to other nodes whenever this node is cut off. Runs until the node stops.
 #[boxed]
 pub async fn send_players_on(hub: Arc<Hub>) {
     let timing = hub.context().config().timing();
@@ -41,7 +42,7 @@ pub async fn send_players_on(hub: Arc<Hub>) {
     }
 }
 
-/// The nodes in the order for the next session. Clients take the first one, so each session gets another.
+/// Rotates the list of nodes by one and returns it for the next session. Clients try the first node, so this spreads the sessions.
 pub fn next_order(nodes: &mut [String]) -> Vec<String> {
     nodes.rotate_left(nodes.len().min(1));
     nodes.to_vec()

@@ -18,19 +18,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::{MatchId, SessionId};
 
-/// The part of the time that is reserved for ending matches and stopping.
+/// How much of a drain's time is reserved for ending matches and stopping.
 const STOP_RESERVE_MS: u64 = 2_000;
 
 /// How many matches are moved at the same time. Each needs memory and bandwidth for a snapshot, and pauses for its players.
 const MOVING_MAX: usize = 16;
 
-/// How long players have to be notified of the end of a match.
+/// The time allowed for notifying players that their match has ended, before the node stops.
 const END_NOTICE_MS: u64 = 500;
 
 /// How long a node must see no other node before it counts as alone, because the view of the members may be wrong for a moment.
 const ALONE_AFTER_MS: u64 = 2_000;
 
-/// A third of a drain is reserved for parking, within these bounds, and never more than half.
+/// The minimum time that a drain reserves for parking matches. The reserve is a third of the drain, clamped to this and `PARKING_MAX_MS`,
+/// and never more than half.
 const PARKING_MIN_MS: u64 = 2_000;
 const PARKING_MAX_MS: u64 = 10_000;
 
@@ -42,9 +43,9 @@ pub struct Facts {
     pub matches: Vec<MatchId>,
     /// Matches that can be moved to another node.
     pub movable: Vec<MatchId>,
-    /// How many of them are being moved.
+    /// How many matches are being moved right now.
     pub moving: usize,
-    /// How many matches of other nodes have their backup here, or wait here as copies for a node with room.
+    /// How many matches of other nodes have their backup here, or a replica that waits here for a node with capacity.
     pub backed_up: usize,
     /// Whether another node accepts players.
     pub has_others: bool,
@@ -83,9 +84,9 @@ pub struct Drain {
     moved: BTreeSet<MatchId>,
     /// When the remaining matches were ended.
     ended_ms: Option<u64>,
-    /// Since when no other node accepts players. 0 if none ever did.
+    /// Since when no other node has accepted players. 0 if none ever did, `None` while one does.
     alone_since_ms: Option<u64>,
-    /// Until when players may come for the last state of a match.
+    /// Until when the node stays up so that players can fetch the final state of matches that ended on it.
     serves_views_until_ms: u64,
     /// The time that is reserved for parking; none if the node does not park.
     parking_ms: Option<u64>,
@@ -107,17 +108,18 @@ impl Drain {
         }
     }
 
-    /// Leaves the matches that remain of a drain of this length to be parked, instead of ending them.
+    /// Makes this drain, which lasts `within_ms`, park its remaining matches instead of ending them.
     fn park(&mut self, within_ms: u64) {
         self.parking_ms = Some((within_ms / 3).clamp(PARKING_MIN_MS, PARKING_MAX_MS).min(within_ms / 2));
     }
 
-    /// No other node is in doubt. So if none takes players, this one is alone without a wait.
+    /// Skips the wait before this node counts as alone. Call it when no other member is suspected or dead, so the membership view is
+    /// reliable.
     fn trust_view(&mut self) {
         self.alone_since_ms = Some(0);
     }
 
-    /// Has the node stay, within its deadline: only it has the last state of the matches that have ended on it.
+    /// Keeps the node up until `at_ms`, at most until its deadline, because only it has the final state of the matches that ended on it.
     fn serve_views_until(&mut self, at_ms: u64) {
         self.serves_views_until_ms = at_ms;
     }

@@ -1,4 +1,4 @@
-//! Samples this node's figures and writes them to the store, for the console's plots of the last hour. Prometheus is for longer times.
+//! Samples this node's metrics and writes them to the database, for the console's plots of the last hour. Longer periods need Prometheus.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use serde::{Deserialize, Serialize};
 /// The time between two samples of a node.
 pub const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 
-/// Samples that wait for the database. The oldest is dropped.
+/// How many samples may be queued while the database is unavailable. Beyond that the oldest is dropped.
 const WAITING_MAX: usize = (SAMPLES_KEPT_MS / SAMPLE_EVERY.as_millis() as u64) as usize;
 
-/// The figures of a node. Rates are averages since its sample before.
+/// One sample of a node's metrics. Rates are averages since its previous sample.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Figures {
     pub sessions: u64,
-    /// The matches that it owns.
+    /// How many matches the node owns.
     pub matches: u64,
     /// Messages from and to clients.
     pub messages_per_s: f64,
@@ -78,7 +78,7 @@ impl Reading {
     }
 }
 
-/// Samples the node until it stops. The samples of a database's outage are written afterwards.
+/// Samples this node's metrics until it stops. Samples taken during a database outage are written afterwards.
 #[boxed]
 pub async fn keep(context: Arc<NodeContext>, matches: Arc<Matches>) {
     let mut before = Reading::take(&context);

@@ -1,5 +1,5 @@
-//! The operators' side of a node: their HTTP interface, the web pages that a node serves, and draining. May call
-//! everything below; of players' requests only their own export and erasure pass through here.
+//! Implements the operators' side of a node: their HTTP API, the web pages that a node serves, and draining. It may call every lower layer.
+//! The only players' requests handled here are the export and erasure of their own data.
 
 pub mod audit;
 pub mod balance;

@@ -73,7 +73,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 /// wrong, and it shows what the mesh knows of such a node anyway. Suspected and dead nodes are not asked at all.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long the view of a match that has just ended waits for its record.
+/// How long a request to view a match that has just ended waits for the match's record to be written.
 const END_WRITTEN_WITHIN: Duration = Duration::from_secs(1);
 
 /// The parts of the node that operators' requests need.
@@ -120,7 +120,7 @@ impl Operator {
         }
     }
 
-    /// Shows the certificates by ACME too, if the node has any.
+    /// Lets operators also see the node's ACME certificates, if it has any.
     #[must_use]
     pub fn with_certificates(mut self, certificates: Option<Arc<Certificates>>) -> Self {
         self.certificates = certificates;
@@ -134,14 +134,14 @@ impl Operator {
         context.spawn(Arc::clone(&self.audit).run(context.config().ops.audit_for));
     }
 
-    /// Serves the routes of players too.
+    /// Enables the operators' routes about players.
     #[must_use]
     pub fn with_players(mut self, players: Arc<Players>) -> Self {
         self.players = Some(players);
         self
     }
 
-    /// Serves the routes of releases too.
+    /// Enables the operators' routes about game releases.
     #[must_use]
     pub fn with_deployer(mut self, deployer: Arc<Deployer>) -> Self {
         self.deployer = Some(deployer);
@@ -159,7 +159,7 @@ impl Operator {
         row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, format!("there is no match {target}")))
     }
 
-    /// A match that is over, with its record.
+    /// Builds the view of an ended match from its database row and its recorded players.
     async fn view_of_record(&self, row: MatchRow) -> Result<MatchView, Refusal> {
         let players = self.parts.context.store().players_of(&[row.id]).await;
         let players = players.map_err(|error| unavailable(&error))?.remove(&row.id);

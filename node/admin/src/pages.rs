@@ -41,17 +41,18 @@ use rookery_compression::{Accepted, Encoding, encode};
 use rookery_platform::paths;
 use tokio::sync::OnceCell;
 
-/// Only our own files run or load. Connections to all hosts are allowed, because the page may move to other nodes,
-/// whose addresses only the cluster knows.
+/// The `Content-Security-Policy` of the embedded pages: only our own files may run or load. Connections to all hosts are allowed, because
+/// the page may move to other nodes, whose addresses only the cluster knows.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' http: https: ws: wss:; \
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// Browsers keep the files but revalidate them each time. After an upgrade of the node, a mixture of two versions would not work.
+/// The `Cache-Control` of the embedded files: browsers cache them but revalidate each time. After an upgrade of the node, a mixture of two
+/// versions would not work.
 const CACHING: HeaderValue = HeaderValue::from_static("no-cache");
 
-/// The disk space that stays free for the database and the logs. On a small disk it is a twentieth.
+/// The disk space that page files leave free for the database and the logs. On a small disk it is a twentieth of the disk instead.
 const RESERVE_BYTES: u64 = 256 << 20;
 
 struct File {
@@ -60,16 +61,16 @@ struct File {
     text: &'static str,
 }
 
-/// An embedded file with what its answers share.
+/// An embedded file, with the data that all responses for it share.
 struct Served {
     file: &'static File,
     hash: String,
     policy: HeaderValue,
-    /// Made for the first request that takes it.
+    /// The gzipped content, compressed on the first request that accepts gzip.
     gzipped: OnceCell<Bytes>,
 }
 
-/// The page of `rookery dev` with its playground alone. Its files have their own paths, because a node may serve the demo too.
+/// The files of the playground page of `rookery dev`. They have their own paths, because a node may serve the demo too.
 const PLAYGROUND: &[File] = files! {
     "/dev", "text/html; charset=utf-8", "dev/index.html";
     "/dev/style.css", "text/css; charset=utf-8", "style.css";
@@ -186,7 +187,7 @@ fn is_known(headers: &HeaderMap, tag: &str) -> bool {
         .any(|one| one == "*" || one.strip_prefix("W/").unwrap_or(one) == tag)
 }
 
-/// Fails unless the disk of a folder takes `len` more bytes of a page. It blocks.
+/// Fails unless the disk that holds `dir` has room for `len` more bytes besides its reserve. Blocks.
 fn ensure_room(dir: &Path, len: u64) -> io::Result<()> {
     match paths::disk_space(dir) {
         Some((free, total)) if free < len + RESERVE_BYTES.min(total / 20) => Err(io::Error::new(

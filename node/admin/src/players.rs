@@ -1,7 +1,7 @@
 //! Acts on one player for the whole cluster: finds and ends their sessions, bans and mutes, exports and erases.
 //!
-//! A change is stored first. Then all nodes are told, which only saves them the seconds until they read it. `http` has the calls by which
-//! players export and erase themselves, and `upkeep` what goes on by itself.
+//! A change is stored first. Then all nodes are notified, which only saves the few seconds until they would read it from the database.
+//! `http` has the calls by which players export and erase themselves, and `upkeep` has the background work.
 
 mod access;
 mod export;
@@ -25,10 +25,10 @@ use rookery_protocol::{NodeName, PlayerId};
 use rookery_store::personal::{ErasureCause, ErasureProgress};
 use rookery_store::{PlayerRow, Sanction, SanctionKind, Store, StoreError};
 
-/// How long a node that does not answer is waited for.
+/// The timeout of a query to the other nodes, such as for a player's sessions.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long an order waits for a node, which the operator is then told of.
+/// How long an operator's command waits for each node to confirm it. Nodes that do not are reported to the operator.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
 
 const REFRESH_MS: u64 = REFRESH_LIFETIME.as_millis() as u64;
@@ -39,12 +39,12 @@ pub(crate) struct Sessions {
     pub(crate) unanswered: Vec<String>,
 }
 
-/// The players of the cluster, as this node reaches them.
+/// This node's service for acting on players anywhere in the cluster: their sessions, bans, mutes, export and erasure.
 pub struct Players {
     context: Arc<NodeContext>,
     peers: Peers,
     accounts: Arc<Accounts>,
-    /// The newest first, each with the time of its change.
+    /// The recent mutes and unmutes made through this node, newest first, each with the time of the change.
     mutes: Mutex<VecDeque<(PlayerId, Sanction, u64)>>,
 }
 
@@ -67,7 +67,7 @@ impl Players {
         self.context.store()
     }
 
-    /// A player who has an account.
+    /// Reads a player's account row. Fails if they have no account.
     pub(crate) async fn find(&self, player: PlayerId) -> Result<PlayerRow, Refusal> {
         match stored(self.store().player_row(player).await)? {
             Some(row) => Ok(row),
@@ -137,15 +137,16 @@ impl Players {
         Ok(Vec::new())
     }
 
-    /// Takes a player's scores out of the rankings, or puts them back. If that fails, the upkeep of leaderboards does it.
+    /// Removes a banned player's scores from the rankings, or restores them after a ban. If that fails, the leaderboards' background task
+    /// does it later.
     async fn settle_ban(&self, player: PlayerId) {
         if let Err(error) = self.store().settle_ban(player).await {
             tracing::debug!(%player, error = &error as &dyn std::error::Error, "scores not settled after a ban");
         }
     }
 
-    /// Begins or continues an erasure, and works on it for so long. The upkeep does what is left. Also returns the nodes that have not
-    /// confirmed it.
+    /// Begins or continues the erasure of a player, and works on it for at most `within`. The background task finishes the rest. Also
+    /// returns the nodes that have not confirmed the erasure.
     pub(crate) async fn erase(
         &self,
         player: PlayerId,
@@ -177,7 +178,7 @@ impl Players {
         }
     }
 
-    /// Returns the nodes that have not confirmed the change.
+    /// Notifies all nodes of a change in a player's access. Returns the nodes that have not confirmed it.
     async fn announce(&self, player: PlayerId, changed_ms: u64, access: Access) -> Vec<String> {
         let change = PlayerAccess {
             player,

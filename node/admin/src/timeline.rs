@@ -1,7 +1,7 @@
 //! Replays the recording of a match for an operator who steps through it. The running match is not touched.
 //!
-//! Lists of events are read from the journal. An event's details need a replay, from the base of its chapter or from the event that was
-//! asked for before. So a step costs one event, and a jump one chapter, however long the match is.
+//! Lists of events are read from the journal. An event's details need a replay, from the snapshot that begins its chapter (a section of the
+//! recording) or from the previously requested event. So a step costs one event, and a jump one chapter, however long the match is.
 
 mod fields;
 mod gaps;
@@ -43,8 +43,8 @@ use self::view::{
     SearchView, SeatView, TickView, TimelineRequest, TimelineView,
 };
 
-/// A node makes one replay at a time, so that players keep their processors. This is how long a request waits for its turn, and how
-/// long a replay may take.
+/// How long a request waits for its turn to replay, and how long a replay may take. A node runs one replay at a time, to leave its CPUs to
+/// the players.
 const REPLAY_WITHIN: Duration = Duration::from_secs(20);
 
 const PAGE_LEN: u32 = 100;
@@ -56,17 +56,17 @@ const FAILED_MAX: usize = 1_000;
 /// How long one page of a search may take.
 const SEARCH_FOR: Duration = Duration::from_millis(250);
 
-/// The most events between one and the tick that syncs its changes.
+/// How many events to look ahead from an event for the tick that syncs its changes.
 const AHEAD_MAX: usize = 1_000;
 
-/// The timelines of this node.
+/// This node's service for timelines, in which operators step through a match's recording.
 pub struct Timelines {
     matches: Arc<Matches>,
     store: Store,
     shelf: Shelf,
     replays: Option<Arc<Replays>>,
     replaying: Arc<Semaphore>,
-    /// The turn of requests that only read the journal. They do not wait for a replay.
+    /// Admits the requests that only read the journal. It is separate so that they do not wait for a replay.
     reading: Arc<Semaphore>,
 }
 
@@ -78,7 +78,7 @@ struct Ending {
     label: BTreeMap<String, String>,
 }
 
-/// A chapter that is being replayed.
+/// A replay in progress of one chapter: a section of a recording that begins with a snapshot.
 struct Replay {
     chapter: usize,
     playback: Playback,
@@ -87,7 +87,7 @@ struct Replay {
 
 #[boxed]
 impl Timelines {
-    /// Gives the timelines their pictures.
+    /// Attaches the replay service, which produces the clips that timelines show as a picture of the game.
     pub(crate) fn with_replays(self, replays: Arc<Replays>) -> Self {
         let replays = Some(replays);
         Self { replays, ..self }
@@ -134,7 +134,7 @@ impl Timelines {
     /// Returns one event of a match's recording, with the state after it.
     ///
     /// # Errors
-    /// As of [`Timelines::timeline`], and `match.not_found` if the recording does not have the event.
+    /// The same as [`Timelines::timeline`], and `match.not_found` if the recording does not have the event.
     pub async fn event(&self, target: &str, event: u64, request: EventRequest) -> Result<EventView, Refusal> {
         let turn = wait_for(&self.replaying).await?;
         let (_, kept) = self.open(target, request.recording.as_deref(), Some(event)).await?;
@@ -176,7 +176,7 @@ impl Timelines {
     /// Returns a page of the events that pass some filters.
     ///
     /// # Errors
-    /// As of [`Timelines::timeline`].
+    /// The same as [`Timelines::timeline`].
     pub async fn search(&self, target: &str, request: SearchRequest) -> Result<SearchView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (_, kept) = self.open(target, request.recording.as_deref(), None).await?;
@@ -203,10 +203,10 @@ impl Timelines {
         .await
     }
 
-    /// Returns the times, players and landmarks of a match's recording.
+    /// Returns a summary of a match's recording: its time span, players and notable events.
     ///
     /// # Errors
-    /// As of [`Timelines::timeline`].
+    /// The same as [`Timelines::timeline`].
     pub async fn outline(&self, target: &str, request: OutlineRequest) -> Result<OutlineView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
@@ -239,10 +239,11 @@ impl Timelines {
         .await
     }
 
-    /// Returns a part of a match's recording as a seat or the audience saw it. No gate is asked, and there is no delay.
+    /// Returns a part of a match's recording as a seat or the audience saw it. The game's access gate is not called, and no spectator delay
+    /// applies.
     ///
     /// # Errors
-    /// As of [`Timelines::timeline`], and `module.not_found` if a version was removed.
+    /// The same as [`Timelines::timeline`], and `module.not_found` if a version was removed.
     pub async fn clip(&self, target: &str, request: ClipRequest) -> Result<ClipView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
@@ -272,7 +273,7 @@ impl Timelines {
         })
     }
 
-    /// The inputs of a version that was removed count as not paced.
+    /// Looks up the input pacing rule of each module version in the recording. A version that was removed counts as having none.
     async fn paces(&self, kept: &Kept) -> Result<Paces, Refusal> {
         let digests: HashSet<_> = kept.whole.chapters().iter().map(|chapter| chapter.digest()).collect();
         let mut paces = Paces::new();
@@ -305,7 +306,8 @@ async fn wait_for(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refusa
     turn.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "the node is busy with other replays"))
 }
 
-/// Does the work off the threads that serve sockets. The turn lasts until it is done, also if nobody waits any more.
+/// Runs `work` on the blocking pool, off the threads that serve sockets. The permit is held until the work is done, even if the caller has
+/// gone.
 async fn in_turn<T: Send + 'static>(
     turn: OwnedSemaphorePermit,
     work: impl FnOnce() -> Result<T, Refusal> + Send + 'static,
@@ -398,7 +400,7 @@ impl Replay {
         })
     }
 
-    /// Replays the next event. None at the end, and the event's number if its result is not the recorded one.
+    /// Replays the next event. Returns `None` at the end, and `Some(Err(number))` if the event's result differs from the recording.
     fn step(&mut self, began: Instant) -> Result<Option<Result<(), u64>>, Refusal> {
         if began.elapsed() > REPLAY_WITHIN {
             let message = "the replay takes too long for a node; use `rookery match export` and `rookery match replay`";
@@ -425,7 +427,8 @@ impl Replay {
         })
     }
 
-    /// Replays up to the next tick on a copy, so that a step forward still costs one event. None after a tick, or if none follows.
+    /// Returns the synced state at the next tick. It replays on a copy of the match, so that a later step forward still costs one event.
+    /// `None` if the current event is a tick, or if no tick follows.
     fn next_tick(&mut self, kept: &Kept, module: &Module, seat: Option<Seat>) -> Option<TickView> {
         let (from, began) = (self.applied.record.no, Instant::now());
         let ahead = || kept.whole.records(from).map(|(_, record)| record).take(AHEAD_MAX);
@@ -447,7 +450,8 @@ impl Replay {
         })
     }
 
-    /// Returns an event of which only the input is masked. None if the caller has hung up, as the console does when it moves on.
+    /// Replays up to `event` and returns its details. Erased players are masked only in its input. `None` if the caller has disconnected,
+    /// as the console does when it moves on.
     fn event(
         &mut self,
         kept: &Kept,

@@ -1,8 +1,8 @@
-//! This node's copy of the operators' named tokens.
+//! Caches the operators' named tokens on this node.
 //!
-//! One task reads the whole list when it has changed, and requests only look at the copy. An unknown token makes the task read too, but never
-//! more than four times a second, so guessing does not load the database. While the database is away the copy stays, and is marked as stale.
-//! A token that has left the list never counts again, even if a database that has lost writes brings it back.
+//! One task reloads the whole list when it has changed, and requests only read the cache. An unknown token also triggers a reload, but at
+//! most four times a second, so guessing does not load the database. While the database is unavailable the cache is kept and marked as
+//! stale. A token that has left the list is never accepted again, even if a database that has lost writes brings it back.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::ops::api::Class;
 
-/// The beginning of every named token. It tells them from `ops.token`, and lets scanners for secrets find them.
+/// The prefix of every named token. It distinguishes them from `ops.token`, and lets secret scanners find them.
 pub const PREFIX: &str = "rookery_op_";
 
-/// How often the copy is compared with the database, and so the time within which a revocation holds on all nodes.
+/// How often the token cache is compared with the database. A revocation takes effect on all nodes within this time.
 const READ_EVERY: Duration = Duration::from_secs(2);
 
-/// The least time between two readings.
+/// The minimum time between two reloads of the tokens.
 const READ_GAP: Duration = Duration::from_millis(250);
 
-/// A copy of this age is stale: two readings have failed.
+/// The age at which the token cache counts as stale. By then two reloads have failed.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 
-/// How long a request waits for the next reading.
+/// How long a request waits for the next reload of the tokens.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The holder of a named token.
@@ -44,18 +44,19 @@ pub(crate) struct Holder {
 /// Why a token has no holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NoHolder {
-    /// It was never made, or it is revoked.
+    /// The token was never issued, or has been revoked.
     Unknown,
     Expired,
-    /// The copy lacks it, and the database does not answer.
+    /// The token is not in this node's cache, and the database does not answer.
     Unchecked,
 }
 
 #[derive(Default)]
 struct Known {
-    /// Looking a hash up need not take constant time: a part of a hash says nothing about the token.
+    /// Each token's holder, by the token's hash. The lookup need not take constant time, since part of a hash reveals nothing about the
+    /// token.
     by_hash: HashMap<String, Holder>,
-    /// When the last reading began, and the last one that succeeded.
+    /// When the last reload of the tokens began, whether or not it succeeded.
     tried_at: Option<Instant>,
     read_at: Option<Instant>,
 }
@@ -63,7 +64,7 @@ struct Known {
 /// The named tokens that this node knows. [`Tokens::run`] keeps them current.
 pub struct Tokens {
     store: Store,
-    /// It has the tokens of modders, which are stored apart.
+    /// The registry of mods. It holds the modders' tokens, which are stored separately.
     mods: Option<Arc<Mods>>,
     known: watch::Sender<Known>,
     wanted: Notify,
@@ -84,7 +85,7 @@ impl Tokens {
         })
     }
 
-    /// Reads the tokens until it is cancelled.
+    /// Keeps the token cache in sync with the database until it is cancelled.
     pub async fn run(self: Arc<Self>) {
         let mut revoked = VecDeque::new();
         loop {
@@ -106,7 +107,8 @@ impl Tokens {
         }
     }
 
-    /// Reads the list, and revokes again what has come back. `revoked` has the hashes of the last tokens that have left it.
+    /// Reads the tokens from the database, and revokes again any that have reappeared after lost writes. `revoked` has the hashes of the
+    /// most recently removed tokens.
     async fn read(&self, revoked: &mut VecDeque<String>) -> Result<Vec<OperatorRow>, StoreError> {
         let rows = self.store.list_operators().await?;
         let mut gone: Vec<String> = self.known.borrow().by_hash.keys().cloned().collect();
@@ -129,7 +131,7 @@ impl Tokens {
         Ok(valid)
     }
 
-    /// Returns when the database may have other tokens than those with this mark.
+    /// Waits until the tokens in the database may have changed, that is, until their checksum may no longer be `mark`.
     async fn while_current(&self, mark: Option<u64>) {
         while let Some(change_poll) = self.store.change_poll(Watched::Operators, READ_EVERY).await
             && Some(change_poll.mark) == mark
@@ -150,7 +152,7 @@ impl Tokens {
         self.mods.as_ref()
     }
 
-    /// Whether the copy has this token of a modder.
+    /// Whether this modder's token is in this node's cache.
     pub(crate) fn has_mod_token(&self, token: &str) -> bool {
         self.mods
             .as_ref()
@@ -183,7 +185,7 @@ impl Tokens {
         self.holder_of(&[release_hash(token)]).await
     }
 
-    /// Whether the copy has this token of the class `release`.
+    /// Whether this token of the class `release` is in this node's cache.
     pub(crate) fn has_release_token(&self, token: &str) -> bool {
         self.known.borrow().by_hash.contains_key(&release_hash(token))
     }
@@ -205,12 +207,13 @@ impl Tokens {
         }
     }
 
-    /// Whether the copy may have missed a revocation of more than a few seconds ago.
+    /// Whether the token cache may have missed a revocation from more than a few seconds ago.
     pub(crate) fn is_stale(&self) -> bool {
         self.known.borrow().read_at.is_none_or(|at| at.elapsed() > STALE_AFTER)
     }
 
-    /// Waits for a reading that begins from now on, unless the database is known to be away.
+    /// Triggers a reload of the tokens and waits for one that began after this call. Returns at once if the database is known to be
+    /// unavailable.
     pub(crate) async fn catch_up(&self) {
         if !*self.store.up().borrow() {
             return;
@@ -221,7 +224,7 @@ impl Tokens {
     }
 }
 
-/// Draws a new token.
+/// Generates a new random token with this prefix.
 pub(crate) fn draw(prefix: &str) -> String {
     format!("{prefix}{}", hex::encode(rand::random::<[u8; 32]>()))
 }
@@ -236,7 +239,7 @@ pub(crate) fn release_hash(token: &str) -> String {
     format!("release:{}", hash(token))
 }
 
-/// Reads the classes of a row. Those of a later version give no rights here.
+/// Parses a token's classes of rights from its database row. Unknown classes, from a later version, give no rights here.
 pub(crate) fn classes_of(row: &OperatorRow) -> BTreeSet<Class> {
     row.classes.split(',').filter_map(|name| name.parse().ok()).collect()
 }

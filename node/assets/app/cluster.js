@@ -1,5 +1,5 @@
-// The live picture of the cluster: which nodes there are, which one this tab is on, which one runs the match, and the player's
-// moves on their way. It asks the node that the page plays through, once a second, and is quiet when that node does not say.
+// Draws the live diagram of the cluster: the nodes, the one that this tab is connected to, the one that runs the match, and the player's
+// moves in transit. It polls the connected node once a second, and hides the diagram if that node does not serve the cluster view.
 
 import { sameNode } from "./places.js";
 
@@ -41,7 +41,10 @@ export class Cluster {
   #lastOut = 0;
   #known = null;
 
-  /** `elements` are `card, picture, route, age, second`; `onView(view)` hears every new state; `noun` is what the match is called. */
+  /**
+   * `elements` are `card, picture, route, age, second`. `onView(view)` is called with every new state. `noun` is the page's word for the
+   * match.
+   */
   constructor(elements, onView, noun = "match") {
     this.#elements = elements;
     this.#onView = onView;
@@ -49,7 +52,7 @@ export class Cluster {
     this.#poll();
   }
 
-  /** Says where this tab is: the URL it plays through, the node's name, the match. */
+  /** Updates where this tab is connected: the URL, the node's name and the match. */
   place(place) {
     this.#place = { ...this.#place, ...place };
     this.#draw();
@@ -60,8 +63,8 @@ export class Cluster {
   }
 
   /**
-   * The node that runs the match; null while nobody said. A node that has just died takes its matches out of the view before
-   * the cluster has decided about them, so that what was last said of this match stands until then.
+   * The node that runs the match, or null while unknown. The matches of a node that has just died vanish from the cluster view before they
+   * are reassigned, so the last known owner is returned until then.
    */
   get owner() {
     const { match } = this.#place;
@@ -70,7 +73,7 @@ export class Cluster {
     return match && this.#known?.match === match ? this.#known.owner : null;
   }
 
-  /** A move leaves this tab (`out`), or a state of the world arrives (`in`). */
+  /** Animates a dot along the route, for a move that leaves this tab (`out`) or a world state that arrives (`in`). */
   pulse(direction, now) {
     if (this.#still.matches || !this.#route || this.#dots.length > 30) return;
     const last = direction === "out" ? this.#lastOut : this.#lastIn;
@@ -202,7 +205,7 @@ export class Cluster {
     return group;
   }
 
-  /** The same in words: what the picture shows, for those who do not see it and those who wonder what it means. */
+  /** Describes the cluster diagram in words, for visitors who cannot see it or wonder what it means. */
   #say(shown) {
     const { route, second } = this.#elements;
     const here = this.#place.node;
@@ -229,7 +232,7 @@ export class Cluster {
   }
 }
 
-/** This page, as another node serves it. */
+/** Returns the URL of this page on another node. */
 function pageOn(client) {
   return sameNode(client) + (location.pathname === "/" ? "" : location.pathname);
 }

@@ -1,4 +1,4 @@
-// Hands to intentions: keyboard, mouse and touch become a direction and a dash. What they do in the match is not known here.
+// Turns keyboard, mouse and touch input into a direction and a dash. It does not know what they do in the match.
 
 // Under the server's limit by a factor of ten, and as often as the arena looks at its inputs.
 const STEER_EVERY_MS = 50;
@@ -22,7 +22,7 @@ export class Controls {
   #onDash;
   #canvas;
 
-  /** `onSteer(dx, dy)` hears a direction of length 0 to 1, at most 20 times a second; `onDash()` each dash. */
+  /** `onSteer(dx, dy)` is called with a direction of length 0 to 1, at most 20 times a second. `onDash()` is called for each dash. */
   constructor(canvas, { onSteer, onDash }) {
     this.#canvas = canvas;
     this.#onSteer = onSteer;
@@ -67,14 +67,14 @@ export class Controls {
     return dx && dy ? [dx * Math.SQRT1_2, dy * Math.SQRT1_2] : [dx, dy];
   }
 
-  /** Lets go of everything. */
+  /** Releases all held keys, and ends any drag. */
   release() {
     this.#held.clear();
     this.#drag = null;
     this.#changed();
   }
 
-  /** Says the direction again, to a match that has not heard it. */
+  /** Sends the current direction again, for a match that has not received it. */
   repeat() {
     this.#sent = "0,0";
     this.#changed();

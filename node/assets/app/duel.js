@@ -1,5 +1,5 @@
-// A duel for whoever wants one: a place in the queue `duel`, and when somebody else wants one too, the match that the cluster made
-// for both, on whichever node. The rules are in examples/duel.
+// The demo's duel card. It puts the player into the queue `duel` and, once an opponent queues too, plays the match that the cluster
+// creates for both. The rules are in examples/duel.
 
 import { make } from "./elements.js";
 
@@ -18,7 +18,7 @@ export class Duel {
   // What the match says of the duellists, by seat.
   #known = new Map();
 
-  /** `game` is the client. */
+  /** Builds the duel's controls inside the element `card`. `game` is the Rookery client. */
   constructor(card, game) {
     this.#game = game;
     // The page was loaded again while the player waited.

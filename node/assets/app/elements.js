@@ -1,4 +1,4 @@
-// Elements of a page in one expression.
+// A helper that creates a DOM element in one expression.
 
 /** Makes an element with these properties and children. */
 export function make(name, properties = {}, ...children) {

@@ -1,5 +1,5 @@
-// The lobby: who is online and a line to everyone, over the channel `room:lobby`, whichever node each tab is on. Chat names
-// players by their id; each tab says its name as its presence status, and watches who is in the room.
+// The demo's lobby card: shows who is online, and a chat on the channel `room:lobby`, across all nodes. Chat identifies players by id, so
+// each tab publishes its name as its presence status and watches who is in the room.
 
 import { make } from "./elements.js";
 
@@ -20,7 +20,7 @@ export class Lobby {
   #known = new Map();
   #shown = [];
 
-  /** `game` is the client; the lobby is entered with its first connection. */
+  /** Builds the lobby inside the element `card`. `game` is the Rookery client; the lobby is joined when it first connects. */
   constructor(card, game) {
     this.#game = game;
     this.#count = make("p", { id: "lobby-count" });
@@ -98,7 +98,7 @@ export class Lobby {
     }
   }
 
-  /** Lines that are read later may be older. */
+  /** Merges chat lines into those shown, sorted by number, because lines that arrive later may be older. */
   #add(lines) {
     const known = new Map([...this.#shown, ...lines].map((line) => [line.message, line]));
     this.#shown = [...known.values()].sort((a, b) => a.message - b.message).slice(-LINES_MAX);

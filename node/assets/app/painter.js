@@ -37,7 +37,7 @@ export class Painter {
     return `oklch(${light} ${bot ? 0.055 : 0.15} ${(hue * 360) / 256})`;
   }
 
-  /** A ring where a seat is, for a score or a bump. */
+  /** Starts a ring animation at a seat's bird, for a score or a bump. */
   ring(seat, now, wide) {
     const bird = this.#birds.get(seat);
     if (bird && !this.#still.matches && this.#rings.length < 40) this.#rings.push({ x: bird.x, y: bird.y, hue: bird.hue, now, wide });
@@ -49,7 +49,7 @@ export class Painter {
     this.#camera = null;
   }
 
-  /** Draws one frame. `names` maps seats to what stands above a bird. */
+  /** Draws one frame. `names` maps seats to the label above each bird. */
   draw(world, now, { seat, names, stick }) {
     const context = this.#context;
     const { width, height } = this.#canvas;
@@ -78,7 +78,10 @@ export class Painter {
     if (stick) this.#stick(stick);
   }
 
-  /** The corner of the world that is seen: all of it where it fits, else what is around the player. */
+  /**
+   * Moves the camera, and returns the world position of the view's top left corner. The view shows the whole world if that fits, and
+   * otherwise follows the player.
+   */
   #aim(world, me, width, height) {
     const wanted = {
       x: Math.max(0, Math.min(world.width - width, (me?.x ?? world.width / 2) - width / 2)),

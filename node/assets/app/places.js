@@ -1,5 +1,5 @@
-// Where nodes are, as this browser must write it. Nodes tell each other's addresses as `host:port`, as an HTTP URL or as a
-// WebSocket URL; the page works with origins.
+// Converts node addresses into origins that this browser can use. Nodes report each other's addresses as `host:port`, as an HTTP URL or as
+// a WebSocket URL.
 
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|\[?::1\]?|localhost|0\.0\.0\.0|\[?::\]?)$/;
 

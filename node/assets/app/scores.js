@@ -13,7 +13,7 @@ export class Scores {
     this.#count = count;
   }
 
-  /** `players` are `{seat, name, bot, me, score, colour}`, in any order. */
+  /** Shows the ranking. `players` are `{seat, name, bot, me, score, colour}`, in any order. */
   show(players) {
     const ranked = [...players].sort((a, b) => b.score - a.score || a.seat - b.seat).map((player, index) => ({ ...player, rank: index + 1 }));
     const mine = ranked.find((player) => player.me);

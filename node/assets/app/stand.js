@@ -1,9 +1,12 @@
-// How the visit stands, in words and for style and tests: the header's status, and a notice in front of the game when there is
-// something to say or to decide.
+// Shows the page's current state: as a status in the header, as an attribute for styles and tests, and as a notice over the game when
+// there is something to announce or decide.
 
 const find = (id) => document.getElementById(id);
 
-/** `state` goes into <body>; `notice` is `{title, text, action}`, or none, and `action` is `{label, run}`. */
+/**
+ * Shows the page's state and status text. `state` becomes a data attribute of <body>. `notice` is `{title, text, action}` or null, and
+ * `action` is `{label, run}`.
+ */
 export function stand(state, status, notice = null) {
   document.body.dataset.state = state;
   if (find("status").textContent !== status) find("status").textContent = status;
@@ -19,7 +22,7 @@ export function stand(state, status, notice = null) {
   else for (const value of find("latency").querySelectorAll("dd")) value.textContent = "–";
 }
 
-/** Shows how long a way and back took; `id` is where. */
+/** Shows a round-trip time in the element with this `id`. */
 export function measured(id, ms) {
   find(id).textContent = ms < 10 ? `${ms.toFixed(1)} ms` : `${Math.round(ms)} ms`;
 }

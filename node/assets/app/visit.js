@@ -1,5 +1,5 @@
-// One visit to a page of the demo: this tab's player, their seat in what the page shows, and the words for when there is none. That
-// the session goes on through dead connections and nodes is the client's work (client.js, made of clients/typescript).
+// Manages one visit to a demo page: this tab's player, their seat in the page's match, and the messages shown while they have none.
+// Resuming the session after a lost connection or node is the client's job (client.js, built from clients/typescript).
 
 import { measured, stand } from "./stand.js";
 import { Rookery } from "/client.js";
@@ -31,8 +31,9 @@ export class Visit {
   #notice = null;
 
   /**
-   * `join(game)` asks for a seat, `onSeat(match)` hears of a new one, and `onRefused(error)` says why there is none yet. `onOnline()` is
-   * called for each new connection, and `playing()` says that the player plays, again after each.
+   * Takes the page's hooks. `join(game)` requests a seat, `onSeat(match)` is called for each new seat, and `onRefused(error)` explains why
+   * there is none yet. `onOnline()` is called for each new connection, and `playing()` shows that the player is playing, again after each
+   * one.
    */
   constructor(hooks) {
     this.#hooks = hooks;
@@ -42,7 +43,7 @@ export class Visit {
     setInterval(() => this.#measure(), PING_EVERY_MS);
   }
 
-  /** Signs the player in: who this tab was before, or a new guest. All else follows from the connection. */
+  /** Signs the player in as this tab's previous player, or as a new guest. The connection's events drive everything else. */
   async arrive() {
     stand("connecting", `Connecting to ${location.host}…`);
     for (;;) {
@@ -72,7 +73,7 @@ export class Visit {
     this.#isSeeking = false;
   }
 
-  /** Another window of this player has the seat, or the whole session; `back` takes it from there. */
+  /** Shows the notice that another window of this player has taken the seat or the whole session. `back` takes it back. */
   elsewhere(back = () => this.seek()) {
     stand("replaced", "Playing somewhere else now.", {
       title: "This player moved to another tab",
@@ -81,7 +82,10 @@ export class Visit {
     });
   }
 
-  /** Says why the match stands still: `why` is the server's word, if it had one, and `owner` the node that runs the match. */
+  /**
+   * Returns the text that explains why the match has stalled. `why` is the server's reason, if it gave one, and `owner` the node that runs
+   * the match.
+   */
   silence(why, owner) {
     if (why === "parked") return "the server restarts";
     const who = this.#isAnswered ? (owner ?? "its node") : this.game.node;

@@ -1,4 +1,4 @@
-// The arena's inputs and events, as bytes. Its world is synced state, which the client decodes and interpolates.
+// Encodes the arena's inputs and decodes its events. The arena's world is synced state, which the client decodes and interpolates.
 
 export const steer = (dx, dy) => Uint8Array.of(1, Math.round(dx * 127) & 255, Math.round(dy * 127) & 255);
 export const dash = () => Uint8Array.of(2);

@@ -1,5 +1,5 @@
-// The map of the village: which node runs each zone, who is where, and people walking. Fed once a second by the picture of the
-// cluster; what it shows of this tab it hears at once.
+// Draws the village map: which node runs each zone, who is where, and people walking. The cluster view updates it once a second; this
+// tab's own moves show at once.
 
 import { make } from "./elements.js";
 
@@ -23,7 +23,7 @@ export class Zones {
     }
   }
 
-  /** `view` is the cluster as `/v1/demo/cluster` tells it; `here` the zone that this tab's player is in. */
+  /** Redraws the map. `view` is the answer of `/v1/demo/cluster`, and `here` the zone that this tab's player is in. */
   show(view, world, here) {
     const nodes = view.nodes.map((node) => node.name).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
     const rows = new Map(view.matches.filter((row) => row.name?.startsWith(`${world}/`)).map((row) => [row.name.slice(world.length + 1), row]));
@@ -38,7 +38,7 @@ export class Zones {
     this.#map.dataset.running = rows.size;
   }
 
-  /** This tab's player is in another zone: their dot moves before the cluster says so. */
+  /** Moves this tab's player's dot to the zone `here`, before the cluster view confirms it. */
   move(here) {
     for (const [zone, cell] of this.#cells) this.#people(cell, Math.max(cell.shown, zone === here ? 1 : 0), zone === here);
   }

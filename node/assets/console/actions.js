@@ -1,4 +1,5 @@
-// Everything that changes something: buttons that only an operator with the right class sees, the dialog that asks first, and the report.
+// Provides the console's controls for making changes: buttons that only an operator with the needed right sees, the confirmation dialog,
+// and the report of the result.
 
 import { ApiError, parse } from "./api.js";
 import { h, patch } from "./dom.js";
@@ -18,10 +19,10 @@ export function may(right) {
 }
 
 /**
- * A button, if the operator has the class.
+ * Returns a button, if the operator has the class of rights `right`.
  * @param {Api.Class | "root"} right
  * @param {string} label
- * @param {() => unknown} act A text that it returns is reported.
+ * @param {() => unknown} act Runs on a click. A string that it returns is shown to the operator.
  * @param {"primary" | "danger"} [look]
  */
 export function button(right, label, act, look) {
@@ -57,7 +58,7 @@ export function button(right, label, act, look) {
  */
 
 /**
- * Asks in a dialog, and runs the action. After a refusal the dialog stays open with what was typed.
+ * Shows a confirmation dialog, and then runs the action. After a refusal the dialog stays open with what was typed.
  * @param {Question} question
  */
 export function ask({ title, text, fields = [], action, danger, run }) {
@@ -106,7 +107,7 @@ function field({ name, label, type = "text", options, value, required }) {
 }
 
 /**
- * A choice of how long something lasts. `until` reads it.
+ * Returns a dialog field for choosing a duration. The function `until` reads its value.
  * @param {string} label
  * @param {number} hours The default; 0 for no end.
  * @returns {Field}

@@ -2,10 +2,10 @@
 
 const TOKEN_KEY = "rookery.operator";
 const READ_WITHIN_MS = 10_000;
-/** Publishing compiles, and a replay may wait for another one. */
+/** The timeout for requests that may be slow: publishing compiles a module, and a replay may wait for another one. */
 export const LONG_MS = 120_000;
 
-/** A refusal of the node, or with the code `unreachable` the lack of an answer. */
+/** A refusal from the node. The code `unreachable` means that no answer came. */
 export class ApiError extends Error {
   /**
    * @param {string} code
@@ -27,7 +27,7 @@ export const token = {
 };
 
 /**
- * A template whose values are escaped as segments of a path.
+ * A template tag that escapes its values as URL path segments.
  * @param {TemplateStringsArray} parts
  * @param {(string | number)[]} values
  */
@@ -50,7 +50,7 @@ export function withQuery(base, query) {
 /** @typedef {{ json?: unknown, body?: BodyInit, headers?: Record<string, string>, withinMs?: number, signal?: AbortSignal }} Options */
 
 /**
- * Makes a request, and returns the body of a good answer.
+ * Makes a request, and returns the body of a successful response.
  * @param {string} method
  * @param {string} route Below `/v1/`.
  * @param {Options} [options]
@@ -104,7 +104,8 @@ export async function call(method, route, options) {
 }
 
 /**
- * Parses JSON. Where the browser can, a number that a double would round stays as it was written, for `JSON.stringify` to write back.
+ * Parses JSON. If the browser supports `JSON.rawJSON`, numbers that a double would round keep their exact text, which `JSON.stringify`
+ * writes back.
  * @param {string} text
  * @returns {unknown}
  */
@@ -118,7 +119,7 @@ export function parse(text) {
 }
 
 /**
- * Has the browser save what a route answers.
+ * Downloads a route's response as a file called `name`.
  * @param {string} route
  * @param {string} name
  */

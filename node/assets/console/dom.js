@@ -1,5 +1,5 @@
-// Describes elements, and brings the document in line with a description. Elements that stay are kept, and with them focus, selection
-// and what was typed. Strings only ever become text nodes or attribute values: nothing here parses markup.
+// A small virtual DOM: describes elements, and patches the document to match a description. Existing elements are reused, which preserves
+// focus, selection and typed text. Strings only ever become text nodes or attribute values: nothing here parses markup.
 
 /** @typedef {Record<string, unknown>} Props */
 /** @typedef {string | number | false | null | undefined | Described | Child[]} Child */
@@ -25,8 +25,8 @@ export class Described {
 const drawn = new WeakMap();
 
 /**
- * Describes an element, such as `h("a.quiet", { href }, "text")`. Props are attributes, but for `key` (its identity among its siblings),
- * `on…` (handlers) and `value`.
+ * Describes an element, such as `h("a.quiet", { href }, "text")`. Props are attributes, except for `key` (its identity among its
+ * siblings), `on…` (handlers) and `value`.
  * @param {string} selector
  * @param {Props} [props]
  * @param {Child[]} children
@@ -36,7 +36,7 @@ export function h(selector, props = {}, ...children) {
 }
 
 /**
- * Makes the children of an element what is described.
+ * Patches an element's children to match their description.
  * @param {Element} parent
  * @param {Child} children
  */
@@ -102,7 +102,7 @@ function update(element, { selector, props, children }) {
 }
 
 /**
- * Moving an element takes the focus from it.
+ * Moves a node within `parent` and restores its focus, which moving would otherwise lose.
  * @param {Element} parent
  * @param {Node} node
  * @param {Node | null} before

@@ -10,7 +10,7 @@ import { redraw, remember } from "./live.js";
 const LINE_CHARS = 72;
 /** A tree up to this length begins wholly unfolded. */
 const SMALL_CHARS = 1500;
-/** A longer text is folded. */
+/** A string longer than this is shown collapsed. */
 const TEXT_CHARS = 200;
 /** In a larger tree, a branch with more entries than this begins folded. */
 const OPEN_ENTRIES_MAX = 16;
@@ -50,7 +50,7 @@ export function folded(id, text) {
 }
 
 /**
- * Shows a value. What the operator unfolds stays so while the value changes.
+ * Shows a JSON value as a tree. Branches that the operator has unfolded stay open when the value changes.
  * @param {string} id Names the tree within its page.
  * @param {unknown} root
  */

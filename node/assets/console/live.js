@@ -1,16 +1,19 @@
-// Keeps what the page shows up to date. A page is a function that is called again whenever something has changed. What it asks for with
-// `read` is fetched again and again for as long as it keeps asking, and not while the tab is hidden.
+// Keeps the console's pages up to date. A page is a function that is called again whenever something has changed. Data that it asks for
+// with `read` is polled for as long as it keeps asking, except while the tab is hidden.
 
 import { ApiError, call } from "./api.js";
 
 export const EVERY_MS = 2000;
 export const SLOW_MS = 10_000;
 export const ONCE = Number.POSITIVE_INFINITY;
-/** How often a request is checked for being outdated. A quicker one is completed, so that a held key shows its steps. */
+/**
+ * How often a running request is checked, and aborted if it is no longer wanted. A faster request completes, so that holding a key down
+ * still shows each step.
+ */
 const OUTDATED_EVERY_MS = 200;
 
 /**
- * The last good answer, and the error of the last request if that failed.
+ * Polled data: the last successful answer, and the error of the last request if that failed.
  * @template T
  * @typedef {{ value?: T, error?: ApiError }} Source
  */
@@ -40,7 +43,7 @@ export function start(drawPage) {
   redraw();
 }
 
-/** Draws the page again, once for all calls of this moment. */
+/** Schedules a redraw of the page. Calls within the same task are coalesced into one. */
 export function redraw() {
   if (isDrawDue) return;
   isDrawDue = true;
@@ -60,7 +63,7 @@ export function refresh() {
 }
 
 /**
- * Returns the answer of a route below `/v1/`.
+ * Polls a route below `/v1/`, and returns its latest answer.
  * @template T
  * @param {string} route
  * @returns {Source<T>}
@@ -70,8 +73,8 @@ export function read(route, everyMs = EVERY_MS) {
 }
 
 /**
- * Returns the result of `load`, which gets its previous one. A slot has one request at a time, and keeps its value while the key changes.
- * The signal tells `load` that another key waits, or that the slot is gone.
+ * Polls `load`, and returns its latest result. `load` gets its previous result, and a signal that aborts when the key has changed or the
+ * slot is no longer used. Each `slot` runs one request at a time, and keeps its last value when the key changes.
  * @template T
  * @param {string} key
  * @param {(previous: T | undefined, signal: AbortSignal) => Promise<T>} load
@@ -86,7 +89,7 @@ export function watch(key, load, everyMs = EVERY_MS, slot = key) {
 }
 
 /**
- * Returns a value that lasts for as long as the page keeps asking for it.
+ * Returns the value stored under `key`, creating it with `make`. It is kept across redraws for as long as the page keeps asking for it.
  * @template T
  * @param {string} key
  * @param {() => T} make

@@ -1,4 +1,4 @@
-// The frame of the console: signing in, the list of pages, and the notice that its node or the database is away.
+// The console's entry point and outer layout: signing in, the list of pages, and the notice that its node or the database is unreachable.
 
 import { explain, may, session } from "./actions.js";
 import { call, token } from "./api.js";
@@ -39,7 +39,7 @@ const PAGES = [
 ];
 
 const root = /** @type {HTMLElement} */ (document.getElementById("console"));
-/** Set while a token is wanted, with the reason why the last one was refused. @type {{ fault?: string } | undefined} */
+/** Set while the console asks for a token, with the reason why the last one was refused. @type {{ fault?: string } | undefined} */
 let signingIn;
 /** @type {string | undefined} */
 let drawnPath;
@@ -157,8 +157,8 @@ function away({ value, error }) {
 }
 
 /**
- * Nodes do not tell where they listen for operators. If this one does so at its peer address and the next port, as by default, the others
- * are taken to do the same.
+ * Returns links to the consoles of the other ready nodes. Nodes do not report their operators' address. So if this node uses the default,
+ * its peer address with the next port, the others are assumed to do the same.
  * @param {Api.Cluster} cluster
  * @param {Api.ClusterNode} own
  */

@@ -59,7 +59,7 @@ export const version = (of) => [of.version, " ", quiet(code(short(of.digest)))];
 export const isId = (text) => /^[0-9a-hjkmnp-tv-z]{26}$/i.test(text);
 
 /**
- * A state in a word, coloured by what it means.
+ * Returns a badge for a state, coloured by what the state means.
  * @param {string} state
  */
 export function badge(state, text = state) {
@@ -67,7 +67,7 @@ export function badge(state, text = state) {
 }
 
 /**
- * Shows an answer, or why there is none.
+ * Renders fetched data with `show`, or else a loading notice or the error.
  * @template T
  * @param {Source<T>} source
  * @param {(value: T) => Child} show
@@ -80,7 +80,7 @@ export function loaded({ value, error }, show) {
 }
 
 /**
- * Says whose part an answer lacks.
+ * Returns a warning if an answer is incomplete, naming the nodes or the database that did not respond.
  * @param {unknown} answer
  */
 function gaps(answer) {
@@ -90,7 +90,7 @@ function gaps(answer) {
 }
 
 /**
- * A title, the cell of a row, and a class: `number`, `wide` or `buttons`.
+ * A table column: its title, a function that renders a row's cell, and an optional CSS class: `number`, `wide` or `buttons`.
  * @template T
  * @typedef {[string, (row: T) => Child, string?]} Column
  */
@@ -113,7 +113,7 @@ export function table(rows, keyOf, columns, whenEmpty = "None.") {
 }
 
 /**
- * Names and values. A pair without a value is left out.
+ * Renders a list of names and values. A pair without a value is left out.
  * @param {[string, Child][]} pairs
  */
 export function facts(pairs) {
@@ -133,7 +133,7 @@ export function pager(next, parameter = "cursor") {
 }
 
 /**
- * Tabs, of which the first is the default, and the content of the chosen one.
+ * Renders a tab bar and the content of the selected tab. The first tab is the default.
  * @param {[string, () => Child][]} all
  */
 export function tabs(all) {
@@ -148,7 +148,7 @@ export function tabs(all) {
 }
 
 /**
- * A form whose fields are parameters of the place.
+ * Renders a filter form whose fields are query parameters of the console's URL.
  * @param {Record<string, string>} labels By parameter.
  */
 export function filters(labels, action = "Filter") {
@@ -166,7 +166,7 @@ export function filters(labels, action = "Filter") {
 }
 
 /**
- * A choice that is a parameter of the place.
+ * Renders a selector whose value is a query parameter of the console's URL.
  * @param {string} label
  * @param {string} parameter
  * @param {string[][]} options Each a value and its text.
@@ -181,7 +181,7 @@ export function choice(label, parameter, options) {
 }
 
 /**
- * A call of match logic that failed, with the author's line first.
+ * Renders a failed call of match logic, starting with the line in the game's own code.
  * @param {Api.Failure} failed
  * @param {Child} [more]
  */

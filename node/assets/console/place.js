@@ -1,9 +1,10 @@
-// The place in the console: the part of the URL after `#`. Filters, tabs and pages of lists are in it, so that every view can be linked.
+// Reads and changes the console's location: the part of the URL after `#`. It holds filters, tabs and list pages, so that every view can
+// be linked.
 
 import { withQuery } from "./api.js";
 import { redraw } from "./live.js";
 
-/** Returns the path as it is written, its segments, and the parameters. */
+/** Parses the console's current location. Returns the raw path, its segments, and the query parameters. */
 export function here() {
   const [path, ...rest] = location.hash.replace(/^#\/?/, "").split("?");
   /** @type {Record<string, string | undefined>} */
@@ -35,7 +36,7 @@ export function go(link) {
 }
 
 /**
- * Goes to a link without a step in the browser's history.
+ * Navigates to a link without adding an entry to the browser's history.
  * @param {string} link
  */
 export function replace(link) {

@@ -1,4 +1,4 @@
-// The figures of the last hour, as a plot for each with a line for each node, and as a table.
+// Shows the cluster's metrics of the last hour: one plot per metric with a line per node, and a table.
 
 import { call, withQuery } from "./api.js";
 import { h } from "./dom.js";
@@ -7,7 +7,7 @@ import { redraw, remember, SLOW_MS, watch } from "./live.js";
 import { card, empty, loaded, table } from "./parts.js";
 
 const HOUR_MS = 3_600_000;
-/** The plots of a young cluster span this much. */
+/** The shortest time span that a plot covers, for a cluster that has only just started. */
 const SPAN_MIN_MS = 60_000;
 /** The number of classes `series-N` in the style sheet. */
 const COLOURS = 6;
@@ -24,7 +24,8 @@ const FIGURES = [
 ];
 
 /**
- * Fetches only the newer samples. Those of different nodes arrive out of order, so the last few are fetched again.
+ * Fetches the metrics samples that are newer than `known`. Samples of different nodes arrive out of order, so the last few are fetched
+ * again.
  * @param {Api.History} [known]
  * @returns {Promise<Api.History>}
  */
@@ -83,7 +84,7 @@ function figures({ now, every_ms, samples }) {
 }
 
 /**
- * A line is broken where its node wrote nothing for longer than `gap`.
+ * Draws one metric as a line per node. A line is interrupted where its node has no sample for longer than `gap`.
  * @param {[string, Api.Sample[]][]} nodes
  * @param {Api.Figure} figure
  * @param {{ now: number, span: number, gap: number }} axis

@@ -1,14 +1,15 @@
-// Says in plain words what is wrong with a cluster. `rookery status` finds the same in the same answer.
+// Derives plain-language problem reports from the cluster view. `rookery status` finds the same problems in the same data.
 
 import { duration, matches, sentence } from "./format.js";
 
-/** From this difference on, nodes warn of each other's clocks. */
+/** The clock difference from which on nodes warn about each other's clocks. */
 const CLOCKS_APART_MS = 2000;
 
 /** @typedef {{ tone: "warn" | "bad", text: string, forget?: string, match?: string }} Problem */
 
 /**
- * Returns the problems, the worst first. `forget` names a node that an operator may give up, and `match` an example.
+ * Returns the problems, the worst first. A problem's `forget` names a node that an operator may declare dead, and its `match` an affected
+ * match.
  * @param {Api.Cluster} cluster
  * @returns {Problem[]}
  */

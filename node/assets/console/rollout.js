@@ -1,15 +1,16 @@
-// A roll-out, as `rookery match upgrade --all` makes it: one match, then ten times as many in each stage, with a look at all of them after
-// each. It runs in this tab. The cluster keeps no state of it, so it can be stopped, and started again for the rest.
+// Upgrades a module's matches in stages, as `rookery match upgrade --all` does: first one match, then ten times as many in each stage,
+// checking all upgraded matches after each. It runs in this browser tab. The cluster keeps no state for it, so it can be stopped, and
+// started again for the rest.
 
 import { ApiError, call, path, sleep, withQuery } from "./api.js";
 
-/** The different warnings that are shown. */
+/** How many distinct upgrade warnings are shown. */
 const WARNINGS_MAX = 20;
-/** The matches that are named of those which were not reached. */
+/** How many of the matches that the roll-out did not reach are listed by id. */
 const NAMED_MAX = 20;
-/** Matches that are upgraded at the same time. So many may fail before the first failure is known. */
+/** How many matches are upgraded concurrently. This many may fail before the first failure is known. */
 const AT_ONCE = 8;
-/** A match that is starting or being moved is asked so often, with this pause. */
+/** How many times the upgrade is attempted for a match that is starting or being moved. */
 const TRIES = 10;
 const AGAIN_AFTER_MS = 500;
 
@@ -18,7 +19,7 @@ export class Rollout {
   phase = "upgrading";
   total = 0;
   asked = 0;
-  /** Matches that were over before their turn. */
+  /** How many matches ended before their turn to be upgraded. */
   ended = 0;
   /** @type {Map<string, string>} Why each match has failed. */
   failed = new Map();
@@ -26,11 +27,11 @@ export class Rollout {
   warnings = new Map();
   /** @type {Set<string>} Matches that got the version, and have not failed since. */
   upgraded = new Set();
-  /** Matches that the database still has under another version at the end, and that have neither failed nor ended. */
+  /** How many matches are still on another version at the end according to the database, without having failed or ended. */
   behind = 0;
   /** @type {Api.Left[]} The first of them. */
   unreached = [];
-  /** Matches that are upgraded when they wake. */
+  /** How many sleeping matches will be upgraded when they wake. */
   sleeping = 0;
   /** @type {Set<string>} */
   #over = new Set();
@@ -54,7 +55,7 @@ export class Rollout {
     return this.phase === "upgrading" || this.phase === "watching";
   }
 
-  /** No further match is asked. Those that were are still looked at. */
+  /** Cancels the roll-out: no further match is upgraded. Those already upgraded are still checked. */
   cancel() {
     this.#isCancelled = true;
   }
@@ -80,7 +81,10 @@ export class Rollout {
     this.#options.onChange();
   }
 
-  /** Sleepers get the order once the others have shown the version to work. The second round is for those that woke before it. */
+  /**
+   * Upgrades the running matches in stages, and then, once the version has proved to work, schedules the upgrade of sleeping ones. A
+   * second round catches matches that woke in between.
+   */
   async #stages() {
     /** @type {Api.Match[]} */
     const behind = [];
@@ -172,7 +176,7 @@ export class Rollout {
 const viewOf = (id) => call("GET", path`matches/${id}`);
 
 /**
- * Returns what has gone wrong with a match under a version, after an event.
+ * Returns what has gone wrong with a match on the version `digest` since the event `afterEvent`.
  * @param {Api.Match} match
  * @param {string} digest
  * @param {number} afterEvent

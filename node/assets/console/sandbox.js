@@ -1,5 +1,5 @@
-// The node puts this script before all others of the game's page in a timeline's frame. It makes ordinary pages work there, and is no
-// protection: that is the sandbox's job.
+// Makes ordinary game pages work inside a timeline's sandboxed frame. The node injects this script before all others of the page. It
+// provides no protection: that is the sandbox's job.
 
 // A document without an origin has no storage and no cookies, and throws when a script looks for them.
 for (const name of ["localStorage", "sessionStorage"]) {

@@ -1,4 +1,5 @@
-// The page as a node serves it: the playground alone. For a project, `rookery dev` serves wasm-sdk/typescript/view/view.ts under this name.
+// The entry point of the dev page as a node serves it, which starts only the playground. For a project, `rookery dev` serves
+// wasm-sdk/typescript/view/view.ts under this name instead.
 
 import { startPlayground } from "./playground.js";
 

@@ -1,9 +1,12 @@
-// Payloads as a person reads and writes them. A JSON module's are JSON values; a binary module's are bytes, and most often MessagePack,
-// which is shown and written here as JSON. No network and no page in here.
+// Converts payloads to and from the text that a person reads and types. A JSON module's payloads are JSON values. A binary module's are
+// bytes, usually MessagePack, which is shown and typed as JSON. It uses neither the network nor the DOM.
 
 import { pack } from "./msgpack.js";
 
-/** Reads what a person wrote, for a module of this codec: `codec` is "json" or "binary". Throws with a reason when it is no payload. */
+/**
+ * Parses typed text into a payload for a module whose `codec` is "json" or "binary". Throws with a reason if the text is not a valid
+ * payload.
+ */
 export function write(codec, text) {
   const trimmed = text.trim();
   if (codec === "json") return trimmed === "" ? null : JSON.parse(trimmed);
@@ -30,8 +33,8 @@ function encode64(bytes) {
 }
 
 /**
- * Reads one MessagePack value that is all there is; undefined when the bytes are something else. Unlike the client's reader it keeps
- * integers of 64 bits exact and takes any value as a key, because a module may write them.
+ * Decodes bytes that hold exactly one MessagePack value; otherwise returns undefined. Unlike the client's decoder it keeps 64-bit integers
+ * exact and accepts any value as a key, because a module may write those.
  */
 export function unpack(bytes) {
   const reader = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), at: 0 };

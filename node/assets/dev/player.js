@@ -1,5 +1,5 @@
-// One player of the playground: an account, a session and a seat of its own, and a card that shows all that this player is told. It
-// knows nothing of the other players; the page gives it the match.
+// One player of the playground, with its own account, session and seat, and a card that shows every message it receives. It knows nothing
+// of the other players; the page tells it which match to join.
 
 import { Rookery } from "./client.js";
 import { make } from "./elements.js";
@@ -17,7 +17,7 @@ export class Player {
   #state;
   #input;
 
-  /** `role` is "player" or "spectator"; `onGone` is called when its card is closed. */
+  /** Creates a player and its card. `role` is "player" or "spectator". `onGone` is called when the card is closed. */
   constructor(name, role, onGone) {
     this.name = name;
     this.role = role;
@@ -49,7 +49,7 @@ export class Player {
     return this.#card;
   }
 
-  /** Takes a seat in the match on `base`; rejects when it cannot. */
+  /** Joins `match` through the node at the URL `base`. Rejects if it gets no seat. */
   async join(base, match) {
     const player = this;
     this.#game = new Rookery(base, {
@@ -84,14 +84,14 @@ export class Player {
     }
   }
 
-  /** Gives the seat up with the session. */
+  /** Closes this player's session, which gives up the seat, and removes the card. */
   leave() {
     this.#game?.close();
     this.#card.remove();
     this.onGone(this);
   }
 
-  /** Something happened to the match itself. */
+  /** Adds a line about the match itself to this player's feed. */
   note(kind, text, tone) {
     this.#line(kind, text, tone);
   }

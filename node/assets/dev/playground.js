@@ -1,6 +1,6 @@
-// The playground, a panel of the view: several players of one match, what each of them is told, what the match uses of its
-// budgets, and its failed calls. A node serves it as it is, so it is JavaScript. It says what it shows in data
-// attributes of <body>, which tests/browser reads.
+// The playground panel of the dev page. It shows several players of one match, the messages that each receives, the match's use of its
+// budgets, and its failed calls. A node serves this file unbundled, so it is JavaScript. It mirrors what it shows in data attributes of
+// <body>, which tests/browser reads.
 
 import { Rookery } from "./client.js";
 import { make } from "./elements.js";
@@ -104,7 +104,7 @@ async function create() {
   use(await desk.create(module.name, params));
 }
 
-/** From now on this is the match; the players of the one before stay in it. */
+/** Makes `target` the playground's current match. Players of the previous match stay in that one. */
 function use(target) {
   match = target;
   digest = null;
@@ -139,7 +139,7 @@ on("open", "submit", () => use(find("target").value.trim()));
 on("add-player", "click", () => add("player"));
 on("add-spectator", "click", () => add("spectator"));
 
-/** Plays on the node with the URL `server`, which it asks only while the panel is open. */
+/** Runs the playground against the node at the URL `server`, which it polls only while the panel is open. */
 export async function startPlayground(server) {
   base = server;
   desk = new Rookery(base);

@@ -1,7 +1,7 @@
 //! Opens accounts, signs players in, and checks their tokens.
 //!
-//! Only account calls wait for the store. [`Accounts::authenticate`] waits at most once for each player of an external
-//! issuer, and never for a token of this cluster. A new session also waits for the game's gate, if there is one.
+//! Only account calls, such as a sign-in or a refresh, wait for the database. [`Accounts::authenticate`] waits at most once for each player
+//! of an external issuer, and never for a token of this cluster. A new session also waits for the game's gate, if there is one.
 
 mod admission;
 mod changing;
@@ -60,23 +60,23 @@ use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, Ref
 
 const PASSWORD_LEN: std::ops::RangeInclusive<usize> = 8..=128;
 
-/// The address of all callers whose own is not known.
+/// The placeholder address under which all callers with an unknown address are counted.
 pub(super) const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
-/// How often the revocations of other nodes are read.
+/// How often the database is polled for revocations made through other nodes.
 const READ_REVOCATIONS_EVERY: Duration = Duration::from_secs(2);
 
-/// A revocation has the time of its statement, but is visible only after its commit. So each read starts this much
-/// earlier than the last one ended. A transaction lasts three seconds at most.
+/// How far each poll for revocations overlaps the previous one. A revocation is stamped with the time of its statement, but becomes visible
+/// only at its commit, up to three seconds later.
 const REVOCATIONS_OVERLAP_MS: u64 = 10_000;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(600);
 
-/// Sign-outs that wait to be announced, and changes of passwords. The other nodes read those beyond it from the store.
+/// How many sign-outs, and how many password changes, may wait to be announced to other nodes. The other nodes learn of any excess from the
+/// database.
 const SIGN_OUTS_MAX: usize = 1_024;
 
-/// The most players of an external issuer that are kept in memory. Beyond it all are dropped and read from the store
-/// again.
+/// How many players of an external issuer are cached in memory. Beyond that the cache is cleared, and refilled from the database.
 const KNOWN_SUBJECTS_MAX: usize = 100_000;
 
 /// The most addresses whose rate is tracked. Beyond it those without recent calls are dropped.
@@ -91,7 +91,7 @@ pub enum Policy {
     /// Only tokens of an external issuer are accepted.
     External {
         issuer: ExternalOptions,
-        /// Counts the failed attempts to read its keys.
+        /// Counts the failed attempts to read the issuer's keys.
         failures: IntCounter,
     },
 }
@@ -102,7 +102,7 @@ pub struct AuthOptions {
     pub policy: Policy,
     /// The rate of account calls for each address (`limits.accounts`).
     pub quota: Quota,
-    /// Counts the calls that were refused for it.
+    /// Counts the account calls that were refused for exceeding `quota`.
     pub rate_limited: IntCounter,
 }
 
@@ -124,7 +124,7 @@ pub struct Accounts {
     repeats: Mutex<RepeatWindow>,
     revoked: Revoked,
     barred: RwLock<Barred>,
-    /// The players whose sessions are not noted in the store yet.
+    /// The players who have opened a session, and whose last-seen time is not written to the database yet.
     seen: Mutex<HashSet<PlayerId>>,
     passwords: Arc<Passwords>,
     guessing: Guessing,
@@ -277,7 +277,7 @@ impl Accounts {
         }
     }
 
-    /// Checks an access token of this cluster. Never waits. A banned player's counts as revoked.
+    /// Checks an access token of this cluster. Never waits. A banned player's token counts as revoked.
     pub fn verify(&self, token: &str) -> Result<Identity, TokenError> {
         self.unless_revoked(self.tokens.check_access(token, unix_s())?)
     }
@@ -287,7 +287,7 @@ impl Accounts {
         self.tokens.resume(token, unix_s())
     }
 
-    /// Checks a resume token and returns its content. Never waits. Whether it opens a session is for [`Accounts::admit_session`].
+    /// Checks a resume token and returns its content. Never waits. [`Accounts::admit_session`] decides whether it may open a session.
     pub(crate) fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
         let token = self.tokens.check_resume(token, unix_s())?;
         self.unless_revoked(token.identity.clone())?;
@@ -307,7 +307,7 @@ impl Accounts {
         self.revoked.contains(family)
     }
 
-    /// Changes whenever this node hears of another revoked sign-in, ban or erasure.
+    /// A watch that changes whenever this node learns of another revoked sign-in, ban or erasure.
     pub fn revocations(&self) -> watch::Receiver<u64> {
         self.revoked.count()
     }
@@ -334,7 +334,7 @@ impl Accounts {
         Ok(())
     }
 
-    /// Signs a guest in. The same device is the same player.
+    /// Signs a guest in. The same device id always gets the same player.
     pub async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
         let name = name.map(checked_name).transpose()?;
         let device = device.map(device_key).transpose()?.flatten();
@@ -455,25 +455,25 @@ impl Accounts {
         Ok(try_join_all(finding).await?.into_iter().flatten().collect())
     }
 
-    /// Hashes a password that is not an account's, such as a room's. It waits its turn with the sign-ins of the address `from`.
+    /// Hashes a password that is not an account's, such as a room's. It is queued together with the sign-ins from the address `from`.
     ///
     /// # Errors
-    /// `rate_limited` with `retry_ms`: too many passwords wait.
+    /// `rate_limited` with `retry_ms`: the hashing queue is full.
     pub async fn hash_password(&self, password: String, from: IpAddr) -> Result<String, Refusal> {
         let hashed = self.passwords.hash(password, from).await;
         hashed.map_err(|error| error.refusal())
     }
 
-    /// Whether a password matches a hash of [`Accounts::hash_password`]. It waits in the same way.
+    /// Whether a password matches a hash of [`Accounts::hash_password`]. It is queued together with the sign-ins from the address `from`.
     ///
     /// # Errors
-    /// `rate_limited` with `retry_ms`: too many passwords wait. `internal`: the hash is damaged.
+    /// `rate_limited` with `retry_ms`: the hashing queue is full. `internal`: the hash is damaged.
     pub async fn verify_password(&self, password: String, hash: String, from: IpAddr) -> Result<bool, Refusal> {
         let verified = self.passwords.verify(password, Some(hash), from).await;
         verified.map_err(|error| error.refusal())
     }
 
-    /// Has the queue of passwords counted from now on. Only the first call counts.
+    /// Enables metrics for the password hashing queue. Only the first call has an effect.
     pub fn set_metrics(&self, metrics: Arc<Metrics>) {
         self.passwords.set_metrics(metrics);
     }
@@ -506,12 +506,12 @@ impl Accounts {
         }
     }
 
-    /// The sign-ins that are revoked through this node from now on.
+    /// Subscribes to the sign-ins that are revoked through this node from now on.
     pub fn sign_outs(&self) -> broadcast::Receiver<String> {
         self.sign_outs.subscribe()
     }
 
-    /// Takes sign-ins that were revoked.
+    /// Adds revoked sign-ins, given as token families, to this node's revocation list.
     pub fn learn_sign_outs(&self, families: Vec<String>) {
         self.revoked.add(families, Instant::now());
     }
@@ -537,7 +537,8 @@ impl Accounts {
         }
     }
 
-    /// Begins a sign-in, unless its proof has ceased to hold since it was checked.
+    /// Signs a player in and issues tokens. Fails if the player is banned, or if `basis` (the password, credential or sign-in that was
+    /// checked) is no longer valid.
     async fn sign_in(&self, player: Player, basis: Basis<'_>) -> Result<IssuedTokens, AuthError> {
         self.unless_banned(Claimant::Player(player.id)).await?;
         self.unless_ban_is_lost(player.id)?;
@@ -651,7 +652,7 @@ fn new_player() -> Result<PlayerId, AuthError> {
     Ok(PlayerId::from_parts(unix_s() * 1000, u128::from_le_bytes(random)))
 }
 
-/// Uses the last digits of the id, which are random. The first ones are a time.
+/// Makes a guest's default name from the last characters of their id, which are random. The first ones are a timestamp.
 fn guest_name(player: PlayerId) -> String {
     let id = player.to_string();
     format!("guest-{}", &id[id.len() - 6..])

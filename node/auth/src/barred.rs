@@ -1,7 +1,7 @@
-//! The players who were banned, unbanned or erased of late, in memory. They are checked with every token, without waiting.
+//! Keeps in memory the players who were recently banned, unbanned or erased. Every token is checked against this list, without waiting.
 //!
-//! An entry is kept until the tokens from before it have expired. After that the player can only ask for new ones, and that asks the
-//! store. Invariant: whatever the order in which changes arrive, the latest one counts.
+//! An entry is kept until the tokens issued before it have expired. After that the player needs new tokens, and issuing those checks the
+//! database. Invariant: the latest change wins, whatever the order in which changes arrive.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::HashMap;
@@ -22,7 +22,7 @@ struct Entry {
 }
 
 impl Barred {
-    /// Takes a change. Returns whether it is news.
+    /// Records a ban, unban or erasure. Returns whether it was new to this list.
     pub(super) fn learn(&mut self, change: PlayerAccess, now: Instant) -> bool {
         let changed_ms = match change.access {
             Access::Banned { .. } => change.changed_ms,

@@ -1,7 +1,7 @@
-//! The passwords that were changed of late, in memory. They are needed only if the database loses writes.
+//! Keeps recent password changes in memory. They are needed only if the database loses writes.
 //!
-//! Invariant: whatever the order in which changes arrive, each player's latest new password and latest removal are kept. Both are needed,
-//! because a removal ends no sign-in, and is not made again if the other way to sign in was lost with it.
+//! Invariant: each player's latest new password and latest password removal are kept, whatever the order in which changes arrive. Both are
+//! needed, because a removal ends no sign-in, and is not reapplied if the player's other way to sign in was lost with it.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::HashMap;
@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::{PasswordChange, PasswordChangeKind};
 
-/// The changes that are remembered, in about 25 MB. Beyond it the older half goes.
+/// How many password changes are remembered, in about 25 MB. Beyond that the older half is dropped.
 const CHANGES_MAX: usize = 65_536;
 
 #[derive(Default)]
 pub(super) struct ChangedPasswords {
-    /// By the player, and whether it is a removal.
+    /// The latest password changes, keyed by the player and by whether the change is a removal.
     changes: HashMap<(PlayerId, bool), (PasswordChange, Instant)>,
 }
 
@@ -34,7 +34,7 @@ impl ChangedPasswords {
         }
     }
 
-    /// Drops a change that cannot be made again. It would otherwise undo what the player does later.
+    /// Drops a password change that cannot be reapplied. It would otherwise undo what the player does later.
     pub(super) fn give_up(&mut self, change: &PasswordChange) {
         let key = (change.player, change.kind == PasswordChangeKind::Removed);
         if self
@@ -54,7 +54,7 @@ impl ChangedPasswords {
         changes
     }
 
-    /// The players of whom a change is known that is later than all of theirs in `stored`.
+    /// The players for whom this node knows a password change later than all of theirs in `stored`.
     pub(super) fn ahead_of(&self, stored: &[PasswordChange]) -> Vec<PlayerId> {
         let mut latest: HashMap<PlayerId, u64> = HashMap::new();
         for change in stored {

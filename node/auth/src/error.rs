@@ -30,7 +30,7 @@ pub enum AuthError {
     TooLarge { limit: usize },
     #[error(transparent)]
     Token(#[from] TokenError),
-    /// Does not reveal which of the two was wrong.
+    /// The name or the password is wrong. The error does not reveal which.
     #[error("name or password is wrong")]
     WrongCredentials,
     #[error("{0}")]
@@ -50,7 +50,7 @@ pub enum AuthError {
     /// A sign-in provider has refused or cannot be asked, or a link conflicts.
     #[error(transparent)]
     Linking(Refusal),
-    /// A gate of the game has refused or has no answer, the player's share is used up, or too many passwords wait.
+    /// A gate of the game has refused or did not answer, the player's quota is used up, or the password hashing queue is full.
     #[error(transparent)]
     Gate(#[from] Refusal),
 }
@@ -82,7 +82,7 @@ impl AuthError {
     }
 }
 
-/// Why there are no keys for tokens. The node does not start.
+/// Why the keys for tokens could not be set up. The node then does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     #[error("cannot read or write {path}")]

@@ -1,7 +1,7 @@
-//! Tokens of an external issuer (`auth.registration = "external"`). They are checked with its public keys, from PEM or
+//! Verifies the tokens of an external issuer (`auth.registration = "external"`) with its public keys, from PEM or
 //! a JWKS.
 //!
-//! Pure: `external/source.rs` reads the keys, and `issuer.rs` decides when. The key determines which algorithms are
+//! No IO: `external/source.rs` reads the keys, and `issuer.rs` decides when. The key determines which algorithms are
 //! accepted, never the token.
 
 mod platform;
@@ -35,7 +35,7 @@ const RSA: &[Algorithm] = &[
 /// is behind.
 pub(super) const LEEWAY_S: u64 = 60;
 
-/// Longer subjects are refused, because they become part of a key in the store.
+/// The maximum length of a token's subject. It is limited because the subject becomes part of a database key.
 const SUBJECT_LEN_MAX: usize = 255;
 
 /// Which tokens are accepted, and the keys to check them.
@@ -50,7 +50,7 @@ pub struct ExternalOptions {
 }
 
 impl ExternalOptions {
-    /// Checks keys in a file, without which a node does not start. A URL is not fetched.
+    /// Validates the issuer's keys if they are in a file; a node does not start without valid ones. Keys at a URL are not fetched here.
     pub fn check_file(&self) -> Result<(), KeyError> {
         let KeySource::File(_) = self.key else { return Ok(()) };
         let keys = source::read(&self.key).and_then(|text| KeySet::read(&text, self));
@@ -107,7 +107,7 @@ pub(super) struct KeySet {
 /// Why a token is not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CheckError {
-    /// No key here has signed it. The issuer may have new ones.
+    /// None of the known keys has signed the token. The issuer may have published new ones.
     UnknownKey,
     Invalid(TokenError),
 }
@@ -307,12 +307,12 @@ fn from_rsa(key: &RSAPublicKey<'_>) -> Option<ParsedKey> {
     (!is_weak(key.modulus)).then_some((None, decoding, RSA))
 }
 
-/// Whether a modulus of RSA is shorter than RFC 7518 allows. The library takes half of that.
+/// Whether an RSA modulus is shorter than the 2048 bits that RFC 7518 requires. The JWT library would accept half of that.
 fn is_weak(modulus: &[u8]) -> bool {
     modulus.iter().skip_while(|byte| **byte == 0).count() < 2048 / 8
 }
 
-/// The library panics at a shorter key.
+/// The length of an Ed25519 public key. It is checked here because the JWT library panics on a shorter key.
 const ED25519_LEN: usize = 32;
 
 #[cfg(test)]

@@ -58,8 +58,8 @@ fn pem_of(ed25519: &[u8]) -> String {
     format!("-----BEGIN PUBLIC KEY-----\n{body}\n-----END PUBLIC KEY-----\n")
 }
 
-/// Checks the text as each kind of token. If it has two lines they are also used as the header and claims of a token
-/// with a valid signature, which mutations would never find.
+/// Fuzz target: checks the text as each kind of token. If it has two lines, they are also used as the header and claims of a validly signed
+/// token, which mutations alone would never produce.
 pub fn token(text: &str) {
     let keys = &*KEYS;
     any_token(text);
@@ -109,7 +109,7 @@ fn any_token(text: &str) {
     }
 }
 
-/// Tokens of every kind, as their header and claims, and as text.
+/// The seed corpus for fuzzing tokens: tokens of every kind, both as header and claims and as encoded text.
 pub fn token_seeds() -> Vec<String> {
     let ours = r#"{"typ":"JWT","alg":"HS256"}"#;
     let theirs = r#"{"typ":"JWT","alg":"EdDSA","kid":"ed"}"#;
@@ -127,7 +127,7 @@ pub fn token_seeds() -> Vec<String> {
     ]
 }
 
-/// Reads the body as each account call does.
+/// Fuzz target: parses the bytes as the body of each account call.
 pub fn body(body: &[u8]) {
     let name = |name: &str| {
         if let Ok(checked) = display(name) {
@@ -154,12 +154,12 @@ pub fn headers(headers: &HeaderMap) {
     bearer(headers).into_iter().for_each(any_token);
 }
 
-/// Reads an operator's key file.
+/// Fuzz target: parses the bytes as an external issuer's key file.
 pub fn key_file(text: &[u8]) {
     drop(KeySet::read(text, &options()));
 }
 
-/// Key files of both kinds.
+/// The seed corpus for fuzzing key files, in PEM and as a JWKS.
 pub fn key_file_seeds() -> Vec<String> {
     let public = KEYS.issuer.public_key().as_ref();
     let x = BASE64_URL_SAFE_NO_PAD.encode(public);
@@ -170,8 +170,8 @@ pub fn key_file_seeds() -> Vec<String> {
     ]
 }
 
-/// Reads the input as the key of a `jwt` provider, and as Telegram's `initData`. Its lines are also signed as the fields of such data,
-/// which mutations would never achieve.
+/// Fuzz target: parses the input as the key of a `jwt` provider, and as Telegram's `initData`. Its lines are also used as the fields of
+/// validly signed `initData`, which mutations alone would never produce.
 pub fn provider(input: &[u8]) {
     const BOT: &str = "1:fuzzing";
     for algorithm in [Algorithm::RS256, Algorithm::ES256, Algorithm::ES384, Algorithm::EdDSA] {
@@ -200,7 +200,7 @@ pub fn provider(input: &[u8]) {
     assert!(check(&signed, "2:fuzzing").is_err(), "another bot's data");
 }
 
-/// Keys of platforms, and the fields of `initData`.
+/// The seed corpus for fuzzing providers: platforms' keys, and the fields of Telegram's `initData`.
 pub fn provider_seeds() -> Vec<String> {
     let pem = pem_of(KEYS.issuer.public_key().as_ref());
     let mut seeds = key_file_seeds();

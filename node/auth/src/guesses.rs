@@ -1,7 +1,7 @@
-//! Limits wrong guesses of a secret, by a leaky bucket for each key.
+//! Limits wrong guesses of a secret, with a leaky bucket for each key. No IO.
 //!
-//! Pure. Right guesses do not count. Invariant: beyond a limit a guess learns nothing, also if it was right, and however many were being
-//! checked at once.
+//! Right guesses do not count. Invariant: a guess beyond the limit reveals nothing, even if it was right, and however many were being
+//! checked concurrently.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,10 +17,10 @@ pub struct GuessLimit<K> {
     pub every_ms: u64,
 }
 
-/// The wrong guesses that still count. A key is dropped within a minute after its last one has ceased to count.
+/// Tracks the recent wrong guesses of each key. A key is dropped within a minute after its last wrong guess has expired.
 #[derive(Debug)]
 pub struct Guesses<K> {
-    /// When all wrong guesses of a key are forgotten.
+    /// For each key, the time at which all its wrong guesses will have expired.
     clear_at_ms: BTreeMap<K, u64>,
     swept_ms: u64,
 }

@@ -27,7 +27,7 @@ use serde_json::json;
 use super::accounts::{Accounts, IssuedTokens, UNKNOWN_ADDRESS};
 use super::error::{AuthError, TokenError};
 
-/// Many times the longest valid request, which has a name, a password or a token.
+/// The size limit of an account call's body. It is many times the longest valid request, which has a name, a password or a token.
 const BODY_LEN_MAX: usize = 16 * 1024;
 
 /// The routes, which the client listener merges into its own. The client's address comes from `ConnectInfo`.
@@ -97,7 +97,7 @@ async fn register(State(accounts): State<Arc<Accounts>>, address: Address, body:
     Ok(answer(accounts.register(&name, &password, ip(address)).await?))
 }
 
-/// The guest is the one of the access token in the header.
+/// Handles `POST /v1/auth/claim`: gives a name and a password to the guest whose access token is in the header.
 async fn claim(
     State(accounts): State<Arc<Accounts>>,
     address: Address,
@@ -122,7 +122,7 @@ async fn refresh(State(accounts): State<Arc<Accounts>>, address: Address, body: 
     Ok(answer(accounts.refresh(&request.refresh_token).await?))
 }
 
-/// Uses the refresh token in the body, or else the access token in the header.
+/// Handles `POST /v1/auth/logout`: revokes the sign-in of the refresh token in the body, or else of the access token in the header.
 async fn logout(
     State(accounts): State<Arc<Accounts>>,
     address: Address,

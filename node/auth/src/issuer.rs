@@ -20,14 +20,15 @@ use super::external::{CheckError, ExternalOptions, KeySet, Subject, source};
 /// How long a sign-in waits for new keys.
 const WAIT_FOR_KEYS: Duration = Duration::from_secs(5);
 
-/// How often a source is read.
+/// How often an external issuer's keys are read again from their file or URL.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RefreshIntervals {
     file: Duration,
     pub(super) url: Duration,
     /// The pause after a failed fetch. It doubles each time, up to `url`.
     pub(super) after_failure: Duration,
-    /// The shortest interval between reads that unknown keys cause, because any client can send a token that names one.
+    /// The minimum interval between reloads triggered by a token with an unknown key. It is limited because any client can send such a
+    /// token.
     pub(super) unknown_key: Duration,
 }
 
@@ -69,7 +70,7 @@ pub(super) struct Issuer {
 
 struct State {
     refreshed_at: Instant,
-    /// The last contents, so that an unchanged file is not parsed again.
+    /// The key source's last contents, so that an unchanged file is not parsed again.
     text: Vec<u8>,
     /// The number of failed reads in a row.
     failed: u32,
@@ -108,7 +109,7 @@ impl Issuer {
         }
     }
 
-    /// Reads the source from time to time, until `shutdown`.
+    /// Reloads the issuer's keys periodically, until `shutdown`.
     pub(super) async fn run(self: Arc<Self>, shutdown: CancellationToken) {
         loop {
             let failed = self.state.lock().failed;
@@ -150,7 +151,7 @@ impl Issuer {
         state.refreshed_at.elapsed() >= self.intervals.unknown_key
     }
 
-    /// Reads the source, and uses its keys if there are any.
+    /// Reads the issuer's keys from their file or URL, and uses them if there are any.
     async fn refresh(&self) -> Result<(), String> {
         let key = self.options.key.clone();
         let read = tokio::task::spawn_blocking(move || source::read(&key)).await;

@@ -66,7 +66,7 @@ impl TokenKeys {
         data_dir.join(FILE).exists().then(|| Self::of_node(data_dir).ok())?
     }
 
-    /// Derives a key for another purpose than tokens from the one in use.
+    /// Derives from the current key a key for a purpose other than tokens.
     pub fn key_for(&self, purpose: &[u8]) -> [u8; KEY_LEN] {
         derive(&self.current, purpose)
     }

@@ -13,11 +13,11 @@ use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeEmoji, Un
 
 const LEN_MAX: usize = 32;
 
-/// The combining class of signs that remove a letter's vowel. A joiner after one determines how the next letter is
+/// The Unicode combining class of viramas, the signs that remove a letter's vowel. A joiner after one determines how the next letter is
 /// written.
 const VIRAMA: u8 = 9;
 
-/// The name as other players see it.
+/// Validates and normalizes a name into the form that other players see.
 ///
 /// # Errors
 /// What is wrong with it, as a message for the player.
@@ -37,7 +37,7 @@ pub fn display(name: &str) -> Result<String, String> {
     Ok(name)
 }
 
-/// The name that somebody looks for. Text that is pasted often has invisible characters, which no name has.
+/// Normalizes a name that was typed into a search. It removes invisible characters, which pasted text often has and no name does.
 ///
 /// # Errors
 /// Why no player can have it.
@@ -46,12 +46,12 @@ pub fn sought(typed: &str) -> Result<String, String> {
     display(&typed.chars().filter(is_kept).collect::<String>())
 }
 
-/// The key of an account. Names that count as the same have the same key.
+/// The lookup key of an account's name. Names that count as the same have the same key.
 pub fn key(name: &str) -> String {
     fold(name)
 }
 
-/// The key under which 0.2.0 has stored an account.
+/// The lookup key that version 0.2.0 stored for a name. Such accounts may still be in the database.
 fn lower_case_key(name: &str) -> String {
     let is_seen = |c: &char| !is_joiner(*c) && !is_selector(*c);
     let one_form: String = name.chars().filter(is_seen).nfkc().collect();
@@ -74,8 +74,8 @@ pub fn keys(name: &str) -> Vec<String> {
     keys
 }
 
-/// The first of a provider's claims that is fit to be a public name. Many issuers put the e-mail address or the telephone number there.
-/// `private` are the claims that hold these.
+/// Picks a public name from a provider's claims: the first valid one that reveals no e-mail address or telephone number, which many issuers
+/// put there. `private` are the claims that hold those two.
 pub(super) fn claimed(claims: [Option<&str>; 2], private: [Option<&str>; 2]) -> Option<String> {
     let is_private = |claim: &str| {
         let claim = fold(claim);

@@ -1,7 +1,7 @@
-//! Hashes and checks passwords. That is slow on purpose, so it runs on a few threads of a low priority, and callers wait their turn
+//! Hashes and checks passwords. That is slow on purpose, so it runs on a few threads of a low priority, and callers wait in a fair queue
 //! (`queue`). The threads exist only while there is work.
 //!
-//! Invariant: work begins only while its caller waits for it.
+//! Invariant: a hash is started only if its caller is still waiting.
 
 mod queue;
 
@@ -23,22 +23,22 @@ use super::key::random;
 use super::name;
 use super::rates::rate_limit_key;
 
-/// The most hashes at a time. One takes about 40 ms of a core and 19 MiB.
+/// How many password hashes may run concurrently. One takes about 40 ms of a core and 19 MiB.
 const THREADS_MAX: usize = 4;
 
 /// The nice value of the threads. Each gets a quarter of a contested processor, so that players can still sign in on a busy node.
 const NICE: i32 = 5;
 
-/// The most calls that wait: about what two threads get done within [`WAIT_MAX`].
+/// How many calls may be queued for password hashing: about what two threads finish within [`WAIT_MAX`].
 const WAITING_MAX: usize = 512;
 
-/// Enough for 200 passwords on two slow cores. A refusal must come before a join times out, after 15 s, and before clients give up,
-/// after 30 s: they cannot repeat a registration that had no answer.
+/// How long a call may wait in the hashing queue: enough for 200 passwords on two slow cores. The refusal must come before a join times out
+/// (15 s) and before clients give up (30 s), since they cannot retry a registration that had no answer.
 const WAIT_MAX: Duration = Duration::from_secs(14);
 
 const RETRY_MS: u64 = 1_000;
 
-/// Work for a thread. Dropping it refuses its caller.
+/// A job for a hashing thread. If it is dropped without running, its caller gets a refusal.
 type Job = Box<dyn FnOnce() + Send>;
 
 pub(super) struct Passwords {
@@ -81,7 +81,7 @@ impl Passwords {
         self.metrics.get().map(Arc::as_ref)
     }
 
-    /// The hash to store.
+    /// Hashes a password for storing. The work is queued under the caller's address `from`.
     pub(super) async fn hash(self: &Arc<Self>, password: String, from: IpAddr) -> Result<String, AuthError> {
         self.run_in_turn(from, move || hash(&password)).await?
     }
@@ -169,7 +169,7 @@ impl Passwords {
 }
 
 impl State {
-    /// The next job for a thread. Without one, the thread must end.
+    /// Takes the next job for a hashing thread. On `None` the thread is no longer counted, and must exit.
     fn next_or_retire(&mut self) -> Option<Job> {
         let job = self.queue.pop();
         self.threads -= usize::from(job.is_none());

@@ -1,4 +1,4 @@
-//! Asks sign-in providers who a player is. It knows no account: `accounts/linking.rs` finds or opens that.
+//! Asks sign-in providers who a player is. It does not deal with accounts: `accounts/linking.rs` finds or opens those.
 //!
 //! Each check blocks, so it runs on the blocking threads, a bounded number for each provider and under one deadline. A provider that
 //! hangs therefore delays no other. Nothing is fetched before a player needs it. No log line or refusal contains a secret or a proof.
@@ -34,7 +34,7 @@ use super::error::AuthError;
 use super::external::is_subject;
 use super::issuer::RefreshIntervals;
 
-/// The time for one check, with its wait for a turn. Our clients wait 8 s for an answer.
+/// The timeout for verifying one proof with a provider, including time in the queue. Our clients wait 8 s for an answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// The most checks at a time for one provider: 100 a second if it answers in 300 ms.
@@ -53,11 +53,11 @@ pub struct Providers {
 
 struct Provider {
     service: Service,
-    /// Empty for a provider without signed tokens.
+    /// The provider's cached signing keys. Empty for a provider without signed tokens.
     keys: Keys,
     running: Arc<Semaphore>,
     admitted: Semaphore,
-    /// The number of checks in a row that could not be made.
+    /// How many checks in a row have failed because the provider was unavailable.
     failed: AtomicU32,
 }
 
@@ -67,8 +67,8 @@ impl Providers {
         Self::with_times(config, metrics, RefreshIntervals::default(), ANSWER_WITHIN)
     }
 
-    /// Returns the faults of the keys that `jwt` providers have as text or in files, without which a node does not start. A URL is
-    /// not fetched.
+    /// Validates the keys of `jwt` providers that are given as text or in files, and returns the problems. A node does not start if there
+    /// are any. Keys at a URL are not fetched.
     pub fn key_faults(config: &ProvidersSection) -> Vec<String> {
         let faults = config.by_name.iter().filter_map(|(name, provider)| {
             let problem = match provider.platform_key()? {
@@ -110,7 +110,7 @@ impl Providers {
         self.find(name).map(drop)
     }
 
-    /// Returns whom a proof stands for.
+    /// Verifies a sign-in proof with the provider `name`, and returns the identity that it proves.
     pub(crate) async fn verify(&self, name: &str, proof: Proof) -> Result<Verified, AuthError> {
         let provider = self.find(name)?;
         let verified = self
@@ -142,7 +142,7 @@ impl Providers {
         self.by_name.get(name).ok_or_else(|| unknown(names()))
     }
 
-    /// Runs blocking requests to a provider when it is their turn.
+    /// Runs `work`, which makes blocking requests to a provider, within that provider's concurrency limit.
     async fn ask<T: Send + 'static>(
         &self,
         provider: &Arc<Provider>,
@@ -185,7 +185,7 @@ impl Provider {
     }
 }
 
-/// Returns the error for a provider that is not among these.
+/// Builds the error for an unknown provider. `names` are the configured ones, which the error lists.
 pub(crate) fn unknown(names: Vec<String>) -> AuthError {
     let refusal = Refusal::new(ErrorCode::ProviderUnknown, "this server has no such sign-in provider");
     AuthError::Linking(refusal.with("providers", names))

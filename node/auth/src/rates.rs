@@ -1,4 +1,4 @@
-//! Rate limits for each address or player, outside of a session's own.
+//! Provides rate limits per address or per player, separate from the limits of a session.
 
 use std::hash::Hash;
 use std::net::{IpAddr, Ipv6Addr};
@@ -11,10 +11,11 @@ use prometheus::IntCounter;
 use rookery_config::Rate;
 use rookery_protocol::error::{ErrorCode, Refusal};
 
-/// Keys without recent requests are dropped when there are this many, or twice as many as were left the last time.
+/// The number of tracked keys at which those without recent requests are dropped. The next sweep comes at this number or at twice the keys
+/// that were left, whichever is greater.
 const SWEEP_FROM: usize = 4_096;
 
-/// One rate, which each key has for itself.
+/// A rate limiter that applies the same rate to each key separately.
 pub struct Rates<K: Hash + Eq + Clone> {
     limiter: DefaultKeyedRateLimiter<K>,
     sweep_at: AtomicUsize,
@@ -23,7 +24,7 @@ pub struct Rates<K: Hash + Eq + Clone> {
 }
 
 impl<K: Hash + Eq + Clone> Rates<K> {
-    /// `setting` is the key of the configuration that has the rate.
+    /// Creates the limiter. `setting` is the configuration key that sets the rate, and `refused` counts the refusals.
     pub fn new(rate: Rate, setting: &'static str, refused: IntCounter) -> Self {
         let positive = |count: u32| NonZeroU32::new(count).unwrap_or(NonZeroU32::MIN);
         let quota = Quota::per_second(positive(rate.per_second)).allow_burst(positive(rate.burst));
@@ -55,7 +56,7 @@ impl<K: Hash + Eq + Clone> Rates<K> {
     }
 }
 
-/// The address whose rate a call counts for. An IPv6 subscriber has a whole /64.
+/// The address under which a call is rate-limited. IPv6 is cut to its /64, since one subscriber has a whole /64.
 pub fn rate_limit_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),

@@ -1,4 +1,4 @@
-//! The accounts and tokens that this node has issued of late, in memory. They are needed only if the database loses writes.
+//! Remembers the accounts and tokens that this node has issued recently. They are needed only if the database loses writes.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
@@ -8,19 +8,20 @@ use rookery_store::{NewCredential, Player};
 
 use super::token::RefreshToken;
 
-/// The sign-ins and refreshes that are remembered, in about 5 MB; the oldest go first. At 500 a second they span half a minute.
+/// How many recent sign-ins and refreshes are remembered, in about 5 MB. The oldest are dropped first. At 500 a second they span half a
+/// minute.
 const RECENT_MAX: usize = 16_384;
 
-/// It covers a standby's lag and the outage before its promotion.
+/// How long issued accounts and tokens are remembered. It covers a database standby's lag and the outage before its promotion.
 const RECENT_FOR: Duration = Duration::from_secs(30 * 60);
 
-/// What this node has issued of late, and the players whose accounts may be missing.
+/// The accounts and tokens that this node has issued recently, and the players whose accounts the database may have lost.
 #[derive(Default)]
 pub(crate) struct Recent {
     pub(crate) issues: VecDeque<Issue>,
-    /// The names of the players, by their id and their family of tokens.
+    /// The sign-ins that wait to be rechecked against the database: each player's name, by their id and token family.
     pub(crate) doubted: HashMap<(PlayerId, Option<String>), String>,
-    /// The players whose passwords were changed since their open sessions were last doubted.
+    /// The players whose passwords were changed since their open sessions were last rechecked.
     pub(crate) changed: HashSet<PlayerId>,
 }
 
@@ -29,13 +30,13 @@ pub(crate) struct Issue {
     pub(crate) at: Instant,
     pub(crate) player: Player,
     pub(crate) credential: Option<NewCredential>,
-    /// The token that `token` has replaced.
+    /// For a refresh, the token that the client presented and that `token` has replaced.
     pub(crate) shown: Option<RefreshToken>,
     pub(crate) token: Option<RefreshToken>,
 }
 
 impl Recent {
-    /// `credential` is that of a new account.
+    /// Remembers a sign-in, in case the database loses it. `credential` is given only for a new account.
     pub(crate) fn signed_in(
         &mut self,
         player: &Player,

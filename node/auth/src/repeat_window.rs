@@ -1,12 +1,13 @@
-//! For how long a client that lost the answer to a refresh may repeat it. An outage of the store does not count. Pure.
+//! Decides for how long a client that lost the answer to a token refresh may retry it. The time of a database outage does not count. No IO.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::{Duration, Instant};
 
-/// After this time the old token is taken for stolen.
+/// How long a replaced refresh token may be presented again. After that it is treated as stolen.
 const REPEAT_WITHIN: Duration = Duration::from_secs(30);
 
-/// When the last outage began and ended. Outages in close succession count as one.
+/// Tracks when the last database outage began and ended, to extend the time for retrying a refresh. Outages in close succession count as
+/// one.
 #[derive(Default)]
 pub(crate) struct RepeatWindow {
     began_at: Option<Instant>,
@@ -19,7 +20,7 @@ impl RepeatWindow {
         self.ended_at = is_up.then_some(now);
     }
 
-    /// How old a refresh may be that is repeated now.
+    /// The maximum age of a token refresh that may be retried now.
     pub(crate) fn length(&self, now: Instant) -> Duration {
         REPEAT_WITHIN
             + self

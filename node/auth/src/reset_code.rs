@@ -18,7 +18,8 @@ const PREFIX: &str = "rookery_reset_";
 const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 const LEN: usize = 26;
 
-/// The valid codes of a player beyond which a module gets no more. So nobody can flood a player's mailbox through a game's function.
+/// How many valid reset codes a player may have before a module is refused further ones. So nobody can flood a player's mailbox through a
+/// game's function.
 const VALID_MAX: u64 = 5;
 
 /// Who issues a reset code.
@@ -77,8 +78,8 @@ pub async fn issue(
     }
 }
 
-/// The hash under which a code is stored. Letter case, spaces, punctuation and letters that look like digits do not matter, and neither do
-/// the prefix and words around a code that has it.
+/// The hash under which a reset code is stored. It ignores case, spaces and punctuation, and reads look-alike letters as digits. The prefix
+/// is optional; if it is present, words around the code are ignored too.
 pub(crate) fn hash_of(typed: &str) -> String {
     let plain = |text: &str| {
         let kept = text.chars().filter(char::is_ascii_alphanumeric);

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 pub(super) struct Revoked {
     families: RwLock<HashMap<String, Instant>>,
     keep_for: Duration,
-    /// How many were ever added.
+    /// How many revocations have been added in total. Watchers use it as a change signal.
     added: watch::Sender<u64>,
 }
 
@@ -27,7 +27,7 @@ impl Revoked {
         self.families.read().expect("no holder panics").contains_key(family)
     }
 
-    /// All families, the latest first.
+    /// All revoked token families, the latest first.
     pub(super) fn all(&self) -> Vec<String> {
         let mut all = Vec::from_iter(self.families.read().expect("no holder panics").clone());
         all.sort_unstable_by_key(|(_, added_at)| std::cmp::Reverse(*added_at));

@@ -2,7 +2,7 @@
 //!
 //! Access and resume tokens are JWTs (HS256). Each kind has its own keys, so that one is not accepted as the other, and
 //! every node that has the cluster secret can check them. Refresh tokens are opaque: a family and a secret, of which
-//! the store has only the hash. `chain` has how one follows from another.
+//! the store has only the hash. `chain` derives each refresh token from its predecessor.
 
 mod chain;
 
@@ -23,13 +23,13 @@ use super::key::{TokenKeys, derive, random};
 /// How long an access token is valid. Clients refresh it before.
 pub const ACCESS_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// How long a resume token is valid. Each one earns the next, so `accounts/admission.rs` bounds the chain.
+/// How long a resume token is valid. Each can be exchanged for a new one, so `accounts/admission.rs` bounds the total time.
 pub(super) const RESUME_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// How long a refresh token is valid if it is not used.
 pub const REFRESH_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// How far the clocks of two nodes may differ. A token counts on every node for at least as long as its client was
+/// How far the clocks of two nodes may differ. A token is valid on every node for at least as long as its client was
 /// told, and for up to five minutes longer. `rookery status` warns when clocks differ by seconds.
 const LEEWAY_S: u64 = 5 * 60;
 
@@ -37,8 +37,8 @@ const LEEWAY_S: u64 = 5 * 60;
 /// issuer's clock was ahead and the reader's is behind.
 pub const REVOKED_FOR: Duration = Duration::from_secs(RESUME_LIFETIME.as_secs() + 2 * LEEWAY_S);
 
-/// Tokens of this cluster have less than 1 KiB; those of an external issuer may be longer. Beyond this they are refused
-/// without decoding.
+/// The length beyond which a token is refused without being decoded. This cluster's tokens have less than 1 KiB; an external issuer's may
+/// be longer.
 pub(super) const TOKEN_LEN_MAX: usize = 8 * 1024;
 
 /// Whom a token stands for.
@@ -55,9 +55,9 @@ pub struct Identity {
 pub struct ResumeToken {
     pub session: SessionId,
     pub identity: Identity,
-    /// The attachment number of the socket whose client got it.
+    /// The attachment number of the socket on which the client received this token.
     pub attachment: u64,
-    /// The node of that socket. None in tokens of earlier versions.
+    /// The node that held the socket on which the client received this token. `None` in tokens of earlier versions.
     pub node: Option<NodeName>,
 }
 
@@ -84,7 +84,7 @@ struct ResumeClaims {
     access: AccessClaims,
 }
 
-/// The keys, ready for use.
+/// Makes and checks tokens, with keys prepared for each kind.
 pub struct Tokens {
     access: PurposeKeys,
     resume: PurposeKeys,
@@ -254,7 +254,7 @@ impl RefreshToken {
         format!("{}.{}", self.family, self.secret)
     }
 
-    /// The hash that the store has in place of the secret.
+    /// The hash that the database stores in place of the refresh token's secret.
     pub(super) fn hash(&self) -> String {
         hash(b"refresh", self.secret.as_bytes())
     }

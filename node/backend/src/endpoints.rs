@@ -38,12 +38,12 @@ use url::Url;
 use self::connection::Client;
 use super::signing;
 
-/// The most requests of modules to one endpoint that wait for their turn or their answer. Further ones are answered `busy`.
+/// How many modules' requests to one endpoint may be queued or in flight. Further ones are answered `busy`.
 const OPEN_MAX: usize = 1_024;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// Not `TRACE`, which would return the operator's headers.
+/// The HTTP methods that modules may use. `TRACE` is excluded, because it would echo the operator's headers.
 const METHODS: [Method; 6] = [
     Method::GET,
     Method::HEAD,
@@ -66,7 +66,7 @@ struct Endpoint {
     key: Option<hmac::Key>,
     client: Client,
     open: Semaphore,
-    /// For requests of modules. The queue of jobs limits the webhooks.
+    /// Limits the concurrent requests of modules to this endpoint. Webhooks are limited by the job queue instead.
     turns: Places,
 }
 
@@ -76,14 +76,14 @@ pub(crate) struct Webhook<'a> {
     /// The webhook's id, which is the same in every attempt to send it.
     pub(crate) id: &'a str,
     pub(crate) module: &'a str,
-    /// The server has made it, even if it tells of a module's match.
+    /// Whether the server itself raised this webhook rather than a module, even if it is about a module's match.
     pub(crate) is_of_server: bool,
     pub(crate) endpoint: &'a str,
     pub(crate) event: &'a str,
     pub(crate) path: Option<&'a str>,
-    /// JSON.
+    /// The webhook's payload, as JSON.
     pub(crate) data: &'a str,
-    /// When it was committed, in Unix milliseconds.
+    /// When the webhook was committed, in Unix milliseconds.
     pub(crate) at_ms: u64,
 }
 
@@ -95,12 +95,13 @@ pub(crate) struct Reply {
     pub(crate) retry_after: Option<Duration>,
 }
 
-/// Why a request has no answer. The texts are for authors and operators, and follow the endpoint's name.
+/// Why a request to an endpoint got no answer. The messages are for game developers and operators, and are worded to follow the endpoint's
+/// name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EndpointError {
     #[error("is not configured on this node, see `endpoints` in docs/reference/configuration.md")]
     Unknown,
-    /// Nothing was sent, and nothing will be while the request and the configuration stay the same.
+    /// The request is not allowed. Nothing was sent, and retrying cannot help unless the request or the configuration changes.
     #[error("refuses this: {0}")]
     Forbidden(String),
     #[error("has an address that is not public; set `private = true` for it if that is intended")]
@@ -132,7 +133,7 @@ impl EndpointError {
     }
 }
 
-/// The request `http` of docs/reference/backend-requests.md.
+/// A module's `http` request, as docs/reference/backend-requests.md defines it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Asked {
@@ -146,7 +147,7 @@ struct Asked {
     json: Option<Box<RawValue>>,
 }
 
-/// One player's calls may have half of an endpoint's turns.
+/// The concurrency limits of an endpoint: `at_once` requests in total, of which one player's calls may use half.
 fn turns_of(at_once: usize) -> Sizes {
     Sizes::shared(at_once, at_once / 2)
 }

@@ -1,11 +1,12 @@
-//! Calls of functions. A function runs in a fresh instance, reads, and returns its answer with one commit. The commit holds only if what
-//! the function has read is unchanged; otherwise it runs again. So functions behave as if they ran one at a time, on all nodes together.
+//! Runs calls of backend functions, with optimistic concurrency control. A function runs in a fresh instance, reads, and returns its answer
+//! with one commit. The commit applies only if what the function has read is unchanged; otherwise the function runs again. So functions
+//! behave as if they ran one at a time, across all nodes.
 //!
-//! Waiting only saves runs, and nothing relies on it: the calls of one player take turns on a node, and so do calls that have met a
-//! conflict on the same value or counter. A call that keeps meeting conflicts locks its rows (`locking.rs`).
+//! Queueing only avoids reruns, and correctness does not rely on it: a node runs one player's calls one at a time, and likewise calls that
+//! have had a conflict on the same value or counter. A call that keeps having conflicts locks its rows (`locking.rs`).
 //!
-//! Invariant: a caller hears an answer only after its commit, and only through `answer.rs`, which makes it final. Every commit has a key,
-//! so one whose outcome is unknown can be repeated.
+//! Invariant: a caller gets an answer only after its commit, and only through `answer.rs`, which makes it final. Every commit has an
+//! idempotency key, so one whose outcome is unknown can be retried.
 
 mod answer;
 mod call;
@@ -47,15 +48,16 @@ use crate::Backend;
 /// How long a call may take, with all its waiting and all its runs.
 const CALL_WITHIN: Duration = Duration::from_secs(30);
 
-/// How long a commit is repeated while the database does not answer. Then the caller must repeat the call.
+/// How long a commit is retried while the database does not answer. After that the caller must retry the call.
 const COMMIT_WITHIN: Duration = Duration::from_secs(8);
 
-/// How long the key of a call that has none is kept. Only this node repeats it.
+/// How long the generated idempotency key of a call without one is kept. Only this node retries with it.
 const DRAWN_KEY_FOR_MS: u64 = 10 * 60_000;
 
 #[boxed]
 impl Backend {
-    /// Calls a function, and returns its answer as JSON. The call takes its place among those of its player now, not when it is polled.
+    /// Calls a function, and returns its answer as JSON. The call is queued behind its player's other calls immediately, not when the
+    /// future is first polled.
     ///
     /// # Errors
     /// Why there is no answer. Nothing was committed, except perhaps after [`CallError::Unavailable`].
@@ -104,12 +106,13 @@ impl Backend {
         }
     }
 
-    /// The mod of this name, if it may run. A call of any other name is the game's: it fails, at the cost of its player.
+    /// The mod with this name, if it is allowed to run. Otherwise a call of that name is treated as a call to the game itself: it fails,
+    /// and is charged to its player.
     pub(crate) fn running_mod(&self, module: &str) -> Option<rookery_mods::Mod> {
         self.context.mods().of(module).filter(|of| of.check_runs().is_ok())
     }
 
-    /// Gives a call one of the node's places. When few are left, those who have many calls waiting get none.
+    /// Admits a call within the node's limit of pending calls. Near the limit, callers who already have many calls waiting are refused.
     fn admit(&self, call: &Call) -> Result<Waiting<'_>, CallError> {
         let (places, len_max, backlog) = match call.gate() {
             Some(_) => (&self.calls.gate_places, GATE_CALLS_MAX, Backlog::Gates),
@@ -230,7 +233,8 @@ impl Backend {
         }
     }
 
-    /// A key for a commit that has none, so that it can be repeated. It begins with the time, so new keys lie side by side in the index.
+    /// Generates an idempotency key for a commit that has none, so that it can be retried. The key begins with the time, so new keys are
+    /// adjacent in the index.
     pub fn draw_key(&self) -> CommitKey {
         CommitKey {
             key: format!(
@@ -242,7 +246,7 @@ impl Backend {
         }
     }
 
-    /// Applies a commit that has a key, and repeats it for some seconds while its outcome is unknown.
+    /// Applies a commit that has an idempotency key, and retries it for some seconds while its outcome is unknown.
     ///
     /// # Errors
     /// [`CallError::Unavailable`]: it may have been applied.
@@ -256,7 +260,7 @@ impl Backend {
     }
 }
 
-/// Counts a call while it has no answer, also if it is dropped.
+/// A guard that counts a call as pending until the call is answered or dropped.
 struct Waiting<'a> {
     backend: &'a Backend,
     _place: (SemaphorePermit<'a>, Queued),
@@ -268,7 +272,7 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// The name under which calls wait for something that they have read.
+/// The name of the queue in which calls wait after a conflict on this value, counter or score.
 fn name_of(commit: &Commit, seen: &Seen) -> String {
     match seen {
         Seen::Value { key, .. } => format!("value/{key:?}"),

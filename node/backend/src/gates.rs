@@ -1,7 +1,8 @@
-//! Gates: functions that the node asks before a sign-in, a name, a line of chat or a ticket. The module of `backend.gates` has the first
-//! three, and a queue's module the last. `join` has the gate before a seat, and `enter` that of a world. `watch` and `replay` are those of a match's module.
+//! Calls gates: game functions that the node asks before it allows a sign-in, a name, a chat line or a matchmaking ticket. The module in
+//! `backend.gates` has the first three, and a queue's module has the ticket gate. A match's module has the gates `watch` and `replay`. The
+//! submodule `join` handles the gate for a seat, and `enter` the one for a world.
 //!
-//! Invariant: a gate that is declared and cannot answer refuses. So does a module that cannot be found.
+//! Invariant: if a declared gate cannot answer, or its module cannot be found, the action is refused.
 
 mod enter;
 mod join;
@@ -49,7 +50,7 @@ impl Backend {
         self.context.config().backend.gates.is_some()
     }
 
-    /// Returns the line that is written in place of this one.
+    /// Passes a chat line through the game's chat gate, and returns the text to post, which the gate may have replaced.
     ///
     /// # Errors
     /// `forbidden` with the gate's `reason`, or `unavailable`.
@@ -71,7 +72,7 @@ impl Backend {
         Ok(replaced.and_then(|replaced| replaced.text).unwrap_or(text))
     }
 
-    /// Gives a request to join a queue the properties that the gate of its module has decided on.
+    /// Passes a request to join a matchmaking queue through the gate of the queue's module, which may replace the request's properties.
     ///
     /// # Errors
     /// As [`Backend::gate_chat`], or why the module cannot be used.
@@ -117,7 +118,8 @@ impl Backend {
         self.ask("name", player, json!({ "name": name, "of": of })).await
     }
 
-    /// Asks the gate `watch` or `replay`, and returns the object that it has answered with, if any. A module without it refuses.
+    /// Asks the gate `watch` or `replay`, and returns the object that it has answered with, if any. If the module lacks that gate, the
+    /// viewer is refused.
     ///
     /// # Errors
     /// As [`Backend::gate_chat`].
@@ -139,7 +141,7 @@ impl Backend {
         }
     }
 
-    /// Returns the object that the gate has answered with, if any. A module without this gate lets everything pass.
+    /// Calls a gate, and returns the object that it has answered with, if any. A module without this gate allows everything.
     async fn gate<T: DeserializeOwned>(
         self: &Arc<Self>,
         module: &str,
@@ -182,7 +184,7 @@ impl Backend {
         }
     }
 
-    /// Returns the call of a gate; none if the module does not have it.
+    /// Builds the `Call` for a gate. `None` if the module does not declare that gate.
     async fn call_of_gate(
         &self,
         module: &str,

@@ -1,7 +1,7 @@
 //! Inbound HTTP: `POST /v1/hooks/NAME` on the client listener calls the function that the operator has configured.
 //!
-//! No function runs, and the store is not asked, before the sender is verified. The id of the message is the call's key, so a
-//! message that has counted gets its first answer when it comes again. One that was refused is judged anew.
+//! No function runs, and the store is not asked, before the sender is verified. The message's id is the call's idempotency key, so a
+//! redelivered message that was applied gets its first answer again. One that was refused is evaluated again.
 
 mod proof;
 
@@ -23,7 +23,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use self::proof::Verifier;
 use crate::{Backend, Call, CallError, Caller};
 
-/// The headers that a function gets, and the endings of further ones. Any other might be a credential.
+/// The request headers that a hook's function gets, besides those that match `SHOWN_ENDINGS`. Any other might be a credential.
 const SHOWN: [&str; 6] = [
     "content-type",
     "idempotency-key",

@@ -1,7 +1,8 @@
 //! The rules by which a node runs jobs: which to claim, when to renew their leases, when to try again and when to give up.
 //!
-//! Pure: `jobs/task.rs` talks to the store, and `jobs/attempt.rs` does the work. Each lane has its own limit, and a job is claimed only
-//! when it can begin at once, so a slow lane holds up no other. An outcome is kept until the store has confirmed it.
+//! No IO: `jobs/task.rs` talks to the store, and `jobs/attempt.rs` does the work. Jobs are grouped into lanes (queues), such as one per
+//! endpoint or function. Each lane has its own concurrency limit, and a job is claimed only when it can begin at once, so a slow lane holds
+//! up no other. An outcome is kept until the store has confirmed it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -22,17 +23,17 @@ use rookery_store::{JobLane, JobReport, JobRow, JobTurn, JobVerdict};
 pub(crate) use self::backlog::Backlog;
 pub use self::task::{end_listeners, start};
 
-/// How often an idle node looks for jobs that other nodes have left. Its own commits wake it.
+/// How often an idle node polls for jobs that other nodes have left. Jobs from its own commits wake it immediately.
 const POLL_MS: u64 = 5_000;
 
 /// How many jobs of one function, or signals of one module, a node runs at a time.
 const AT_ONCE: u32 = 8;
 
-/// How many jobs of one modder a node runs at a time, and of all.
+/// How many jobs of one modder a node runs concurrently.
 const OF_MODDER_AT_ONCE: u32 = 2;
 const OF_MODS_AT_ONCE: u32 = 16;
 
-/// The most lanes that one turn claims from: each takes a statement.
+/// The most job queues (lanes) that one round trip to the database claims from. Each takes a statement.
 const LANES_A_TURN_MAX: usize = 16;
 
 #[derive(Debug, Clone)]
@@ -40,21 +41,21 @@ struct Rules {
     lease_ms: u64,
     retry_after_ms: u64,
     retry_for_ms: u64,
-    /// The lanes whose limit is not [`AT_ONCE`].
+    /// The concurrency limit of each job queue (lane) that does not use [`AT_ONCE`].
     at_once: BTreeMap<String, u32>,
 }
 
-/// The result of an attempt. The texts say why it failed.
+/// The result of one attempt to run a job. The strings say why it failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Outcome {
     Done,
-    /// A later attempt may succeed.
+    /// The attempt failed, and a later one may succeed.
     Again(String),
-    /// As `Again`, after at least so many milliseconds.
+    /// The attempt failed, and should be retried after at least this many milliseconds.
     NotBefore(String, u64),
-    /// It was not begun, because its modder is over a quota. It is never given up for that.
+    /// The job was not started, because its modder is over a quota. A job is never given up for this reason.
     Postponed(String),
-    /// An attempt on another node, or in a few seconds, may succeed.
+    /// The failure is probably permanent, but an attempt on another node or in a few seconds may succeed. The job gets only a few retries.
     Doubted(String),
     /// No attempt will succeed until an operator has acted.
     Refused(String),
@@ -79,7 +80,7 @@ enum Next {
     },
 }
 
-/// The jobs of one node.
+/// The state machine that decides which jobs this node claims, renews and reports.
 #[derive(Debug)]
 struct Runner {
     rules: Rules,
@@ -96,7 +97,8 @@ impl Rules {
         retry_wait_ms(attempts, self.retry_after_ms, self.retry_for_ms)
     }
 
-    /// Two renewals may fail before a lease ends.
+    /// When to renew a job's lease that was requested at `asked_ms`: after a third of its length, so that two renewals may fail before it
+    /// ends.
     fn renew_at_ms(&self, asked_ms: u64) -> u64 {
         asked_ms + self.lease_ms / 3
     }
@@ -108,7 +110,8 @@ impl Runner {
         Self { rules, held }
     }
 
-    /// Decides what to ask of the store, given the lanes to claim from. `claim` is a random number.
+    /// Decides the next request to the database: which jobs to report, renew and claim. `lanes` are the job queues to claim from, and
+    /// `claim` is a random number.
     fn next(&self, now_ms: u64, lanes: &[JobLane], claim: u64) -> Next {
         let mut running: BTreeMap<&str, u32> = BTreeMap::new();
         for held in self.held.values().filter(|held| held.verdict == JobVerdict::Running) {
@@ -168,7 +171,7 @@ impl Runner {
         })
     }
 
-    /// Takes the store's answer to a turn that was asked at `asked_ms`, and returns the jobs to begin.
+    /// Handles the database's answer to the request `turn`, which was sent at `asked_ms`. Returns the newly claimed jobs to start.
     fn turned(&mut self, asked_ms: u64, turn: &JobTurn, mut claimed: Vec<JobRow>) -> Vec<JobRow> {
         let renew_at_ms = self.rules.renew_at_ms(asked_ms);
         for report in &turn.reports {

@@ -1,6 +1,7 @@
-//! Leaderboards as modules, clients and operators read them: one query, checked in one place. Scores are written by commits.
+//! Reads leaderboards for modules, clients and operators, who all use one kind of query that is validated in one place. Scores are written
+//! by commits.
 //!
-//! Nothing of a board is kept here. The rules are in `rookery_rules`, and the ranks in `rookery_store::boards`.
+//! No board data is held here. The rules are in `rookery_rules`, and the ranks in `rookery_store::boards`.
 
 mod clients;
 mod operators;
@@ -57,7 +58,8 @@ impl Leaderboards {
         }
     }
 
-    /// Returns one page of a board. For a job, earlier periods count from `due_ms`.
+    /// Returns one page of a leaderboard. For a job, relative periods (such as the previous one) are counted from `due_ms`, when the job
+    /// was due.
     pub async fn page(&self, namespace: &str, query: &Query, due_ms: Option<u64>) -> Result<LeaderboardPage, Fault> {
         let view = match &query.view {
             View::Top { .. } => BoardView::Top,

@@ -1,7 +1,8 @@
-//! The backend of a game: functions and gates, and the requests that matches and functions make of counters, leaderboards and the rest.
+//! Implements a game's backend: functions and gates, and the requests that matches and functions make for counters, leaderboards and the
+//! like.
 //!
-//! It keeps nothing that must survive: all of that is in the store, whose commits count once. Any node serves any call.
-//! Counters, ranks, jobs and schedules are rows, and every commit has a key. Nodes queue calls, and cache public reads, only to save work.
+//! It holds no durable state, so any node can serve any call. Counters, ranks, jobs and schedules are database rows, and every commit has
+//! an idempotency key, so it applies once. Nodes queue calls and cache public reads only to save work.
 
 mod endpoints;
 pub mod functions;
@@ -29,7 +30,8 @@ use self::jobs::Backlog;
 use self::leaderboards::Leaderboards;
 use self::requests::Reads;
 
-/// Reads an item of shared content, by collection and key: its JSON and its version. The service stands on a higher layer.
+/// A callback that reads an item of shared content by collection and key, and returns its JSON and version. The content service is in a
+/// higher layer, so it cannot be called directly.
 pub type ReadContent = Box<dyn Fn(&str, &str) -> Result<Option<(Bytes, u64)>, Refusal> + Send + Sync>;
 
 /// The parts of the node that the backend uses.

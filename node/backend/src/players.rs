@@ -29,7 +29,7 @@ impl Player {
 
 #[boxed]
 impl Backend {
-    /// Serves `function.call`. The call takes its place behind the player's earlier ones now, not when the future is polled.
+    /// Serves `function.call`. The call is queued behind the player's earlier ones immediately, not when the future is first polled.
     pub fn serve_function(
         self: &Arc<Self>,
         session: &Session,

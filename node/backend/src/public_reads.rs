@@ -1,7 +1,7 @@
 //! Public reads: `GET /v1/reads/NAME` on the client listener answers with the result of the function that the game's settings name.
 //!
-//! Anybody may ask, so each address has a rate, answers are cached, and equal requests share one run. All runs together have the share of
-//! one player, and so give way to players. That a run changes nothing is up to `functions.rs`.
+//! Anybody may ask, so each address is rate-limited, answers are cached, and identical requests share one run. All runs together get one
+//! player's quota, so they cannot crowd out players. `functions.rs` ensures that a run changes nothing.
 
 mod cache;
 
@@ -33,13 +33,13 @@ use crate::{Backend, Call, CallError, Caller};
 /// The longest query, as it is in the URL.
 const QUERY_BYTES_MAX: usize = 2_048;
 
-/// The cache of one read: 31 of the longest answers, or 25,000 short ones.
+/// The cache size of one public read. It holds 31 of the longest answers, or 25,000 short ones.
 const CACHE_BYTES_MAX: u64 = 8 << 20;
 
 /// How long a module that was not found is not looked for again.
 const MISSING_FOR_MS: u64 = 500;
 
-/// The player whose share all runs use. No account has this id.
+/// The pseudo-player whose quota all public reads use. No account has this id.
 const PUBLIC: PlayerId = PlayerId::from_u128(0);
 
 type Failure = (StatusCode, Refusal);
@@ -51,7 +51,7 @@ struct Routes {
     rates: Rates<IpAddr>,
 }
 
-/// The reads that were asked for under these settings.
+/// The state of each public read that has been requested, and the game settings that it belongs to.
 #[derive(Default)]
 struct Reads {
     settings: Arc<GameSettings>,
@@ -70,7 +70,8 @@ struct Read {
 
 struct Answers {
     cache: Cache,
-    /// Each run is a request of [`PUBLIC`], so `limits.requests_per_player` bounds them.
+    /// The function runs in progress, which identical requests share. Each counts as a request of [`PUBLIC`], so
+    /// `limits.requests_per_player` bounds them.
     running: HashMap<Key, watch::Receiver<Option<Outcome>>>,
 }
 
@@ -117,7 +118,7 @@ async fn serve(State(routes): State<Arc<Routes>>, Path(name): Path<String>, requ
 }
 
 impl Routes {
-    /// The read of this name in the settings in force. It keeps its cache for as long as its own keys stay the same.
+    /// Finds the public read with this name in the current game settings. It keeps its cache as long as its own settings stay the same.
     fn find(&self, name: &str) -> Option<Arc<Read>> {
         let Reads { settings, by_name } = &mut *self.reads.lock();
         let current = self.backend.context.game_settings();
@@ -206,7 +207,7 @@ impl Read {
         Ok((ended.ok_or_else(busy)??, outcome))
     }
 
-    /// Calls the function in a task of its own, which goes on for the others when the first to ask leaves.
+    /// Starts the function in a task of its own, so that it continues for other waiting requests if the first requester disconnects.
     fn begin_run(self: &Arc<Self>, key: Key) -> Result<watch::Receiver<Option<Outcome>>, Failure> {
         let payer = self.backend.context.shares().of(PUBLIC).request().map_err(|_| busy())?;
         let (this, (end, ended)) = (Arc::clone(self), watch::channel(None));
@@ -235,7 +236,8 @@ impl Read {
         Ok(ended)
     }
 
-    /// Strangers learn the reason of a refusal, and nothing else of the module or the node.
+    /// Converts a call's error to the public HTTP response. It reveals the reason of a refusal, and nothing else about the module or the
+    /// node.
     fn failure_of(&self, error: CallError) -> Failure {
         match error {
             CallError::Refused(_) => (StatusCode::BAD_REQUEST, error.refusal()),

@@ -1,5 +1,5 @@
-//! The requests that matches and functions make of the backend, in the format of docs/reference/backend-requests.md. `rookery_rules` reads them and
-//! shapes their answers, and this file fetches the rows. Commits do not pass through here.
+//! Serves the requests that matches and functions make of the backend, in the format of docs/reference/backend-requests.md. `rookery_rules`
+//! parses them and builds their answers, and this file fetches the rows. Commits do not pass through here.
 
 mod gather;
 mod matches;
@@ -21,13 +21,13 @@ use crate::Backend;
 /// Why a read has no result.
 #[derive(Debug)]
 pub enum Fault {
-    /// The guest is told.
+    /// The request was rejected. The error is returned to the guest.
     Rejected(Rejection),
-    /// The guest is not told: a match's request is repeated, and a function's call is `unavailable`.
+    /// The database failed. The guest does not see this error: a match's request is retried, and a function's call fails as `unavailable`.
     Store(StoreError),
 }
 
-/// The reads that are frequent enough to share statements.
+/// The batchers for the kinds of reads that are frequent enough to be combined into shared statements.
 pub(crate) struct Reads {
     values: Gather<ValueKey, Option<ValueRow>>,
     counters: Gather<[String; 3], i64>,
@@ -48,8 +48,8 @@ impl Reads {
 
 #[boxed]
 impl Backend {
-    /// Performs a request that changes nothing, and returns the JSON of its result. A function's commit holds only if what is added to
-    /// `seen` is unchanged.
+    /// Performs a request that changes nothing, and returns the JSON of its result. What it reads is added to `seen`; a function's commit
+    /// applies only if all of that is still unchanged.
     ///
     /// # Errors
     /// See [`Fault`].
@@ -57,7 +57,7 @@ impl Backend {
         self.read_for(module, json, None, seen).await
     }
 
-    /// Reads as [`Backend::read`] does. For a job, earlier periods of boards count from `due_ms`.
+    /// Reads as [`Backend::read`] does. For a job, relative leaderboard periods are counted from `due_ms`, when the job was due.
     pub(crate) async fn read_for(
         &self,
         module: &str,
@@ -125,10 +125,10 @@ impl Backend {
         })
     }
 
-    /// Performs a request with an effect outside of the store, and returns the JSON of its result. `id` is the same in every repeat.
+    /// Performs a request with an effect outside of the store, and returns the JSON of its result. `id` must be the same in every retry.
     ///
     /// # Errors
-    /// The guest is told.
+    /// A rejection, which is returned to the guest.
     pub async fn act(&self, module: &str, id: &str, json: &str) -> Result<String, Rejection> {
         #[derive(serde::Deserialize)]
         struct Addressed {

@@ -1,6 +1,6 @@
 //! Decides which due times of a schedule get a job.
 //!
-//! Pure: `schedules/task.rs` reads the declarations and writes the steps. Every node does so, and the store lets one of them win each
+//! No IO: `schedules/task.rs` reads the declarations and writes the steps. Every node does so, and the store lets one of them win each
 //! step. All times are the database's, so the nodes' clocks do not matter.
 
 #![deny(clippy::disallowed_methods)]
@@ -21,20 +21,22 @@ pub use self::task::{Declaration, declarations, start};
 /// With `missed: "none"`, a due time is skipped when it is older than this.
 const ON_TIME_MS: u64 = 60_000;
 
-/// Progress that lies further in the future was made while the clock was wrong, and is pulled back. A shorter step is waited out.
+/// How far in the future a schedule's progress may lie. Beyond this it was written while the clock was wrong, and is reset to now. A
+/// smaller lead is waited out.
 const AHEAD_MAX_MS: u64 = 60_000;
 
-/// The most jobs of one step. A longer backlog takes several.
+/// The most jobs that one step of a schedule enqueues. A longer backlog takes several steps.
 const JOBS_A_STEP_MAX: usize = 100;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Due {
-    /// These times get a job, and all others up to `until_ms` are skipped.
+    /// Enqueue a job for each time in `due_ms`, and skip all other due times up to `until_ms`.
     Step {
         due_ms: Vec<u64>,
         until_ms: u64,
     },
-    /// The progress goes back to this time. A due time that comes twice so has the same job, whose commit counts once.
+    /// Move the schedule's progress back to `until_ms`. A due time that therefore comes twice gets the same job, whose commit applies only
+    /// once.
     Back {
         until_ms: u64,
     },
@@ -44,7 +46,7 @@ enum Due {
     Never,
 }
 
-/// The next step of a schedule that has got as far as `done_until_ms`.
+/// Decides the next step of a schedule that has been processed up to `done_until_ms`.
 fn due(calendar: &Calendar, missed: Missed, done_until_ms: u64, now_ms: u64) -> Due {
     if done_until_ms > now_ms + AHEAD_MAX_MS {
         return Due::Back { until_ms: now_ms };

@@ -1,4 +1,4 @@
-//! Signatures of Standard Webhooks, for those that we send and those that we get.
+//! Computes Standard Webhooks signatures, for outgoing and incoming webhooks.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -8,8 +8,8 @@ use std::time::Duration;
 /// The jitter: a wait is up to this fraction shorter or longer.
 const SPREAD: f64 = 0.25;
 
-/// For the store while it does not answer. A short interruption is retried soon, and after an outage nobody waits much
-/// longer than it took.
+/// The backoff for retrying while the database does not answer. A short interruption is retried soon, and after an outage nobody waits much
+/// longer than it lasted.
 pub const STORE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
 
 /// The state of one caller's backoff.
@@ -41,7 +41,7 @@ impl Backoff {
         self.next = self.first;
     }
 
-    /// Waits, for drivers.
+    /// Sleeps for the next backoff delay, with random jitter. For async code; pure state machines call `next` instead.
     pub async fn pause(&mut self) {
         tokio::time::sleep(self.next(rand::random())).await;
     }

@@ -18,7 +18,7 @@ pub const DEFAULT_LEVEL: &str = "warn,rookery=info";
 /// How log lines are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text lines.
     #[default]
     Text,
     /// One JSON object a line, for collectors.

@@ -1156,7 +1156,7 @@ impl Metrics {
             .with_label_values(&[if known { "hit" } else { "miss" }])
     }
 
-    /// Copies the totals of the directory.
+    /// Updates the directory's metrics from its statistics.
     pub fn directory(&self, stats: &DirectoryStats) {
         self.directory_entries.set(stats.kept as i64);
         raise_to(&self.directory_refused, stats.refused_total);
@@ -1164,18 +1164,18 @@ impl Metrics {
         self.directory_repairs(DirectoryKind::Matches, stats);
     }
 
-    /// Copies the processor time that the process has used.
+    /// Updates the CPU counter to the total processor time that the process has used.
     pub fn cpu_used(&self, used: Duration) {
         let more = used.as_secs_f64() - self.cpu_seconds.get();
         self.cpu_seconds.inc_by(more.max(0.0));
     }
 
-    /// Copies how many batches of spans the collector did not accept.
+    /// Updates the counter of span batches that the trace collector did not accept to this total.
     pub fn trace_failures(&self, counted: u64) {
         raise_to(&self.trace_exports_failed, counted);
     }
 
-    /// Copies how many operations the store's full queue has refused since the node started.
+    /// Updates the counter of operations refused by the store's full queue to this total since the node started.
     pub fn store_refusals(&self, counted: u64) {
         raise_to(&self.store_refused, counted);
     }
@@ -1189,7 +1189,7 @@ impl Metrics {
         );
     }
 
-    /// Copies how often the database's clock has stepped since the node started.
+    /// Updates the counter of jumps of the database's clock to this total since the node started.
     pub fn store_clock_steps(&self, counted: u64) {
         raise_to(&self.store_clock_steps, counted);
     }

@@ -1,14 +1,15 @@
-//! Fair shares of a node: what one player may use over all their sessions, and who goes first where many wait.
+//! Divides a node's resources fairly between players. It sets each player's quota (share) over all their sessions, and the order in which
+//! waiting requests are served.
 //!
-//! A client's request runs under a [`Payer`], which is a task-local value. Whatever is scarce reads it: [`Places`] for connections,
+//! A client's request runs under a [`Payer`], which is a task-local value. Each scarce resource reads it: [`Places`] for connections,
 //! instances and threads, and [`Backlog`] for queues. So the code between the request and the resource knows nothing of shares. Work
 //! without a payer is the node's own. Nothing here spans nodes.
 //!
-//! Invariant: a request is paused or refused for its player's time only before it has used anything. So that refusal means that nothing
-//! was done. No request runs outside its player's share, but inputs to a match are drawn from it 16 at a time.
+//! Invariant: a request is delayed or refused for its player's time budget only before it has used anything. So such a refusal means that
+//! nothing was done. No request runs outside its player's share, but inputs to a match are drawn from it 16 at a time.
 //!
-//! Parts: `usage`* a player's budgets, `fair_queue`* who gets the next place, `players` the shares of this node, `payer` one request,
-//! `places` waiting and paying for a place. (* pure)
+//! Parts: `usage`* has a player's budgets, `fair_queue`* decides who gets the next permit, `players` holds this node's shares, `payer`
+//! tracks one request, and `places` waits for a permit and charges for it. (* pure)
 
 mod fair_queue;
 mod payer;

@@ -1,4 +1,5 @@
-//! Time in which this process did not run: it was stopped, or its machine was paused. That was no time spent waiting for somebody else.
+//! Measures time during which this process did not run, because it was stopped or its machine was paused. Such time must not count as time
+//! spent waiting for a remote party.
 
 use std::time::Duration;
 
@@ -6,10 +7,10 @@ use tokio::time::Instant;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// A look that comes so much too late is not explained by a busy machine.
+/// A periodic check that is later than this means that the process was suspended. A busy machine would not explain it.
 const LATE: Duration = Duration::from_secs(1);
 
-/// Does the work. Also returns for how long the process stood still meanwhile.
+/// Awaits `work`. Also returns for how long the process was suspended meanwhile.
 pub async fn during<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let (mut work, mut stood_still) = (std::pin::pin!(work), Duration::ZERO);
     loop {

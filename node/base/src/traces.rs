@@ -36,7 +36,7 @@ pub fn failed_total() -> u64 {
     FAILED.load(Ordering::Relaxed)
 }
 
-/// `telemetry.otlp` is not a URL to which spans can be sent.
+/// The error when `telemetry.otlp` is not a URL to which spans can be sent.
 #[derive(Debug, thiserror::Error)]
 #[error("spans cannot be sent to `{endpoint}` (telemetry.otlp)")]
 pub struct EndpointError {
@@ -103,7 +103,8 @@ fn traces_url(endpoint: &str) -> String {
     }
 }
 
-/// Posts batches with a blocking client, the one that the commands use: the exporter has its own thread.
+/// The HTTP client that posts batches of spans. It is the blocking client that the commands use, which is fine because the exporter has its
+/// own thread.
 #[derive(Debug)]
 struct Post {
     agent: ureq::Agent,

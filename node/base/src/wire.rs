@@ -1,11 +1,11 @@
-//! The codec of the peer messages that are on the path of a match message. It is not generic, so it is compiled once, here, where
-//! every profile for play optimises it. Other messages use [`peer::encode`] and [`peer::decode`].
+//! Encodes and decodes the node-to-node messages on the hot path of a match message. The codec is not generic, so it is compiled once, in
+//! this crate, which is optimised in every build profile used for playing. Other messages use [`peer::encode`] and [`peer::decode`].
 
 use bytes::Bytes;
 use rookery_protocol::peer::replication::Replication;
 use rookery_protocol::peer::{self, Down, PeerDecodeError, Up};
 
-/// A frequent message between nodes.
+/// A frequent node-to-node message that has its own non-generic encoder and decoder.
 pub trait Wire: Sized {
     fn to_wire(&self) -> Bytes;
     fn from_wire(bytes: &[u8]) -> Result<Self, PeerDecodeError>;

@@ -53,7 +53,8 @@ fn is_boxable(signature: &Signature) -> bool {
     signature.asyncness.is_some() && !is_generic
 }
 
-/// Makes three functions of one: the outer one awaits a plain one, which boxes the one with the body.
+/// Expands one async function into three: an outer async function awaits a plain function, which boxes the future of a third that has the
+/// original body.
 fn split(
     scope: TokenStream,
     attributes: &[Attribute],
@@ -125,8 +126,8 @@ fn plain_name((position, input): (usize, &mut FnArg)) -> TokenStream {
 #[derive(Default)]
 struct Arguments {
     lifetimes: Vec<Lifetime>,
-    /// References get the future's own lifetime. Lifetimes of their own need bounds, and for each function with bounds the compiler proves
-    /// anew that all types of the node are `Send`. That takes most of the time in which a layer is checked.
+    /// Whether reference arguments use the future's own lifetime. Separate lifetimes would need bounds, and for each function with bounds
+    /// the compiler proves again that all the node's types are `Send`. That takes most of the time of type-checking a layer.
     references_share: bool,
     has_impl_trait: bool,
 }

@@ -1,13 +1,15 @@
-//! The marker `#[near]` on a method of the store: a node that is far from the database has a nearer one run it.
+//! Expands the marker `#[near]` on a method of the store. A node with high latency to the database has such a method run by a node with
+//! lower latency.
 //!
-//! The method gets a first step that hands its arguments over, and a twin `<name>_served` that takes them on the other node. Both use
+//! The method gets a prologue that sends its arguments to that node, and a companion `<name>_served` that receives them there. Both use
 //! `crate::relay` of `rookery-store`.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::{FnArg, ImplItemFn, Type, parse_quote};
 
-/// Rewrites a marked method, and returns its twin.
+/// Rewrites a method marked `#[near]`, and returns its companion `<name>_served`, which runs it for another node. `None` if the method is
+/// not marked.
 pub(crate) fn expand(method: &mut ImplItemFn) -> Option<TokenStream> {
     let marker = method.attrs.iter().position(|it| it.path().is_ident("near"))?;
     method.attrs.remove(marker);

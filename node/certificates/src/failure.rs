@@ -1,4 +1,4 @@
-//! Why a job has failed, in the authority's words and with the likely cure.
+//! Describes why an ACME job failed, with the certificate authority's message and the likely fix.
 
 use std::time::Instant;
 
@@ -7,8 +7,8 @@ use rookery_store::StoreError;
 
 use crate::state::Method;
 
-/// The most characters of an authority's text that are kept. Let's Encrypt's link that ends a pause holds up to 15 names, and follows
-/// them in the text.
+/// The most characters that are kept of a certificate authority's error text. It must fit Let's Encrypt's unpause link, which encodes up to
+/// 15 domain names and comes after those names in the text.
 const QUOTE_LEN_MAX: usize = 2_000;
 
 #[derive(Debug, Clone, Default)]
@@ -16,7 +16,7 @@ pub(crate) struct Failure {
     pub reason: String,
     /// The challenge that the authority could not validate, if that is the cause.
     pub refused: Option<Method>,
-    /// For how long no request may follow.
+    /// How long to wait before the next request to the certificate authority.
     pub wait_ms: u64,
     /// Whether the account no longer exists, so that another may be registered.
     pub is_account_gone: bool,
@@ -52,7 +52,7 @@ impl Failure {
         }
     }
 
-    /// Explains why the account with this URL has got no new order.
+    /// Builds the failure for a new order that could not be created. `account` is the URL of the ACME account.
     pub(crate) fn of_order(account: &str, error: Error) -> Self {
         let is_barred = matches!(&error, Error::Api(problem) if kind(problem) == "unauthorized");
         let mut failure = Self::from(error);
@@ -122,8 +122,9 @@ pub(crate) fn kind(problem: &Problem) -> &str {
         .unwrap_or("unknown")
 }
 
-/// Whether an account is unknown, or was deactivated with its own key (RFC 8555, 7.3.6). The second is told from a block only by its
-/// wording: Boulder also says `unauthorized` of an account that it has revoked or blocked, or that may not use a profile.
+/// Whether the error means that the ACME account is unknown, or was deactivated with its own key (RFC 8555, 7.3.6). Only the wording
+/// distinguishes deactivation from a block: Boulder also returns `unauthorized` for an account that it has revoked or blocked, or that may
+/// not use a profile.
 fn is_account_gone(problem: &Problem) -> bool {
     const BOULDER: &str = "Account is not valid, has status \"deactivated\"";
     const PEBBLE: &str = "Account has been deactivated";
@@ -141,7 +142,8 @@ fn words(problem: &Problem) -> String {
     format!("{} ({})", quote(&parts.join(", ")), quote(kind(problem)))
 }
 
-/// Makes one bounded line of an authority's text, which may quote whatever server it has reached.
+/// Truncates a certificate authority's error text and turns it into a single line. The text may quote any server that the authority
+/// reached.
 pub(crate) fn quote(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() { ' ' } else { c })

@@ -13,7 +13,7 @@ const SKEW_MS: u64 = 5 * 60_000;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Issued {
-    /// One more than that of the certificate that it replaces.
+    /// The certificate's sequence number: one more than that of the certificate that it replaces.
     pub number: u64,
     pub chain_pem: String,
     pub key_pem: String,
@@ -23,7 +23,8 @@ pub(crate) struct Issued {
 }
 
 impl Issued {
-    /// Checks that the certificate is for its key and these domains, and reads its times. It must be valid now if `last` still is.
+    /// Checks that the certificate matches its key and covers `domains`, and reads its validity period. If the previous certificate `last`
+    /// is still valid, this one must be valid now too.
     pub(crate) fn checked(mut self, domains: &[String], last: Option<&Self>, now_ms: u64) -> anyhow::Result<Self> {
         let key = self.certified_key()?;
         let leaf = key.end_entity_cert()?;
@@ -67,7 +68,7 @@ impl Issued {
         )?)
     }
 
-    /// Returns the certificate's name in renewal information (RFC 9773).
+    /// Returns the certificate's identifier for ACME renewal information (RFC 9773).
     pub(crate) fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
         CertificateIdentifier::try_from(&CertificateDer::from_pem_slice(self.chain_pem.as_bytes()).ok()?).ok()
     }

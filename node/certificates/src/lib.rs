@@ -1,7 +1,8 @@
-//! Gets and renews the players' TLS certificate by ACME. Certificates from files are in the gateway.
+//! Obtains and renews the client listener's TLS certificate by ACME. Certificates from files are handled in the gateway.
 //!
-//! All nodes share one encrypted `state` in the database (`vault`). The `schedule` says what is due; the node that claims it (`worker`)
-//! talks to the authority (`order`). Every node shows the certificates and answers the challenges that the state has (`resolver`).
+//! All nodes share one encrypted `state` in the database (`vault`). The `schedule` decides which job is due. The node that claims it
+//! (`worker`) talks to the certificate authority (`order`). Every node serves the certificates and answers the challenges that are in the
+//! state (`resolver`).
 
 mod failure;
 mod issued;

@@ -1,6 +1,8 @@
-//! Carries out one claimed job with the authority: the account, the order, its challenges and its certificate. It decides no times.
+//! Runs one claimed ACME job against the certificate authority: the account, the order, its challenges and its certificate. It does no
+//! scheduling.
 //!
-//! Invariant: what another node needs to answer or to continue is stored before the authority is asked to act on it.
+//! Invariant: whatever another node needs to answer a challenge or to continue the job is stored before the authority is asked to act on
+//! it.
 
 use std::time::Duration;
 
@@ -20,7 +22,7 @@ use crate::state::{Challenge, Method, Pending, State, StoredAccount, Subject, Us
 use crate::transport::{Transport, Unanswered};
 use crate::vault::Vault;
 
-/// The fact in gossip that names the claim whose challenges a node answers.
+/// The gossip key under which a node publishes the id of the claim (the lease on an ACME job) whose challenges it is ready to answer.
 pub(crate) const ANSWERS: &str = "acmeans";
 
 /// How long the other nodes get to learn the challenges.
@@ -28,12 +30,12 @@ const SPREAD_WITHIN: Duration = Duration::from_secs(10);
 
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(120));
 
-/// The only profile of Let's Encrypt that covers IP addresses.
+/// The ACME profile for certificates with IP addresses. It is the only profile of Let's Encrypt that covers them.
 const PROFILE_OF_ADDRESSES: &str = "shortlived";
 
 pub(crate) const CLAIM_LOST: &str = "another node has taken the order over";
 
-/// One job under its claim.
+/// One run of an ACME job, under the claim (lease) that this node holds for it.
 pub(crate) struct Attempt<'a> {
     pub context: &'a NodeContext,
     pub vault: &'a Vault,
@@ -246,7 +248,7 @@ impl Attempt<'_> {
         (account.new_order(&new()).await).map_err(|error| Failure::of_order(account.id(), error))
     }
 
-    /// Has the authority validate the names that it does not trust us with yet.
+    /// Asks the certificate authority to validate each domain of the order that is not authorized yet.
     async fn validate(&self, order: &mut Order, preferred: Method) -> Result<(), Failure> {
         let (mut challenges, mut methods) = (Vec::new(), Vec::new());
         let mut authorizations = order.authorizations();
@@ -314,7 +316,7 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// Changes the state if the claim is still ours.
+    /// Applies `change` to the shared ACME state. Fails if this node no longer holds the job's claim.
     async fn store(&self, change: impl Fn(&mut State)) -> Result<(), Failure> {
         let stored = self
             .vault
@@ -329,12 +331,12 @@ impl Attempt<'_> {
             .unwrap_or(&self.subject.directory)
     }
 
-    /// Returns the use of the rate limits, unless the job is at the test service.
+    /// Returns the record of rate-limit usage for this certificate. `None` if the job runs against the staging server.
     fn usage<'s>(&self, state: &'s mut State) -> Option<&'s mut Usage> {
         (self.directory() == self.subject.directory).then(|| &mut state.entry_mut(self.subject).usage)
     }
 
-    /// Whether the same request may succeed later.
+    /// Whether the error is transient, so that a retry of the same request may succeed.
     fn is_passing(&self, error: &Error) -> bool {
         match error {
             Error::Api(problem) => {
@@ -348,7 +350,8 @@ impl Attempt<'_> {
     }
 }
 
-/// `methods` has one for each authorization of the order.
+/// Tells the certificate authority that the pending challenges are ready, and polls the order for the result. `methods` has one challenge
+/// type for each authorization of the order.
 async fn request_validation(order: &mut Order, methods: &[Method]) -> Result<OrderStatus, Error> {
     let mut authorizations = order.authorizations();
     for method in methods {

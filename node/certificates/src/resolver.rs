@@ -1,4 +1,5 @@
-//! Chooses the certificate of each TLS handshake: a player gets an issued one, and the authority the answer to TLS-ALPN-01 (RFC 8737).
+//! Chooses the certificate for each TLS handshake. A player gets an issued certificate, and the certificate authority gets the response to
+//! its TLS-ALPN-01 challenge (RFC 8737).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ pub(crate) const ACME_TLS: &[u8] = b"acme-tls/1";
 
 #[derive(Debug, Default)]
 pub(crate) struct Resolver {
-    /// The preferred one first.
+    /// The certificates served to players, in order of preference.
     certificates: ArcSwap<Vec<Named>>,
     answers: ArcSwap<Vec<Named>>,
 }
@@ -80,7 +81,7 @@ fn answer(challenge: &Challenge) -> anyhow::Result<Named> {
     })
 }
 
-/// Returns the name by which an authority asks for an IP address (RFC 8738, 6).
+/// Returns the reverse-DNS name that a certificate authority sends as SNI when it validates an IP address (RFC 8738, 6).
 fn reverse_name(ip: IpAddr) -> String {
     let (mut labels, zone): (Vec<_>, _) = match ip {
         IpAddr::V4(ip) => (ip.octets().map(|octet| octet.to_string()).into(), "in-addr"),

@@ -1,6 +1,7 @@
-//! Decides what is to be asked of the authority, when, and by which node. It has no clock and no IO; `worker` drives it.
+//! Decides which ACME job to run, when, and on which node. It has no clock and no IO; `worker` drives it.
 //!
-//! Invariant: a job draws on a rate limit in the stored state before it does so at the authority, so no crash or restart exceeds one.
+//! Invariant: a job is counted against a rate limit in the stored state before the certificate authority is contacted, so no crash or
+//! restart can exceed a limit.
 #![deny(clippy::disallowed_methods)]
 
 use std::ops::Range;
@@ -14,16 +15,17 @@ const MINUTE: u64 = 60 * SECOND;
 pub(crate) const HOUR: u64 = 60 * MINUTE;
 pub(crate) const DAY: u64 = 24 * HOUR;
 
-/// A claim that is not extended ends after this time.
+/// How long a node's claim (lease) on an ACME job lasts unless it is extended.
 pub(crate) const CLAIM_MS: u64 = 12 * SECOND;
 
-/// The longest wait that an authority can ask for. The longest window of Let's Encrypt's limits is a week.
+/// The longest wait requested by a certificate authority that is honoured. The longest window of Let's Encrypt's rate limits is a week.
 const HELD_MS_MAX: u64 = 8 * DAY;
 
-/// An entry without a valid certificate is removed when no node has wanted it for so long.
+/// An entry without a valid certificate is removed from the state when no node has started a job for it for this long.
 const UNWANTED_MS: u64 = 14 * DAY;
 
-/// A rate limit: so many within a window. The last one is left for an urged order.
+/// A rate limit: a count, and a window in milliseconds. The last use is reserved for an urgent retry, made when the cause of a failure may
+/// have been fixed.
 struct Limit(usize, u64);
 
 // Let's Encrypt allows 300 orders and 10 accounts in three hours, 5 failed validations an hour, and 5 equal certificates a week.
@@ -35,9 +37,9 @@ const CERTIFICATES: Limit = Limit(5, 7 * DAY);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Job {
     Order(Method),
-    /// Tries a validation at the authority's test service.
+    /// Tries a validation against the certificate authority's staging server.
     Rehearse(Method),
-    /// Asks for renewal information.
+    /// Asks the certificate authority when to renew (ACME renewal information).
     Ask,
 }
 
@@ -51,7 +53,7 @@ pub(crate) enum Outcome {
     Failed(Failure),
 }
 
-/// The schedule of one node.
+/// Decides which ACME job this node should run next.
 pub(crate) struct Schedule {
     pub node: String,
     pub subject: Subject,
@@ -61,7 +63,8 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// Claims the job that is due, if there is one and no other node is at work. A claim in this node's name is left from an earlier job.
+    /// Claims the job that is due, unless there is none or another node holds the claim. An existing claim in this node's name is left over
+    /// from an earlier job, and is replaced.
     pub(crate) fn begin(&self, state: &mut State, id: u64, now_ms: u64) -> Option<Job> {
         forget_future(state, now_ms);
         if (state.claim.as_ref()).is_some_and(|claim| claim.node != self.node && now_ms < claim.until_ms) {
@@ -96,7 +99,7 @@ impl Schedule {
         Some(job)
     }
 
-    /// Ends the claim with the outcome of its job.
+    /// Records the outcome of a job in the state, and releases the claim.
     pub(crate) fn finish(&self, state: &mut State, job: Job, outcome: &Outcome, now_ms: u64) {
         state.claim = None;
         let entry = state.entry_mut(&self.subject);
@@ -157,14 +160,15 @@ impl Schedule {
         entry.backoff.retry_ms = now_ms + shortened(entry, wait_ms);
     }
 
-    /// Returns the time-out of one request. It is shorter for a short certificate, because a job that hangs delays the renewal. After a
-    /// failed order it is not, because the authority may only be slow.
+    /// Returns the timeout for one request to the certificate authority. It is shorter for a short-lived certificate, because a hanging job
+    /// delays the renewal. After a failed order it is not shortened, because the authority may just be slow.
     pub(crate) fn answer_within_ms(&self, state: &State) -> u64 {
         let entry = state.entry(&self.subject).filter(|entry| entry.backoff.errors == 0);
         entry.map_or(MINUTE, |entry| shortened(entry, MINUTE).max(10 * SECOND))
     }
 
-    /// Ends our own back-off, because an operator may have mended its cause. Rate limits and the authority's wait still hold.
+    /// Cancels our own backoff, because an operator may have fixed the cause of the failure. Rate limits and any wait requested by the
+    /// certificate authority still apply.
     pub(crate) fn urge(&self, state: &mut State) {
         let backoff = &mut state.entry_mut(&self.subject).backoff;
         if backoff.error.is_some() || !backoff.refused.is_empty() {
@@ -174,7 +178,7 @@ impl Schedule {
     }
 }
 
-/// Makes a certificate the entry's, unless that has a newer one.
+/// Stores `issued` as the entry's certificate, unless the entry already has a newer one.
 pub(crate) fn adopt(entry: &mut Entry, issued: &Issued, now_ms: u64) {
     if issued.is_newer_than(entry.certificate.as_ref()) {
         entry.certificate = Some(issued.clone());
@@ -183,7 +187,8 @@ pub(crate) fn adopt(entry: &mut Entry, issued: &Issued, now_ms: u64) {
     }
 }
 
-/// Returns from when a new certificate is wanted: as the authority suggests, or else with a third of the lifetime left.
+/// Returns when renewal is due: at the time that the certificate authority suggests, or else when a third of the certificate's lifetime is
+/// left.
 pub(crate) fn renewal_ms(entry: &Entry) -> u64 {
     entry.certificate.as_ref().map_or(0, |issued| match entry.suggested_ms {
         // The alert fires with a sixth left.
@@ -192,7 +197,7 @@ pub(crate) fn renewal_ms(entry: &Entry) -> u64 {
     })
 }
 
-/// Returns the time of the next order.
+/// Returns the earliest time of the next certificate order, given the renewal time, backoff and rate limits.
 pub(crate) fn order_ms(state: &State, subject: &Subject) -> u64 {
     let new = Entry::default();
     let entry = state.entry(subject).unwrap_or(&new);
@@ -230,13 +235,13 @@ pub(crate) fn order_ms(state: &State, subject: &Subject) -> u64 {
     bounds.into_iter().fold(renewal_ms(entry), u64::max)
 }
 
-/// Adds a time to a list of [`Usage`].
+/// Records one use of a rate limit by appending the time to one of the lists in [`Usage`].
 pub(crate) fn note(times: &mut Vec<u64>, now_ms: u64) {
     times.push(now_ms);
     times.drain(..times.len().saturating_sub(ORDERS.0));
 }
 
-/// Drops the waits that were written by a clock that was far ahead. They could outlast the certificate.
+/// Discards claims and waits that were written with a clock that was far ahead. They could last beyond the certificate's expiry.
 fn forget_future(state: &mut State, now_ms: u64) {
     state.claim.take_if(|claim| claim.until_ms > now_ms + HOUR);
     for entry in state.entries.iter_mut().filter(|entry| entry.wanted_ms > now_ms + HOUR) {
@@ -249,7 +254,7 @@ fn shortened(entry: &Entry, wait_ms: u64) -> u64 {
     (entry.certificate.as_ref()).map_or(wait_ms, |issued| wait_ms.min((issued.lifetime_ms() / 30).max(SECOND)))
 }
 
-/// Returns the `nth` wait, from 1, of a series that doubles.
+/// Returns the `nth` delay of an exponential backoff, counted from 1.
 fn doubled(first_ms: u64, nth: u32) -> u64 {
     first_ms << (nth - 1).min(20)
 }

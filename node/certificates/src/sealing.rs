@@ -1,6 +1,6 @@
-//! Encrypts the state with ChaCha20-Poly1305, once for each secret that a node has.
+//! Encrypts the shared ACME state with ChaCha20-Poly1305, once for each secret that the node has.
 //!
-//! In each round of a rotation all nodes have one secret in common, so each of them can read what any other writes.
+//! At each step of a secret rotation all nodes have one secret in common, so each of them can read what any other writes.
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rookery_auth::TokenKeys;
@@ -11,7 +11,7 @@ const PURPOSE: &[u8] = b"rookery acme state 1";
 /// The keys that encrypt the state of certificates. None of them is in the database.
 pub struct SealingKeys {
     current: Vec<LessSafeKey>,
-    /// The key of a single node that has got a secret since. It only decrypts.
+    /// The key that this node used as a single node, before it was given a cluster secret. It is used only to decrypt.
     former: Option<LessSafeKey>,
 }
 
@@ -40,7 +40,8 @@ impl SealingKeys {
         })
     }
 
-    /// Returns the number of copies as one byte, and then each copy behind its nonce.
+    /// Encrypts `plain` once with each current key. The result is one byte with the number of ciphertexts, then each ciphertext preceded by
+    /// its nonce.
     pub(crate) fn seal(&self, plain: &[u8]) -> Vec<u8> {
         let mut sealed = vec![self.current.len() as u8];
         for key in &self.current {

@@ -23,22 +23,22 @@ use crate::vault::Vault;
 use crate::view::{CertificateView, RETRY, time};
 use crate::worker::{LOOK_EVERY, Worker};
 
-/// The fact in gossip that has the digest of a node's subject.
+/// The gossip key under which a node publishes a digest of its certificate's authority and domains.
 const SUBJECT: &str = "acme";
 
-/// The certificates of a node with `tls.acme.domains`.
+/// The ACME certificate service of a node that has `tls.acme.domains` set.
 pub struct Certificates {
     worker: Worker,
     resolver: Arc<Resolver>,
 }
 
-/// What was last taken from the state.
+/// The values that this node last applied from the shared ACME state, kept to detect changes.
 #[derive(Default)]
 struct Applied {
     chains: Vec<String>,
-    /// The value of the fact [`ANSWERS`].
+    /// The value last published under the gossip key [`ANSWERS`]: the id of the claim whose challenges this node answers.
     answers: String,
-    /// Differs for each failure.
+    /// The last seen `Backoff::held_ms`. It changes with each failed order, so that each failure is logged once.
     held_ms: u64,
     renewal_ms: u64,
 }
@@ -181,7 +181,8 @@ impl Certificates {
         }
     }
 
-    /// Shows the node's own certificate. Valid ones that share a name stand in while domains or the directory change.
+    /// Updates the certificates that handshakes serve, preferring the node's own. While the domains or the ACME directory are being
+    /// changed, other valid certificates that share a domain are served too.
     fn show(&self, state: &State, applied: &mut Applied) -> anyhow::Result<()> {
         let Worker {
             context,
@@ -228,7 +229,7 @@ impl Certificates {
         Ok(())
     }
 
-    /// Answers the challenges of the current claim, and then tells the other nodes so.
+    /// Starts answering the current ACME job's challenges, and then announces that to the other nodes.
     fn answer(&self, state: &State, applied: &mut Applied) -> anyhow::Result<()> {
         let claim = state.claim.as_ref().filter(|claim| !claim.challenges.is_empty());
         let answers = claim.map_or("none".into(), |claim| claim.id.to_string());

@@ -14,12 +14,13 @@ use crate::issued::Issued;
 #[serde(default)]
 pub(crate) struct State {
     pub claim: Option<Claim>,
-    /// By the URL of their directory.
+    /// The ACME accounts, keyed by the URL of their directory.
     pub accounts: BTreeMap<String, StoredAccount>,
     pub entries: Vec<Entry>,
 }
 
-/// The right of one node to talk to authorities. There is one for all entries, because two may need a challenge for the same name.
+/// A lease that lets one node talk to certificate authorities. There is a single one for all certificates, because two of them may need a
+/// challenge for the same domain.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Claim {
     pub id: u64,
@@ -38,7 +39,7 @@ pub(crate) struct Challenge {
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct StoredAccount {
-    /// The library's `AccountCredentials`.
+    /// The ACME library's `AccountCredentials`, serialized.
     pub credentials: serde_json::Value,
     pub contact: Vec<String>,
 }
@@ -47,22 +48,22 @@ pub(crate) struct StoredAccount {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub directory: String,
-    /// Sorted.
+    /// The certificate's domains, sorted.
     pub domains: Vec<String>,
 }
 
-/// The certificate of one subject, and the attempts to get the next.
+/// The certificate for one authority and set of domains, and the state of the attempts to obtain the next one.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Entry {
     pub subject: Subject,
-    /// When a node last began a job for it.
+    /// When a node last started a job for this certificate.
     pub wanted_ms: u64,
     pub certificate: Option<Issued>,
     pub pending: Option<Pending>,
     /// The time of renewal that the authority suggests.
     pub suggested_ms: Option<u64>,
-    /// When to ask for that again.
+    /// When to next ask the certificate authority for its suggested renewal time.
     pub ask_ms: u64,
     /// The challenge to try next.
     pub method: Method,
@@ -70,7 +71,7 @@ pub(crate) struct Entry {
     pub usage: Usage,
 }
 
-/// An order that may have been finalized. Whoever continues it fetches its certificate instead of ordering another.
+/// An ACME order that may already have been finalized. The node that resumes it fetches its certificate instead of ordering another.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Pending {
     pub url: String,
@@ -79,18 +80,18 @@ pub(crate) struct Pending {
     pub since_ms: u64,
 }
 
-/// The failures since the last certificate.
+/// The failures since the last certificate was issued, and when to retry.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Backoff {
-    /// Failed validations.
+    /// The number of orders that failed because a challenge could not be validated.
     pub refusals: u32,
-    /// Other failures.
+    /// The number of consecutive orders that failed for a reason other than validation.
     pub errors: u32,
     pub retry_ms: u64,
     /// Until when the authority has asked us to wait.
     pub held_ms: u64,
-    /// Whether the cause may have been mended, so that the reserve of the rate limits may be used.
+    /// Whether the cause of the failures may have been fixed. The next order may then take the last, reserved use of each rate limit.
     pub is_urged: bool,
     pub rehearsals: u32,
     pub rehearse_ms: u64,
@@ -98,13 +99,13 @@ pub(crate) struct Backoff {
     pub error: Option<String>,
 }
 
-/// The latest times at which each of the authority's rate limits was drawn on.
+/// The times of the most recent operations that count against each of the certificate authority's rate limits.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Usage {
     pub orders: Vec<u64>,
     pub accounts: Vec<u64>,
-    /// A validation counts from before it is asked for until it has succeeded.
+    /// The times of validations that count as failed. Each is recorded before it is requested, and counts until it has succeeded.
     pub validations: Vec<u64>,
     pub certificates: Vec<u64>,
 }
@@ -140,7 +141,7 @@ impl Subject {
         self.domains.iter().any(|domain| other.domains.contains(domain))
     }
 
-    /// Returns a short name for gossip.
+    /// Returns a short hash of the ACME directory and the domains, for publishing in gossip.
     pub(crate) fn digest(&self) -> String {
         let hash = digest(
             &SHA256,

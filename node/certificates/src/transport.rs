@@ -1,4 +1,5 @@
-//! Carries the library's requests to an authority, with limits for time and size. It keeps `Retry-After`, which the library's errors drop.
+//! Sends the ACME library's HTTP requests to a certificate authority, with timeouts and size limits. It records `Retry-After`, which the
+//! library's errors drop.
 
 mod trust;
 
@@ -27,15 +28,15 @@ use crate::failure::kind;
 
 /// The time limit for a connection, and again for its TLS handshake.
 const CONNECT_WITHIN: Duration = Duration::from_secs(8);
-/// The longest answer is a chain of a few certificates.
+/// The size limit for a response. The largest expected response is a chain of a few certificates.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 
-/// The wait after a rate limit that names none.
+/// How long to wait after a rate-limit response that has no `Retry-After`.
 const LIMITED_FOR: Duration = Duration::from_secs(3_600);
-/// The wait between two askings for renewal information where the authority names none, as RFC 9773 has it.
+/// The interval between requests for renewal information if the certificate authority gives none, following RFC 9773.
 const ASK_AGAIN_S: u32 = 6 * 3_600;
 
-/// The client of one job.
+/// The HTTP client for one ACME job.
 #[derive(Clone)]
 pub(crate) struct Transport {
     tls: TlsConnector,
@@ -43,7 +44,7 @@ pub(crate) struct Transport {
     wait_ms: Arc<AtomicU64>,
 }
 
-/// A request has got no answer of ACME.
+/// The error for a request that got no ACME response.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:#}")]
 pub(crate) struct Unanswered(anyhow::Error);
@@ -51,7 +52,7 @@ pub(crate) struct Unanswered(anyhow::Error);
 type Outgoing = Request<BodyWrapper<Bytes>>;
 
 impl Transport {
-    /// Reads the trusted certificates, which blocks.
+    /// Creates the client. This blocks while it reads the trusted certificates.
     pub(crate) fn new(config: &AcmeSection, answer_within: Duration) -> anyhow::Result<Self> {
         Ok(Self {
             tls: Arc::new(trust::client_config(config)?).into(),
@@ -60,7 +61,7 @@ impl Transport {
         })
     }
 
-    /// Returns the longest wait that a refusal has asked for.
+    /// Returns the longest wait that any error response has asked for.
     pub(crate) fn wait_ms(&self) -> u64 {
         self.wait_ms.load(Ordering::Relaxed)
     }
@@ -92,7 +93,7 @@ impl Transport {
         exchange(stream, request).await
     }
 
-    /// Notes how long a refusal asks us to wait, and returns it as an error.
+    /// Converts an error response into an `Error`, and records how long it asks us to wait.
     fn refusal(&self, response: &Response<Bytes>) -> Error {
         let (status, problem) = (
             response.status(),

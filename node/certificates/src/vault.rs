@@ -1,6 +1,7 @@
-//! Reads and changes the shared state in the database.
+//! Reads and updates the encrypted ACME state that all nodes share in the database.
 //!
-//! Invariant: a node never overwrites a row that it cannot decrypt. It takes the next slot, so nodes with different secrets do not fight.
+//! Invariant: a node never overwrites a row that it cannot decrypt. It uses the next slot instead, so nodes with different secrets do not
+//! overwrite each other.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,8 @@ use crate::schedule::DAY;
 use crate::sealing::SealingKeys;
 use crate::state::State;
 
-/// Another secret's row is kept for longer than its certificates last, in case the secret is found again.
+/// How long an unused state row that is encrypted with another secret is kept. This is longer than its certificates last, in case that
+/// secret is recovered.
 const FOREIGN_KEPT_MS: u64 = 100 * DAY;
 
 pub(crate) struct Vault {
@@ -22,14 +24,14 @@ pub(crate) struct Vault {
     keys: SealingKeys,
     /// The state as it was last read or written.
     known: watch::Sender<Arc<State>>,
-    /// Held from a read until it is published, so that an older state never follows a newer one.
+    /// A lock held from reading the state until publishing it, so that an older state is never published after a newer one.
     turn: Mutex<()>,
     has_warned: AtomicBool,
 }
 
 struct Found {
     slot: u32,
-    /// None if the slot is free.
+    /// The revision of the database row in this slot. `None` if the slot has no row.
     revision: Option<u32>,
     state: Arc<State>,
 }
@@ -62,7 +64,7 @@ impl Vault {
         self.known.subscribe()
     }
 
-    /// Reads the state whenever the pulse shows a change. Never returns.
+    /// Reloads the ACME state whenever the change poll reports a change. Never returns.
     pub(crate) async fn follow(&self) {
         let mut seen = None;
         loop {
@@ -78,7 +80,8 @@ impl Vault {
         }
     }
 
-    /// Changes the state, unless `change` returns none. It is called again if another node was faster.
+    /// Applies `change` to the stored state, and writes nothing if it returns `None`. If another node wrote first, `change` is called again
+    /// on the new state.
     pub(crate) async fn update<T>(&self, change: impl Fn(&mut State) -> Option<T>) -> Result<Option<T>, StoreError> {
         let _turn = self.turn.lock().await;
         loop {
@@ -102,7 +105,7 @@ impl Vault {
         }
     }
 
-    /// Deletes the rows of other secrets that have long been unused.
+    /// Deletes state rows that are encrypted with other secrets and have long been unused.
     pub(crate) async fn sweep(&self) -> Result<(), StoreError> {
         let _turn = self.turn.lock().await;
         let slot = self.read().await?.slot;

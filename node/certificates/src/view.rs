@@ -16,12 +16,12 @@ pub struct CertificateView {
     pub directory: String,
     /// The nodes that have these domains and this directory.
     pub nodes: Vec<String>,
-    /// When it ends. None before the first is issued.
+    /// When the certificate expires. None before the first is issued.
     pub expires_at: Option<u64>,
     pub expired: bool,
-    /// When the next one is ordered. None while an order is due or under way.
+    /// When the next certificate will be ordered. None while an order is due or under way.
     pub next_order_at: Option<u64>,
-    /// Why the last orders have failed, with the likely cure.
+    /// Why the last orders failed, with the likely fix.
     pub failures: Vec<String>,
 }
 

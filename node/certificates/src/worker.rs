@@ -20,10 +20,10 @@ use crate::state::State;
 use crate::transport::Transport;
 use crate::vault::Vault;
 
-/// How often the known state is compared with the clock. That takes no statement, and holds across a jump of the clock.
+/// How often the cached state is checked for a job that is due. Polling needs no database statement, and still works if the clock jumps.
 pub(crate) const LOOK_EVERY: Duration = beat::BEAT;
 
-/// The time limit of a job, which keeps the other nodes waiting.
+/// The timeout for a whole ACME job. Other nodes have to wait while a job runs.
 const JOB_WITHIN: Duration = Duration::from_secs(600);
 
 pub(crate) struct Worker {
@@ -35,7 +35,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Never returns. `reload` changes when an operator asks for another try.
+    /// Runs ACME jobs as they become due, and never returns. `reload` changes when an operator asks for a retry.
     pub(crate) async fn run(&self, mut reload: watch::Receiver<u64>) {
         // A start asks for one too.
         let mut is_urged = true;
@@ -142,7 +142,8 @@ impl Worker {
         attempt.run().await
     }
 
-    /// Extends a claim, and returns when it is lost. While the store is away, the job fails at its own next write.
+    /// Keeps extending the claim (the lease on the job), and returns when it is lost. If the database is unreachable, the job fails by
+    /// itself at its next write.
     async fn keep(&self, claim: u64) {
         let extend = |state: &mut State| {
             state

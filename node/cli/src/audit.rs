@@ -22,7 +22,7 @@ pub(super) struct Audit {
     /// Only requests that name this player.
     #[arg(long, value_name = "ID")]
     player: Option<String>,
-    /// The most that are listed.
+    /// The most entries to list.
     #[arg(long, default_value_t = 100)]
     limit: usize,
     #[command(flatten)]

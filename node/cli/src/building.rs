@@ -1,5 +1,5 @@
-//! `rookery build` on the command line. The building itself is in `build`, which is shared with the tool that builds
-//! this repository's own modules. Here the result is also checked, as by `rookery module check`.
+//! The command `rookery build`. The building itself is in `build`, which is shared with the tool that builds this repository's own modules.
+//! This command also checks the result, as `rookery module check` does.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -12,18 +12,18 @@ use rookery_tools::script::{self, Script};
 use super::compiling::{CompileOption, with_progress};
 use super::new::BadArgument;
 
-/// Make the component of a Rust crate or a script, and check it. A project's web page goes to dist/.
+/// Build a Rust crate or a script into a component, and check it. A project's web page goes to dist/.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  rookery build examples/duel --out duel.wasm")]
 pub(super) struct Build {
     /// The directory of the crate or project, or the script.
     #[arg(value_name = "DIR", default_value = ".")]
     dir: PathBuf,
-    /// Where the component goes; <DIR>/<name>.wasm when it is not said.
+    /// The output file for the component; <DIR>/<name>.wasm by default.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// The node or load balancer that a project's page connects to, with its path; the node that serves the page, or else the page's
-    /// own origin, when it is not said.
+    /// The node or load balancer that a project's page connects to, with its path. By default the node that serves the page, or else the
+    /// page's own origin.
     #[arg(long, value_name = "URL", value_parser = server_url)]
     server: Option<String>,
     /// Put source maps into the page's scripts. They hold your files as you wrote them.

@@ -28,23 +28,24 @@ pub(super) use step::BadStep;
 
 /// The most frames that wait to be printed. If the queue is full, the session ends.
 const RECEIVED_MAX: usize = 1_024;
-/// The most typed lines that wait for their turn.
+/// The most lines from stdin that can be queued for execution.
 const LINES_MAX: usize = 16;
 /// The most frames that a later `wait:` can still find. Older ones are dropped.
 const KEPT_MAX: usize = 10_000;
 
 /// Open guest sessions, send requests, and print what comes back, one JSON frame a line.
 ///
-/// Each STEP is a request, sent and its answer awaited, or `wait:TEXT`, which waits for the next frame with this text in it. A request
-/// is written as JSON, or as its type and its fields: `channel.send channel=room:lobby text="good day"`. One with `id=null` is sent
-/// without an id, and nothing is awaited. With several URLs there are several sessions: `2:STEP` is a step of the second one (without a number it is the first's), and each printed line begins with
-/// its session's number. A string or an awaited text `$key` stands for the value that a frame of this session last had under that
-/// key, `$2.key` for one of the second session's. Without steps they are read from stdin, one a line.
+/// Each STEP is a request, whose answer is awaited, or `wait:TEXT`, which waits for the next frame with this text in it. A request is
+/// written as JSON, or as its type and its fields: `channel.send channel=room:lobby text="good day"`. One with `id=null` is sent without an
+/// id, and nothing is awaited. With several URLs there are several sessions: `2:STEP` is a step of the second one (without a number it is
+/// the first's), and each printed line begins with its session's number. A string or an awaited text `$key` stands for the value that a
+/// frame of this session last had under that key, `$2.key` for one of the second session's. Without steps they are read from stdin, one a
+/// line.
 ///
-/// A session whose connection or node is lost goes on over another one. Changed rows of synced state are printed as published values, under
-/// keys like `cars/7`.
+/// A session whose connection or node is lost continues on a new connection. Changed rows of synced state are printed as published values,
+/// under keys like `cars/7`.
 ///
-/// Ends with 1 when a request was refused or something waited for did not come; steps behind it are not done.
+/// Exits with 1 if a request is refused or an awaited frame does not come; the remaining steps are skipped.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery call world.list\n  \
     rookery call 'function.call module=shop function=buy data=sword' 'counter.list module=shop'\n  \
@@ -57,7 +58,7 @@ pub(super) struct Call {
     /// The name of a session's guest, in the order of the URLs.
     #[arg(long = "name", value_name = "NAME")]
     names: Vec<String>,
-    /// All sessions are one guest's.
+    /// Use the same guest account for all sessions.
     #[arg(long)]
     one_player: bool,
     /// An access token to use instead of a new guest's, in the order of the URLs.
@@ -120,9 +121,9 @@ struct Caller {
 struct Session {
     game: Rookery,
     next_id: i64,
-    /// Frames that no `wait:` has found yet.
+    /// Received frames that no `wait:` step has matched yet.
     received: VecDeque<String>,
-    /// The response that is awaited now.
+    /// The response to the request that is being awaited, once it has arrived.
     answer: Option<Value>,
     last_values: LastValues,
     channels: state::Channels,
@@ -270,7 +271,7 @@ impl Caller {
         }
     }
 
-    /// Waits for the next frame of any session. Fails if this session is over or the time is.
+    /// Waits for the next frame of any session. Fails if session `index` has ended or the deadline passes.
     async fn receive(&mut self, index: usize, deadline: Instant, what: impl Fn() -> String) -> anyhow::Result<()> {
         if self.sessions[index].is_over() && self.inbox.is_empty() {
             return Err(self.no_connection(index, what));
@@ -300,7 +301,7 @@ impl Caller {
         )
     }
 
-    /// Prints and keeps a frame.
+    /// Handles an event of session `index`: prints and stores a frame, or reports a closed connection.
     fn take(&mut self, index: usize, received: Received) {
         let Some(session) = self.sessions.get_mut(index) else {
             return;
@@ -344,7 +345,7 @@ impl Caller {
 }
 
 impl Session {
-    /// Whether the session does not come back.
+    /// Whether the session has ended and will not reconnect.
     fn is_over(&self) -> bool {
         self.game.status().link == LinkState::Offline
     }

@@ -10,7 +10,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CompileOption {
-    /// Leave all of a script to the interpreter. It is slower, and has another digest.
+    /// Run the whole script in the interpreter instead of compiling it. The component is slower, and has a different digest.
     #[arg(long)]
     pub(super) no_compile: bool,
 }
@@ -24,13 +24,13 @@ impl CompileOption {
         }
     }
 
-    /// The component in a file, or the one that a script makes.
+    /// Reads a component from a file, or builds one if the file is a script.
     pub(super) fn read(&self, file: &Path) -> anyhow::Result<Vec<u8>> {
         read_module_in(self.mode(), file)
     }
 }
 
-/// Does work that compiles this component. While that takes long, it says so on stderr.
+/// Runs `work`, which compiles `component`, and prints progress to stderr if it takes long.
 pub(super) fn with_progress<T>(component: &[u8], work: impl FnOnce() -> T) -> T {
     let (kib, began) = (component.len().div_ceil(1024), Instant::now());
     let (working, ended) = mpsc::channel::<()>();

@@ -58,7 +58,7 @@ fn check(config: &config::Config) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Warnings go to stderr, so that stdout contains only the configuration.
+/// Loads the configuration. Warnings go to stderr, so that stdout contains only the configuration.
 fn load(file: FileOption) -> anyhow::Result<config::Config> {
     let (config, warnings) = config::Config::load_with_warnings(Sources::of_process(file.config))?;
     for warning in warnings {

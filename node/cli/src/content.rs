@@ -46,7 +46,7 @@ impl Content {
 struct List {
     /// The collection; all of them when it is not given.
     collection: Option<String>,
-    /// Only keys that begin so.
+    /// Only keys with this prefix.
     #[arg(long, default_value = "")]
     prefix: String,
     #[command(flatten)]
@@ -153,7 +153,7 @@ struct Put {
     key: String,
     /// The file; `-` is stdin.
     file: PathBuf,
-    /// Only if the value has this version; 0: only if there is none.
+    /// Write only if the stored value has this version; 0: only if there is no value yet.
     #[arg(long)]
     version: Option<u64>,
     #[command(flatten)]
@@ -179,7 +179,7 @@ impl Put {
     }
 }
 
-/// Refuses a file that is named as JSON and is none. The node would store it as text, which no module reads.
+/// Rejects a `.json` file that is not valid JSON. The node would store it as text, which no module reads.
 fn check_json(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     if file
         .extension()
@@ -203,7 +203,7 @@ fn check_json(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {
 struct Delete {
     collection: String,
     key: String,
-    /// Only if the value has this version.
+    /// Delete only if the value has this version.
     #[arg(long)]
     version: Option<u64>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `rookery counter list`, `ledger` and `add`.
+//! The commands `rookery counter list`, `ledger` and `add`, which read and change counters.
 
 use std::process::ExitCode;
 
@@ -35,7 +35,7 @@ enum Action {
         whose: Whose,
         /// The counter's name.
         name: String,
-        /// The most that are listed.
+        /// The most changes to list.
         #[arg(long, default_value_t = 100)]
         limit: usize,
     },
@@ -54,7 +54,7 @@ enum Action {
         /// The reason, for the ledger.
         #[arg(long)]
         reason: Option<String>,
-        /// A repeat with this key counts once.
+        /// An idempotency key: a repeated command with the same key is applied once.
         #[arg(long)]
         key: Option<String>,
     },

@@ -1,4 +1,4 @@
-//! `rookery demo`.
+//! The command `rookery demo`, which starts a local cluster with the example modules and bots.
 
 use std::process::ExitCode;
 
@@ -8,7 +8,7 @@ use rookery_tools::demo;
 
 use super::log_options::LogOptions;
 
-/// The default log level: warnings, except that the limit of open files is too low for a crowd.
+/// The demo's default log filter: warnings, except the warning that the open-file limit is too low for many players.
 const LEVEL: &str = "warn,rookery_server::open_files=error";
 
 /// Start a cluster of real nodes on loopback with the example modules and some bots, to play on and to watch.
@@ -21,7 +21,7 @@ pub(super) struct Demo {
     /// The first node's client port; node i listens on this + 10 i (client), + 1 (peer), + 2 (ops).
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(1..=64_000))]
     port: u16,
-    /// Leave arena and village to people.
+    /// Start no bots in the arena and village examples.
     #[arg(long)]
     no_bots: bool,
     /// Services that the nodes are to run without (node.without), to see what depends on them.

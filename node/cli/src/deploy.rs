@@ -21,7 +21,7 @@ use super::matches::upgrade_to_release;
 use super::module::signing_key;
 use crate::partial;
 
-/// The options that only a new release has.
+/// The options of `rookery deploy` that apply only when a new game release is built.
 const OF_A_BUILD: [&str; 6] = ["modules", "page", "no_page", "config", "sources", "dry_run"];
 
 /// Build a project, and ship its modules, its page and its queues to a server as one release. With a modder's token, publish its
@@ -128,7 +128,7 @@ impl Deploy {
         self.finish(&server, &activated, sent_bytes)
     }
 
-    /// Upgrades the matches if that was asked for, and prints the result.
+    /// Upgrades the running matches if `--upgrade` was given, and prints the result of the deploy.
     fn finish(&self, server: &Server, activated: &Activated, sent_bytes: u64) -> anyhow::Result<ExitCode> {
         for warning in &activated.warnings {
             eprintln!("warning: {}", printable(warning));
@@ -191,7 +191,7 @@ impl Deploy {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Prints lines for people, unless stdout is for JSON.
+    /// Prints human-readable lines, unless `--json` was given.
     fn tell(&self, lines: impl IntoIterator<Item = String>) {
         for line in lines.into_iter().filter(|_| !self.ops.json) {
             say(printable(&line));

@@ -14,10 +14,10 @@ use super::config::FileOption;
 use super::log_options::LogOptions;
 use super::new::BadArgument;
 
-/// The default log level for authors: warnings but those about crowds, and everything that match logic logs.
+/// The default log filter of `rookery dev`: everything that match logic logs, and warnings except those that matter only with many players.
 const LEVEL: &str = "warn,module=debug,rookery_server::open_files=error";
 
-/// Play a game while you write it: as several players, and with each change put under the running matches.
+/// Play a game while you write it: as several players, and with each change applied to the running matches.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess\n  rookery dev chess.wasm --watch\n  rookery dev lobby.ts match.ts --page http://localhost:5173"
@@ -29,7 +29,7 @@ pub(super) struct Dev {
     /// Play this page, which a bundler's development server serves, instead of the project's client/.
     #[arg(long, value_name = "URL")]
     page: Option<OutsidePage>,
-    /// Put each new version of a component under the running matches. Scripts and crates are always watched.
+    /// Upgrade the running matches whenever a component file changes. Scripts and crates are always watched.
     #[arg(long)]
     watch: bool,
     /// Compile scripts as publishing does. They run several times as fast, and each change takes seconds.

@@ -66,7 +66,7 @@ fn finding(fault: &Fault) -> Finding {
     Finding::new(Check::Configuration, fault, remedy)
 }
 
-/// The findings come last, where a terminal shows them.
+/// Formats the doctor's report as text. The findings come last, so that they stay visible in a terminal.
 fn text(report: &Report) -> String {
     let line = |mark: &str, check: &str, text: &str| format!("{mark:<7} {check:<13} {text}\n");
     let mut text = String::new();

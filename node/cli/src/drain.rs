@@ -22,14 +22,15 @@ const GRACE: Duration = Duration::from_secs(15);
 
 /// Drain a node: its players are sent to the others, its matches end or are handed over, and it stops.
 ///
-/// It exits with 74 if the node loses matches against their settings, and with 1 if the node ends without saying whether it does.
+/// It exits with 74 if the node loses matches that their settings should have preserved, and with 1 if the node ends without saying whether
+/// it does.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery drain node-2 --deadline 60s")]
 pub(super) struct Drain {
-    /// The node; the one that is asked when none is named.
+    /// The node to drain; by default the one that the command connects to.
     #[arg(value_name = "NODE")]
     node: Option<String>,
-    /// How long it may take, as in 25s or 5m; the node's `drain.deadline` when it is not given.
+    /// How long the drain may take, such as 25s or 5m; by default the node's `drain.deadline`.
     #[arg(long, value_parser = read_deadline)]
     deadline: Option<Duration>,
     #[command(flatten)]

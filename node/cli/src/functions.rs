@@ -1,4 +1,4 @@
-//! `rookery function list` and `call`.
+//! The commands `rookery function list` and `rookery function call`.
 
 use std::process::ExitCode;
 
@@ -42,7 +42,7 @@ enum Action {
         /// Call it for the player with this id.
         #[arg(long)]
         player: Option<String>,
-        /// A repeat with this key counts once, and gets the first answer.
+        /// An idempotency key: a repeated call with the same key is applied once, and gets the first answer.
         #[arg(long)]
         key: Option<String>,
         #[command(flatten)]

@@ -28,7 +28,7 @@ enum JobCommand {
     /// Show one job with its data.
     #[command(after_help = "Example:\n  rookery job show 01k7x0w3m5c2s8j4q6r9t1v0yz")]
     Show(Show),
-    /// Run a failed or waiting job now, or all failed ones. Each gets all its attempts again.
+    /// Run a failed or waiting job now, or all failed ones. Each job's count of attempts is reset.
     #[command(after_help = "Example:\n  rookery job retry --all --target studio")]
     Retry(Change),
     /// Delete a job, or all failed ones.
@@ -53,7 +53,7 @@ struct List {
     /// Only jobs for this function, endpoint or match.
     #[arg(long)]
     target: Option<String>,
-    /// The most that are listed.
+    /// The most jobs to list.
     #[arg(long, default_value_t = 100)]
     limit: usize,
     #[command(flatten)]
@@ -188,7 +188,8 @@ impl Show {
 }
 
 impl Change {
-    /// `one` changes the job at a path; `route` is that for all failed ones.
+    /// Retries or deletes one job, or all failed jobs, and returns the text to print. `one` changes the job at a path. `route` is the route
+    /// that changes all failed jobs.
     fn run(
         self,
         route: &str,

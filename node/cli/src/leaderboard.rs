@@ -43,7 +43,7 @@ impl Leaderboard {
 
 #[derive(Debug, Args)]
 struct Named {
-    /// The board's namespace: the name of its module, unless the configuration gives that another.
+    /// The board's namespace: the name of its module, unless the configuration gives the module another namespace.
     namespace: String,
     /// The board's name.
     board: String,
@@ -109,10 +109,10 @@ struct Show {
     /// 0 is the current period, -1 the one before.
     #[arg(long, allow_negative_numbers = true)]
     period: Option<i64>,
-    /// The entries around this owner's, at most 100.
+    /// Show the entries around this owner's entry, at most 100.
     #[arg(long, value_name = "OWNER")]
     around: Option<String>,
-    /// The most that are listed.
+    /// The most entries to list.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
     #[command(flatten)]
@@ -245,7 +245,7 @@ fn scores(removed: &Removed) -> String {
     )
 }
 
-/// Formats the parameters that have a value.
+/// Builds a URL query string from the parameters that have a value.
 fn query<const N: usize>(parameters: [(&str, Option<String>); N]) -> String {
     let given = parameters
         .iter()

@@ -102,7 +102,7 @@ enum Command {
     Test(test::Test),
     Call(call::Call),
     Load(load::Load),
-    /// A node runs this to compile a mod.
+    /// An internal command that a node runs as a child process to compile a mod.
     #[command(name = child::COMMAND, hide = true)]
     CompileMod {
         order: String,

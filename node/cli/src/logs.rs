@@ -17,14 +17,14 @@ const UNSTORED: &str = "lines that were not stored yet are missing";
 
 const ASK_EVERY: Duration = Duration::from_millis(300);
 
-/// Print what a match has logged, and its failed calls; also of one that is over.
+/// Print a match's log and its failed calls, even if the match is over.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match logs village/square --follow")]
 pub(super) struct Logs {
     /// The match's id or name.
     #[arg(value_name = "ID")]
     target: String,
-    /// Go on with new lines until the match is over. With --json, one line of JSON each.
+    /// Keep printing new lines until the match is over. With --json, one line of JSON each.
     #[arg(long, short)]
     follow: bool,
     #[command(flatten)]
@@ -84,7 +84,7 @@ fn shown(line: &LogLine) -> String {
     format!("{at} {:<5} {}", printable(&line.level), lines.join("\n    "))
 }
 
-/// What went wrong, and then the frames.
+/// Formats a failed guest call: one line with the error, then the frames of its stack trace.
 pub(super) fn failure_lines(failure: &MatchFailure) -> Vec<String> {
     let MatchFailure {
         event,
@@ -105,7 +105,7 @@ pub(super) fn failure_lines(failure: &MatchFailure) -> Vec<String> {
     [what].into_iter().chain(frames).map(|line| printable(&line)).collect()
 }
 
-/// A match's or a player's text, with nothing in it that controls a terminal.
+/// Replaces terminal control characters in text that comes from a match or a player.
 pub(super) fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() && c != '\t', "\u{fffd}")
 }

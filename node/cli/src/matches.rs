@@ -85,7 +85,7 @@ struct List {
     /// Leave sleeping matches out, list only them, or only those that did not wake at the last try.
     #[arg(long, value_name = "WHICH", value_parser = ["none", "only", "unwakeable"])]
     sleeping: Option<String>,
-    /// The most that are listed.
+    /// The most matches to list.
     #[arg(long, default_value_t = 1_000)]
     limit: usize,
     #[command(flatten)]
@@ -201,7 +201,7 @@ fn age(id: MatchId, now: SystemTime) -> String {
     }
 }
 
-/// The label on one line. It may quote players, so nothing in it controls a terminal.
+/// Formats a match's label on one line. It may contain players' text, so terminal control characters are replaced.
 fn label(game_match: &MatchView) -> Option<String> {
     let pairs: Vec<String> = game_match
         .label
@@ -368,7 +368,7 @@ struct Move {
     /// The match's id or name.
     #[arg(value_name = "ID")]
     target: String,
-    /// The node that is to own it. The less loaded of two others when it is not given.
+    /// The node to move the match to. By default the less loaded of two other nodes.
     #[arg(long, value_name = "NODE")]
     to: Option<String>,
     #[command(flatten)]
@@ -388,7 +388,7 @@ impl Move {
     }
 }
 
-/// Write a recording of a match into a file: all of it if it is recorded whole, else its last moments, also of one that failed.
+/// Write a match's recording to a file: the whole match if it is recorded whole, or else its last moments. Works for failed matches too.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match export village/square --out square.recording")]
 struct Export {

@@ -193,7 +193,8 @@ fn ends_line(node: &NodeView) -> Option<String> {
     ))
 }
 
-/// The lines of `status` about matches that are not being saved, are saved only as images, or have something that waits.
+/// Returns the lines of `rookery status` about a node's matches that are not being saved, are saved only as memory snapshots, or have
+/// pending work.
 fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
     let unsaved = node.unsaved.iter().map(|matches| (matches, "not being saved"));
     let as_images = node
@@ -255,7 +256,8 @@ fn silent_lines(silent: &[SilentView]) -> Vec<String> {
     silent.iter().map(line).chain(remedy).collect()
 }
 
-/// A node stays `ready` in the mesh while it fails `/readyz`. Trouble of the store that all nodes share does not fail that.
+/// Returns the state to display for a node: `unready` if it fails `/readyz`, although the mesh still lists it as `ready`. A database
+/// problem that all nodes share does not fail `/readyz`.
 fn shown_state(node: &NodeView) -> &str {
     match &node.why {
         Some(why) if node.state == "ready" && !why.starts_with("the store") => "unready",
@@ -357,7 +359,7 @@ fn clock_line(node: &NodeView) -> Option<String> {
     })
 }
 
-/// A line about the answering node: how far its view can be trusted, and how much it has in gossip.
+/// Returns a status line about the node that answered the request: how far its view can be trusted, and how many keys it has in gossip.
 fn local_line(local: &LocalView, verbose: bool) -> Option<String> {
     let LocalView {
         name,
@@ -383,7 +385,7 @@ fn local_line(local: &LocalView, verbose: bool) -> Option<String> {
     (!reported.is_empty()).then(|| format!("as {name} sees it: {}", reported.join("; ")))
 }
 
-/// A source, and its addresses if there is something to report.
+/// Formats the status of one source of peer addresses, such as a seed or a DNS name. With `verbose`, it adds a line for each address.
 fn source_lines(source: &SourceView, verbose: bool) -> String {
     let kind = &source.kind;
     let mut lines = match &source.last_error {

@@ -1,4 +1,4 @@
-//! `rookery mod …`: mods, for operators and for modders. The token says which of the two asks.
+//! The commands `rookery mod …`, with which operators and modders manage mods. The token determines which of the two is asking.
 
 mod report;
 
@@ -24,11 +24,11 @@ use serde_json::Value;
 use super::compiling::with_progress;
 use crate::partial;
 
-/// How often a log that is followed is read, and how far back: the nodes' clocks differ.
+/// How often a followed log is polled. Each poll overlaps the last by `OVERLAP_US`, because the nodes' clocks differ.
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const OVERLAP_US: u64 = 5_000_000;
 
-/// A removal fails after so many requests that have waited for matches to end, for 15 s each.
+/// Removing a mod fails after this many requests that each waited 15 s for its matches to end.
 const WAITS_MAX: u32 = 4;
 
 /// See and manage mods: all of them as an operator, or your own with a modder's token.
@@ -44,7 +44,7 @@ enum ModCommand {
     /// List the mods.
     #[command(after_help = "Example:\n  rookery mod list")]
     List(OpsOptions),
-    /// Show a modder's mods, matches, trouble, grants and use of quotas.
+    /// Show a modder's mods, matches, errors and warnings, grants and use of quotas.
     #[command(after_help = "Example:\n  rookery mod status")]
     Status(Whose),
     /// Print what a modder's matches and functions have logged, with their failures and the quotas that were reached.
@@ -85,7 +85,7 @@ struct Whose {
 struct Logs {
     #[command(flatten)]
     whose: Whose,
-    /// Go on printing new lines.
+    /// Keep printing new lines.
     #[arg(long, short)]
     follow: bool,
 }
@@ -138,7 +138,7 @@ struct Set {
     /// Grants to take away.
     #[arg(long, value_name = "GRANTS", value_delimiter = ',', group = "terms")]
     revoke: Vec<String>,
-    /// Keys of `mods.quotas` with their amounts, with commas. The amount `default` is that of the configuration.
+    /// Quotas to set, with commas: keys of `mods.quotas` with their amounts. The amount `default` restores the configured one.
     #[arg(long, value_name = "KEY=AMOUNT", value_delimiter = ',', value_parser = key_and_amount, group = "terms")]
     quota: Vec<(String, Option<String>)>,
 }

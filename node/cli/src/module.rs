@@ -61,7 +61,7 @@ impl Module {
     }
 }
 
-/// Check a component: what it imports and says of itself, and a short match played with it. Needs no node.
+/// Check a component: inspect its imports and its manifest, and play a short match with it. Needs no node.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module check duel.wasm")]
 struct Check {
@@ -108,7 +108,7 @@ impl Check {
     }
 }
 
-/// Make the component of a core module, as a C or AssemblyScript compiler leaves it. For Rust there is `rookery build`.
+/// Turn a core WebAssembly module, as a C or AssemblyScript compiler emits it, into a component. For Rust there is `rookery build`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module componentize core.wasm --out duel.wasm")]
 struct Componentize {
@@ -247,7 +247,7 @@ fn kib(bytes: u64) -> String {
     bytes.div_ceil(1 << 10).to_string()
 }
 
-/// As many names as fit beside the digest. `--json` prints all of them.
+/// Formats the node names for a module's row, or only their count if they do not fit. `--json` prints all of them.
 fn nodes(names: &[String]) -> String {
     let all = names.join(" ");
     match names.len() {
@@ -257,7 +257,7 @@ fn nodes(names: &[String]) -> String {
     }
 }
 
-/// Remove a version that no live match uses. What is over stays findable, and can no longer be replayed.
+/// Remove a version that no live match uses. Its finished matches can still be looked up, but no longer replayed.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery module remove duel@8f434346648f6b96df89dda901c5176b10a6d83961dd3c1ac88b59b2dc327aa4"
@@ -265,7 +265,7 @@ fn nodes(names: &[String]) -> String {
 struct Remove {
     /// The version as NAME@DIGEST; `rookery module list` prints both.
     module: String,
-    /// Also if whole recordings of matches need it.
+    /// Remove the version even if recordings of whole matches need it.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -298,7 +298,7 @@ impl Remove {
 #[command(after_help = "Example:\n  rookery module keygen --out module.key
   ROOKERY_MODULES__KEYS=\"$(rookery module keygen --out module.key)\" rookery node")]
 struct Keygen {
-    /// Where the private half goes. A file that is there is not written over.
+    /// The file for the private key. An existing file is not overwritten.
     #[arg(long, value_name = "FILE", default_value = "module.key")]
     out: PathBuf,
 }

@@ -6,7 +6,7 @@
 //! crate builds on any machine and in any directory, with the interface of exactly this version. A path into a clone
 //! would only work on one machine, and a git dependency needs a network and a working server.
 
-/// The text of a file of the repository.
+/// Embeds the text of a file, given its path from the repository's root.
 macro_rules! source {
     ($path:literal) => {
         include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../", $path))
@@ -51,7 +51,7 @@ pub(super) struct New {
     /// The directory to make; its last part is the name of the crate and of the module: a-z, 0-9, '-', '_'.
     #[arg(value_name = "NAME")]
     path: PathBuf,
-    /// What kind of match it begins as; without it turn-based in Rust, and realtime in TypeScript.
+    /// The template to start from; by default turn-based in Rust, and realtime in TypeScript.
     #[arg(long, value_enum)]
     template: Option<Template>,
     /// The language of the match logic.
@@ -66,7 +66,7 @@ pub(super) struct New {
         ignore_case = true
     )]
     lang: Language,
-    /// Also write a client in this engine, into the folder of its name. The game is the template realtime in TypeScript.
+    /// Also write a client for this engine, into a folder named after the engine. The game uses the TypeScript template realtime.
     #[arg(long, value_enum, ignore_case = true)]
     client: Option<Client>,
     /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
@@ -86,7 +86,7 @@ pub(super) enum Template {
     TurnBased,
     /// Many move at once, 20 ticks a second.
     Realtime,
-    /// A place of a world that players walk through.
+    /// A zone of a world that players walk through.
     Zone,
     /// A card game with hidden hands and private rooms, in TypeScript with Vite and React.
     Cards,
@@ -325,7 +325,8 @@ fn name_of(path: &Path) -> Result<String, BadArgument> {
     }
 }
 
-/// Cargo accepts no keyword as the name of a library, and a crate cannot depend on another one with its own name.
+/// Names that a new crate may not have. Cargo accepts no keyword as a library's name, and a crate cannot have the name of one of its
+/// dependencies.
 const NOT_NAMES: &[&str] = &[
     "abstract",
     "alloc",

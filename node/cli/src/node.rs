@@ -32,7 +32,7 @@ const STOP_AT_ONCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long blocking tasks (a statement, a compilation) may delay the exit after everything else has stopped.
 pub(super) const BLOCKED_TASKS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Run one node. With no configuration at all: alone, SQLite in ./rookery-data, on loopback.
+/// Run one node. Without any configuration it runs alone, on loopback, with SQLite in ./rookery-data.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -45,7 +45,7 @@ pub(super) struct Node {
     settings: Settings,
     #[command(flatten)]
     log: LogOptions,
-    /// End when standard input ends: the parent holds the other end of the pipe, and is gone then, however it died.
+    /// Exit when standard input closes. The parent process holds the pipe, so the node ends with its parent, however that dies.
     #[arg(long, hide = true)]
     exit_with_stdin: bool,
 }
@@ -62,13 +62,13 @@ pub(super) struct Settings {
     /// Let's Encrypt or `tls.acme.directory`, to whose terms of service you thereby agree.
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     domain: Vec<String>,
-    /// Where it keeps its files, `node.data_dir`.
+    /// Where the node keeps its files, `node.data_dir`.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
     /// A folder with a game's web page to serve, `node.page_dir`.
     #[arg(long, value_name = "DIR")]
     page_dir: Option<String>,
-    /// The file of that folder for the paths of a single-page app, `node.page_fallback`.
+    /// The file in the page's folder to serve for the routes of a single-page app, `node.page_fallback`.
     #[arg(long, value_name = "FILE")]
     page_fallback: Option<String>,
     /// Where players connect, `listen.client`.
@@ -150,8 +150,8 @@ impl Settings {
     }
 }
 
-/// Huge pages save a node some 2 % of its processor time, and cost it half as much memory again. An operator who sets the allocator's own
-/// variable has decided.
+/// Disables transparent huge pages, unless the operator has set `MIMALLOC_ALLOW_THP`. They save a node about 2 % of its CPU time, but cost
+/// it 50 % more memory.
 fn do_without_huge_pages() {
     if std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
         rookery_platform::linux::do_without_huge_pages();

@@ -38,8 +38,8 @@ enum OperatorCommand {
 struct Add {
     /// The name of the person or program, which the audit log shows.
     name: String,
-    /// Its classes, with commas: view, moderate, deploy, erase. None includes another. Or release alone, for `rookery deploy`; or mod
-    /// alone, for a modder, whose mods are then called NAME.something.
+    /// The token's classes, with commas: view, moderate, deploy, erase. No class includes another. Or only release, for `rookery deploy`;
+    /// or only mod, for a modder, whose mods are then called NAME.something.
     #[arg(
         long = "class",
         alias = "classes",

@@ -1,21 +1,22 @@
-//! What commands say when nodes did not answer, or things are left. It goes to stderr, so that `--json` prints one document.
+//! Reports partial results of commands: nodes that did not answer, or work that is left. The messages go to stderr, so that `--json` prints
+//! one document.
 
 use std::fmt::Display;
 
 use anyhow::ensure;
 use serde_json::Value;
 
-/// So many things are named. `--json` has all.
+/// The most items that a message lists by name. The `--json` output has all of them.
 pub(crate) const NAMED_MAX: usize = 20;
 
-/// Warns that an answer lacks the part of these nodes, if there are any.
+/// Warns that the result is incomplete because the nodes in `unanswered` did not respond. Does nothing if there are none.
 pub(crate) fn warn_of(unanswered: &[String], what: &str) {
     if !unanswered.is_empty() {
         eprintln!("warning: no answer from {}: {what}", named(unanswered));
     }
 }
 
-/// Fails if these nodes have not confirmed an order about a player's sessions.
+/// Fails if `unanswered` lists any node, that is, if a node did not confirm a command about a player's sessions.
 pub(crate) fn confirmed(unanswered: &[String], what: &str) -> anyhow::Result<()> {
     let nodes = named(unanswered);
     ensure!(
@@ -25,7 +26,7 @@ pub(crate) fn confirmed(unanswered: &[String], what: &str) -> anyhow::Result<()>
     Ok(())
 }
 
-/// Fails if an answer names nodes that have not confirmed a stored change. Repeating such a command would not ask them again.
+/// Fails if the response lists nodes that have not confirmed a stored change. Repeating such a command would not ask them again.
 pub(crate) fn applied(answer: &Value, meanwhile: &str) -> anyhow::Result<()> {
     let unanswered = answer["unanswered"].as_array().into_iter().flatten();
     let unanswered = Vec::from_iter(unanswered.filter_map(Value::as_str));
@@ -37,7 +38,7 @@ pub(crate) fn applied(answer: &Value, meanwhile: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first of some things, with commas.
+/// Joins the first `NAMED_MAX` items with commas, and says how many more there are.
 pub(crate) fn named(all: &[impl Display]) -> String {
     let first = Vec::from_iter(all.iter().take(NAMED_MAX).map(ToString::to_string)).join(", ");
     match all.len().saturating_sub(NAMED_MAX) {

@@ -45,13 +45,13 @@ struct Who {
 struct Imposing {
     #[command(flatten)]
     who: Who,
-    /// Why. The player reads it.
+    /// The reason, which the player is shown.
     #[arg(long)]
     reason: String,
-    /// How long, such as 7d or 12h. Without this or --until there is no end.
+    /// How long the ban or mute lasts, such as 7d or 12h. Without this or --until it is permanent.
     #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
     lasts: Option<Duration>,
-    /// The end, such as 2030-01-31T12:00:00Z.
+    /// When the ban or mute ends, such as 2030-01-31T12:00:00Z.
     #[arg(long, value_name = "TIME", conflicts_with = "lasts")]
     until: Option<String>,
 }
@@ -94,11 +94,11 @@ enum PlayerCommand {
     Disconnect {
         #[command(flatten)]
         who: Who,
-        /// Why. The player reads it.
+        /// The reason, which the player is shown.
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Issue a code with which a player sets a new password, once. Whoever has it can take the account.
+    /// Issue a one-time code with which a player sets a new password. Anyone who has the code can take over the account.
     #[command(after_help = "Example:\n  rookery player reset-code 01k6e4v7q2x9c8d3f5g0h1j2m4")]
     ResetCode(Who),
     /// Write all that is stored of a player as one JSON document.
@@ -294,13 +294,13 @@ fn worded(sanction: &SanctionView) -> String {
     plain(&format!("{end}, by {}: {}", sanction.author, sanction.reason))
 }
 
-/// A player's text on one line, without what would steer a terminal or turn the rest of the line around.
+/// Makes a player's text safe to print on one line, by replacing control characters and bidirectional overrides with spaces.
 fn plain(text: &str) -> String {
     let steers = |c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.replace(steers, " ")
 }
 
-/// Stored JSON is printed as it was written, with all digits of its numbers.
+/// Prints `answer` if `--json` was given, or else `text`. Stored JSON is printed as it was written, with all digits of its numbers.
 fn print(ops: &OpsOptions, answer: &impl Serialize, text: String) -> anyhow::Result<ExitCode> {
     say(if ops.json {
         rookery_tools::operator::inert(&serde_json::to_string_pretty(answer)?)

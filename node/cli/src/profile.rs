@@ -17,10 +17,10 @@ use rookery_tools::operator::{OpsOptions, pretty, segment};
 use super::logs::printable;
 use super::table::{or_dash, table};
 
-/// The functions of the table. JSON has more.
+/// The most functions that the profile's table shows. The JSON output has more.
 const ROWS_MAX: usize = 30;
 
-/// Show a match's CPU time by its own functions. A live match is sampled while it plays on; a recording is played again and again.
+/// Show a match's CPU time by function. A live match is sampled while it runs; a recording is replayed repeatedly.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery match profile village/square --seconds 10\n  rookery match profile square.recording"

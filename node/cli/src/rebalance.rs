@@ -9,10 +9,10 @@ use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty};
 use serde_json::json;
 
-/// The pause between two rounds. Sessions that were sent on have arrived by then.
+/// The pause between two rounds of rebalancing. Redirected sessions have reconnected by then.
 const ROUND_EVERY: Duration = Duration::from_secs(2);
 
-/// After so many rounds the command ends. New players may keep the nodes uneven for ever.
+/// The most rounds before the command ends. Without a limit, new players could keep the nodes uneven for ever.
 const ROUNDS_MAX: u32 = 150;
 
 /// Even out matches, backups and sessions between the nodes now, a few at a time, and wait until that is done.

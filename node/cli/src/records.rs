@@ -24,7 +24,7 @@ pub(super) struct Records {
     /// Only matches that have a whole recording.
     #[arg(long)]
     recorded: bool,
-    /// The most that are listed.
+    /// The most matches to list.
     #[arg(long, default_value_t = 100)]
     limit: usize,
     #[command(flatten)]

@@ -27,7 +27,7 @@ const EXIT_DIVERGED: u8 = 65;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match replay arena.recording --until 1200 --effects")]
 pub(super) struct Replay {
-    /// What `rookery match export` wrote.
+    /// The recording file, as `rookery match export` wrote it.
     file: PathBuf,
     /// Stop after the event of this number.
     #[arg(long, value_name = "EVENT")]
@@ -35,7 +35,8 @@ pub(super) struct Replay {
     /// Print outputs and requests as they happen, one JSON line each.
     #[arg(long)]
     effects: bool,
-    /// Print what was said otherwise than it was recorded, by number, one JSON line each: of the recent outputs that the recording has.
+    /// Print each output that differs from the recorded one, by number, one JSON line each. Only the recent outputs that the recording
+    /// holds are compared.
     #[arg(long)]
     diff: bool,
     /// Print the synced state at the end, or at --until, as JSON.
@@ -93,7 +94,8 @@ impl Replay {
         }
     }
 
-    /// Replays one chapter after the other. Returns the last one that was begun, and what came of it.
+    /// Replays the recording's chapters in order. Returns the playback of the last chapter that was started, and its state hash or its
+    /// divergence.
     fn play_chapters(
         &self,
         file: &RecordingFile,

@@ -1,4 +1,4 @@
-//! `rookery secret`.
+//! The command `rookery secret`, which prints a new cluster secret.
 
 use std::process::ExitCode;
 

@@ -74,7 +74,7 @@ enum GroupCommand {
     /// List groups in the order of their names.
     #[command(after_help = "Example:\n  rookery group list knights")]
     List {
-        /// Only names that begin so, in any case.
+        /// Only names with this prefix, ignoring case.
         query: Option<String>,
         #[command(flatten)]
         ops: OpsOptions,
@@ -127,7 +127,7 @@ enum NotificationCommand {
         player: String,
         /// A word by which the game tells notifications apart.
         kind: String,
-        /// JSON, up to 4 KiB.
+        /// The notification's data, as JSON, up to 4 KiB.
         #[arg(value_parser = json_text, allow_negative_numbers = true)]
         data: Option<JsonText>,
         #[command(flatten)]
@@ -233,7 +233,7 @@ fn list_notifications(ops: &OpsOptions, player: &str) -> anyhow::Result<ExitCode
     print(ops, &all, table(&["NUMBER", "READ", "MODULE", "KIND", "DATA"], &rows))
 }
 
-/// Fetches all pages.
+/// Fetches all pages of the list of relations at `path`.
 fn fetch_relations(client: &OpsClient, path: &str) -> anyhow::Result<Vec<Relation>> {
     let (mut relations, mut cursor) = (Vec::new(), Some(String::new()));
     while let Some(after) = cursor {

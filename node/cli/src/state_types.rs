@@ -28,14 +28,14 @@ pub(super) struct StateTypes {
     /// The namespace of the types in C#; without it they are in the global one.
     #[arg(long, value_name = "NAME")]
     namespace: Option<Namespace>,
-    /// The name of the class in GDScript, and without --out that of its file; without it GameState, in game_state.gd.
+    /// The name of the GDScript class, and of its file unless --out is given. By default GameState, in game_state.gd.
     #[arg(long, value_name = "NAME")]
     class: Option<ClassName>,
     #[command(flatten)]
     ops: OpsOptions,
 }
 
-/// The arguments do not say the language. Nothing was written.
+/// The error when the arguments do not determine the output language. Nothing was written.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NoLanguage {
     #[error("the name of {0} does not end in .ts, .rs, .cs or .gd: give --lang")]
@@ -47,7 +47,8 @@ pub(super) enum NoLanguage {
 }
 
 impl StateTypes {
-    /// Whether the types are all that the command is to write. A component has no SDK beside it.
+    /// Whether the command should write only the state types, and not the SDK. That is always so for a component file, which has no SDK
+    /// beside it.
     pub(super) fn are_all(&self, given: &Path) -> bool {
         let is_component = given.extension().is_some_and(|extension| extension == "wasm");
         let is_chosen = self.lang.is_some() || self.out.is_some() || self.namespace.is_some() || self.class.is_some();
@@ -83,12 +84,12 @@ impl StateTypes {
         self.write_files(&schemas, &origin, folder_of(given), &name)
     }
 
-    /// The folder of the game at `given`, if GDScript goes to its default place there.
+    /// Returns the game's folder for `given` if GDScript is to be written to its default location there.
     pub(super) fn godot_game<'a>(&self, given: &'a Path) -> Option<&'a Path> {
         (self.language() == Some(Language::Gdscript) && self.out.is_none() && !self.ops.json).then(|| folder_of(given))
     }
 
-    /// Writes the types of a crate that is built and has synced state, and nothing for any other.
+    /// Writes the state types of the crate in `dir`. Does nothing unless the crate is built and has synced state.
     pub(super) fn write_if_built(&self, dir: &Path) -> anyhow::Result<()> {
         let found = component_of(dir)
             .ok()
@@ -101,7 +102,7 @@ impl StateTypes {
         renew_classes(dir, &manifest)
     }
 
-    /// Only GDScript has a class, so `--class` alone chooses it.
+    /// Returns the language that the flags select. `--class` alone selects GDScript, the only language that takes that option.
     fn language(&self) -> Option<Language> {
         let by_class = (self.class.is_some() && self.out.is_none()).then_some(Language::Gdscript);
         self.lang.or(by_class)
@@ -184,7 +185,7 @@ fn folder_of(given: &Path) -> &Path {
     }
 }
 
-/// The file that `rookery build` makes of a crate.
+/// Returns the path of the component that `rookery build` produces for the crate in `dir`.
 fn component_of(dir: &Path) -> anyhow::Result<PathBuf> {
     let manifest = std::fs::read_to_string(dir.join("Cargo.toml")).ok();
     let manifest: toml::Table = manifest.and_then(|text| text.parse().ok()).unwrap_or_default();

@@ -45,7 +45,7 @@ struct CopyStore {
     /// The target, written like `store.url`: a database without tables. It gets everything or nothing.
     #[arg(long, value_name = "URL")]
     to: String,
-    /// The source, which is only read. The database that `rookery node` would use when it is not given.
+    /// The source database, which is only read. By default the one that `rookery node` would use.
     #[arg(long, value_name = "URL")]
     from: Option<String>,
     #[command(flatten)]
@@ -58,7 +58,7 @@ struct CopyStore {
     json: bool,
 }
 
-/// The value of an option is no URL of a database. Not left to clap, which would repeat it with its password.
+/// The error for an option whose value is not a database URL. It is not left to clap, which would print the value with its password.
 #[derive(Debug, thiserror::Error)]
 #[error("{option} {problem}")]
 pub(super) struct BadUrl {
@@ -105,8 +105,8 @@ impl CopyStore {
         Ok(Config::load(sources)?.store_url())
     }
 
-    /// The store's advice names the key from which nodes have their URL, and here it may have come from an option. The driver's errors
-    /// repeat their causes.
+    /// Turns a copy error into a message for the user. It replaces `store.url` with the option that supplied the URL, and removes the
+    /// causes that the driver's errors repeat.
     fn explained(&self, error: CopyError) -> anyhow::Error {
         let option = match (matches!(error, CopyError::Target(_)), &self.from) {
             (true, _) => "--to",

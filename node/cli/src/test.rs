@@ -1,4 +1,4 @@
-//! `rookery test` on the command line.
+//! Defines the `rookery test` command.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

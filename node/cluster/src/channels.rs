@@ -24,7 +24,7 @@ pub const REPLICATION: Channel = Channel::new(5);
 /// Snapshots of matches and other large messages for backups, in pieces.
 pub const SNAPSHOTS: Channel = Channel::new(6);
 
-/// Operations on the database from far nodes to near ones, and their answers.
+/// Database operations that a node with high latency to the database sends to one with lower latency, and their results.
 pub const RELAY: Channel = Channel::new(7);
 
 /// The group of all nodes that store modules. New publications are announced to it.

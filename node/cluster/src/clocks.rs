@@ -1,4 +1,4 @@
-//! How far the wall clocks of the other nodes are from this one's.
+//! Measures the offset of the other nodes' wall clocks from this node's.
 //!
 //! Correctness never depends on wall clocks: leases use the database's clock, timeouts use monotonic clocks, and a seat
 //! belongs to whoever claimed it last. But people compare the nodes' logs, clients are told a node's time, and tokens
@@ -22,24 +22,25 @@ use crate::context::NodeContext;
 /// How often other nodes are asked for their time.
 const ASK_EVERY: Duration = Duration::from_secs(15);
 
-/// How many of the nodes whose clocks agreed are asked in a round. A node whose own clock has jumped finds that out from any of them.
+/// How many of the nodes whose clocks were in sync are checked again in each round. A node whose own clock has jumped can detect that from
+/// any of them.
 const ASKED_AGAIN_MAX: usize = 4;
 
-/// The error of a measurement is up to half of the round trip, so slower answers are ignored.
+/// The timeout for asking a node for its time. A measurement can be off by half of the round trip, so slower answers are ignored.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(500);
 
-/// Differences from here on are logged. NTP keeps clocks within some milliseconds.
+/// The smallest clock offset between two nodes that is logged. NTP keeps clocks within a few milliseconds.
 pub const APART_MS: u64 = 2_000;
 
-/// The last measured difference for each node; positive if its clock is ahead of ours.
+/// The last measured clock offset of each node; positive if its clock is ahead of ours.
 #[derive(Debug, Default)]
 struct Differences {
     by_node: BTreeMap<NodeName, i64>,
-    /// Where the next round continues among the nodes whose clocks agreed.
+    /// The round-robin position among the nodes whose clocks were in sync, at which the next round continues.
     turn: usize,
 }
 
-/// What a new measurement changes, for the log.
+/// Whether a new measurement shows a node's clock going out of sync or back into sync. Used for logging.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
     None,
@@ -48,7 +49,7 @@ enum Change {
 }
 
 impl Differences {
-    /// Splits the nodes into those that this round asks, and those that it asks only if it finds a change.
+    /// Splits the nodes into those whose clocks this round measures, and those that it measures only if it finds a change.
     fn plan(&mut self, names: Vec<NodeName>) -> (Vec<NodeName>, Vec<NodeName>) {
         let has_agreed = |name: &NodeName| self.by_node.get(name).is_some_and(|ahead_ms| !is_apart(*ahead_ms));
         let (mut agreed, mut asked): (Vec<_>, Vec<_>) = names.into_iter().partition(has_agreed);
@@ -81,7 +82,8 @@ fn is_apart(ahead_ms: i64) -> bool {
     ahead_ms.unsigned_abs() >= APART_MS
 }
 
-/// How far another clock is ahead, which showed `theirs_ms` in an answer that took `took` and arrived at `ours_ms`.
+/// Estimates how far another node's clock is ahead of ours. Its response carried the time `theirs_ms`, had the round trip `took`, and
+/// arrived at `ours_ms`.
 fn ahead_ms(theirs_ms: u64, ours_ms: u64, took: Duration) -> i64 {
     let then_ms = ours_ms.saturating_sub(took.as_millis() as u64 / 2);
     i64::try_from(i128::from(theirs_ms) - i128::from(then_ms)).unwrap_or(i64::MAX)
@@ -112,8 +114,8 @@ impl Clocks {
         self.differences().by_node.get(node).copied()
     }
 
-    /// Takes a node's time from an answer that was asked for elsewhere, and `took` at most so long. It counts if it shows a change, which
-    /// the next round might be minutes from finding.
+    /// Records a node's clock offset from the response to some other request, whose round trip was at most `took`. It is recorded only if
+    /// the clock has gone into or out of sync, which the regular rounds might take minutes to notice.
     pub fn overhear(&self, node: &NodeName, theirs_ms: u64, took: Duration) {
         let ahead_ms = ahead_ms(theirs_ms, self.context.unix_ms(), took);
         if took <= ANSWERED_WITHIN && self.ahead_ms(node).is_some_and(is_apart) != is_apart(ahead_ms) {
@@ -146,7 +148,7 @@ impl Clocks {
         gauge.set(i64::try_from(largest_s).unwrap_or(i64::MAX));
     }
 
-    /// Returns whether the clock of one of these nodes has come apart or together.
+    /// Measures the clocks of these nodes. Returns whether any of them has gone into or out of sync.
     async fn ask(&self, names: Vec<NodeName>) -> bool {
         let mut has_changed = false;
         for name in names {

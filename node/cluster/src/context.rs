@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// The contents of a context.
+/// The values from which a `NodeContext` is built.
 pub struct ContextParts {
     pub local: NodeLife,
     pub config: Arc<Config>,
@@ -29,10 +29,10 @@ pub struct ContextParts {
     pub shutdown: CancellationToken,
 }
 
-/// The part of a node that follows the active release.
+/// Implemented by the component that tracks the active game release and supplies its settings.
 pub trait GameSettingsSource: Send + Sync {
-    /// Reads which release is active, and returns once [`NodeContext::set_game_settings`] has its settings. The read begins after
-    /// this call, and callers share it. Returns false if the store did not answer.
+    /// Reads which game release is active, and returns once its settings have been passed to [`NodeContext::set_game_settings`]. The read
+    /// starts after this call, and concurrent callers share it. Returns false if the database did not answer.
     fn catch_up(self: Arc<Self>) -> BoxFuture<'static, bool>;
 }
 
@@ -71,17 +71,17 @@ impl NodeContext {
         &self.parts.config
     }
 
-    /// The game's settings in force: those of the active release, under this node's own.
+    /// The game's effective settings: those of the active game release, overridden by this node's own configuration.
     pub fn game_settings(&self) -> Arc<GameSettings> {
         Arc::clone(&self.game_settings.borrow())
     }
 
-    /// Follows [`Self::game_settings`].
+    /// Subscribes to changes of [`Self::game_settings`].
     pub fn watch_game_settings(&self) -> watch::Receiver<Arc<GameSettings>> {
         self.game_settings.subscribe()
     }
 
-    /// Puts the settings of a release in force, except where this node has its own.
+    /// Applies the settings of a game release. This node's own configuration overrides them.
     pub fn set_game_settings(&self, of_release: GameSettings) {
         let new = Arc::new(of_release.under(self.config()));
         self.game_settings.send_if_modified(|current| {
@@ -119,12 +119,12 @@ impl NodeContext {
         &self.parts.metrics
     }
 
-    /// The metrics, for a part that keeps them without the context.
+    /// Returns a shared handle to the metrics, for a component that does not keep the context.
     pub fn shared_metrics(&self) -> Arc<Metrics> {
         Arc::clone(&self.parts.metrics)
     }
 
-    /// What each player may use of this node.
+    /// The per-player quotas on this node.
     pub fn shares(&self) -> &Arc<Shares> {
         &self.shares
     }
@@ -146,7 +146,7 @@ impl NodeContext {
             .map_or(0, |since| since.as_millis() as u64)
     }
 
-    /// Spawns a task that is cancelled when the node stops. It works for the node, under no player's share.
+    /// Spawns a task that is cancelled when the node stops. Its work is not charged to any player's quota.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         // Boxed: the task would have room for it twice, and copy it at each step of its start.
         let (shutdown, work) = (self.parts.shutdown.clone(), Box::pin(work));

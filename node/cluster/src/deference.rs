@@ -1,18 +1,19 @@
-//! Decides whether this node leaves a lease to nodes that are nearer to the database. Pure. The lease itself decides who holds it.
+//! Decides whether this node yields a lease to nodes with lower latency to the database. Pure. The lease itself still decides who holds it.
 //!
-//! Invariant: no lease stays free for long. A nearer node may be unable to take it, since it lacks the queue or has lost the database.
-//! Then this node stands in, and offers the lease again ever more seldom.
+//! Invariant: no lease stays free for long. A nearer node may be unable to take it, because it lacks the queue or has lost the database.
+//! This node then holds the lease in its place, and offers it again at growing intervals.
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::NodeName;
 
-/// How long a nearer node must have been ready before the lease is given up for it.
+/// How long a node with lower latency to the database must have been ready before this node gives up a lease to it.
 const SETTLED_MS: u64 = 3_000;
 
-/// How long a free lease is left to nearer nodes. They look at it every second.
+/// How long a free lease is left for nodes with lower latency to the database to take. They check it every second.
 const OFFERED_MS: u64 = 3_000;
 
-/// How long this node stands in the first time, and at most.
+/// How long this node first holds a lease that no node nearer to the database has taken, before it offers the lease again. The time grows
+/// up to `STAND_IN_MS_MAX`.
 const STAND_IN_MS: u64 = 15_000;
 const STAND_IN_MS_MAX: u64 = 3_600_000;
 
@@ -22,11 +23,11 @@ pub enum Holder<'a> {
     ThisNode,
     Other(&'a NodeName),
     Nobody,
-    /// The database does not answer.
+    /// The holder is unknown, because the database does not answer.
     Unknown,
 }
 
-/// One node's state for one lease.
+/// Tracks whether this node should yield one lease to nodes with lower latency to the database.
 #[derive(Debug, Default)]
 pub struct Deference {
     nearer_since_ms: Option<u64>,
@@ -36,7 +37,7 @@ pub struct Deference {
 }
 
 impl Deference {
-    /// Whether this node may take or keep the lease now, while these nodes are nearer.
+    /// Whether this node may take or keep the lease now. `nearer` lists the nodes with lower latency to the database.
     pub fn may_hold(&mut self, now_ms: u64, nearer: &[NodeName], holder: Holder<'_>) -> bool {
         if nearer.is_empty() {
             *self = Self::default();

@@ -23,7 +23,7 @@ use super::member::LocalMember;
 use super::peers::Peers;
 use crate::context::NodeContext;
 
-/// The classes of keys in the directory.
+/// The class of directory keys for matches. `PLAYERS` and `NAMES` are the other classes.
 const MATCHES: u8 = 1;
 const PLAYERS: u8 = 2;
 const NAMES: u8 = 3;
@@ -32,10 +32,11 @@ const NAMES: u8 = 3;
 /// each.
 const KEPT_MAX: usize = 1 << 20;
 
-/// How long a replica may take to answer where a match is. The store is asked if none does.
+/// The timeout for asking a directory replica where a match is. If no replica answers, the database is queried.
 const REPLICA_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The ownership under which a match runs: its epoch in the store, and its incarnation.
+/// Identifies one period of ownership of a match: its epoch in the database, and its incarnation (a count of the restores that lost
+/// outputs).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tenure {
     pub epoch: u64,
@@ -55,13 +56,13 @@ pub struct ClusterDirectory {
     peers: Peers,
     began: Instant,
     table: Mutex<rookery_gossip::Directory>,
-    /// What the executor threads registered and the task has not applied yet, so that they never wait for the table's
-    /// lock. Bounded by the matches that started or ended meanwhile.
+    /// Registrations of matches that executor threads have queued and the directory's task has not applied yet. The queue keeps those
+    /// threads from waiting for the table's lock. It is bounded by the number of matches that started or ended meanwhile.
     registrations: Mutex<Vec<Registration>>,
     names: Mutex<Names>,
     /// How many parts of this node watch each player. The table itself knows only one watch for a key.
     watching: Mutex<HashMap<PlayerId, u32>>,
-    /// Wakes the task: something may have to be sent.
+    /// Wakes the directory's task when there may be messages to send.
     outgoing: Notify,
     /// Counts notifications about players; subscribers wake with each of them.
     heard: watch::Sender<u64>,
@@ -76,7 +77,7 @@ struct Names {
     by_name: HashMap<String, MatchId>,
 }
 
-/// A match that now runs here, or no longer does.
+/// A queued update of the directory: a match now runs on this node, or no longer does.
 #[derive(Debug)]
 enum Registration {
     Here {
@@ -155,19 +156,19 @@ impl ClusterDirectory {
         answer
     }
 
-    /// What this node, as a replica, has stored about a match.
+    /// Looks up a match's owner in this node's own replica of the directory, without asking other nodes.
     pub fn whereis_here(&self, match_id: MatchId) -> Option<Whereabouts> {
         let kept = self.table().kept(self.now(), match_key(match_id));
         self.match_in(match_id, &kept)
     }
 
-    /// What this node, as a replica, has stored about a name.
+    /// Looks up a match by name in this node's own replica of the directory, without asking other nodes.
     pub fn whois_here(&self, name: &str) -> Option<Whereabouts> {
         let kept = self.table().kept(self.now(), name_key(name));
         self.named_in(&kept)
     }
 
-    /// The owner with the highest epoch counts.
+    /// Returns a match's location from its directory entries. The entry with the highest epoch wins.
     fn match_in(&self, match_id: MatchId, entries: &[Entry]) -> Option<Whereabouts> {
         let entry = entries.iter().max_by_key(|entry| entry.epoch)?;
         let incarnation = entry.value.first_chunk().map(|bytes| u64::from_be_bytes(*bytes))?;
@@ -179,7 +180,8 @@ impl ClusterDirectory {
         })
     }
 
-    /// If several matches have the name, the youngest counts: ids sort by time, and the older ones are about to end.
+    /// Returns the location of a named match from the name's directory entries. If several matches have the name, the newest wins: ids sort
+    /// by time, and the older ones are about to end.
     fn named_in(&self, entries: &[Entry]) -> Option<Whereabouts> {
         let named = entries.iter().filter_map(|entry| {
             let (match_id, incarnation) = read_named(&entry.value)?;
@@ -241,7 +243,7 @@ impl ClusterDirectory {
         self.outgoing.notify_one();
     }
 
-    /// Subscribes to a player's entries. Each call needs one of [`ClusterDirectory::unwatch_player`].
+    /// Subscribes to a player's directory entries. Each call must be paired with a call of [`ClusterDirectory::unwatch_player`].
     pub fn watch_player(&self, player: PlayerId) {
         let mut watching = self.watching.lock();
         let watches = watching.entry(player).or_default();
@@ -265,12 +267,12 @@ impl ClusterDirectory {
         }
     }
 
-    /// Whether every replica of a watched player has answered.
+    /// Whether every directory replica has answered the subscription to this player.
     pub fn is_answered(&self, player: PlayerId) -> bool {
         self.table().unanswered(player_key(player)) == 0
     }
 
-    /// Whether at least one replica of a watched player has answered.
+    /// Whether at least one directory replica has answered the subscription to this player.
     pub fn is_known(&self, player: PlayerId) -> bool {
         self.table().is_known(player_key(player))
     }
@@ -298,7 +300,7 @@ impl ClusterDirectory {
         self.listeners.lock().push(listener);
     }
 
-    /// Changes with every notification about players.
+    /// Returns a receiver whose value changes whenever the directory has new information about players.
     pub fn heard(&self) -> watch::Receiver<u64> {
         self.heard.subscribe()
     }
@@ -321,7 +323,7 @@ impl ClusterDirectory {
         self.began.elapsed()
     }
 
-    /// Applies what the executor threads registered.
+    /// Applies the registrations of matches that executor threads have queued.
     fn take_registrations(&self) {
         let registrations = std::mem::take(&mut *self.registrations.lock());
         if registrations.is_empty() {

@@ -1,4 +1,4 @@
-//! How far nodes are from this one and from the database. All distances are round trips, and come from gossip.
+//! Computes the latency between this node, other nodes and the database. Every distance is a round-trip time, taken from gossip.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use rookery_protocol::NodeName;
 use crate::facts::{region_of, store_distance_of};
 use crate::member::LocalMember;
 
-/// Less than this is the same place: the zones of a cloud's region are up to 2 ms apart, and a busy machine adds some.
+/// Round trips below this count as the same location. The zones of a cloud region are up to 2 ms apart, and a busy machine adds some more.
 const SAME_PLACE: Duration = Duration::from_millis(15);
 
-/// Whether a distance is so much shorter than another that moving something is worth it, and jitter will not move it back.
+/// Whether the round trip `this` is so much shorter than `than` that moving work is worthwhile, and jitter will not move it back.
 pub fn is_clearly_nearer(this: Duration, than: Duration) -> bool {
     this + this / 4 + SAME_PLACE <= than
 }
 
-/// Whether this is the distance to another place.
+/// Whether a round trip is too long to be within one location, such as a cloud region.
 pub fn is_far(distance: Duration) -> bool {
     distance >= SAME_PLACE
 }
@@ -39,14 +39,14 @@ impl LocalMember {
             .collect()
     }
 
-    /// The greatest distance of a ready node from the database. Time-outs that span several nodes grow with it.
+    /// The longest round trip from any ready node to the database. Timeouts that span several nodes grow with it.
     pub fn longest_trip(&self) -> Duration {
         let members = self.context.cluster().members().borrow().clone();
         members.ready().filter_map(store_distance_of).max().unwrap_or_default()
     }
 
-    /// The distance to the region of a node: the same for all its nodes, and zero for this node's own. A node without a region is equally
-    /// near to all.
+    /// The round trip from this node to the region of `node`. It is the same for all nodes of a region, and zero for this node's own
+    /// region. If this node has no region, it is always zero.
     pub fn distance_to_region_of(&self, node: &str) -> Duration {
         if self.region().is_none() {
             return Duration::ZERO;

@@ -1,5 +1,4 @@
-//! The order to leave the cluster, shared by all parts of the node that have to react to it. `admin::drain` carries it
-//! out.
+//! Holds the order to drain this node and leave the cluster, for all components that have to react to it. `admin::drain` carries it out.
 
 use std::time::Duration;
 
@@ -8,16 +7,16 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// The longest deadline that an operator may set.
+/// The longest deadline that an operator may set for a drain.
 pub const DEADLINE_MAX: Duration = Duration::from_secs(3_600);
 
 /// The order to drain, and whether draining is finished.
 #[derive(Debug)]
 pub struct Draining {
-    /// The time allowed, and when it ends. None while the node is not ordered to drain.
+    /// The time allowed for the drain, and its deadline. `None` until a drain is ordered.
     ordered: watch::Sender<Option<(Duration, Instant)>>,
     done: CancellationToken,
-    /// A command waits to read from this node how its stop has gone.
+    /// Whether an operator's command is waiting to read the outcome of this node's shutdown.
     has_reader: watch::Sender<bool>,
 }
 
@@ -43,7 +42,7 @@ impl Draining {
         });
     }
 
-    /// Waits for the order and returns how much time it allows. None if no order can come any more.
+    /// Waits until a drain is ordered, and returns the time allowed for it. `None` if no order can come any more.
     pub async fn ordered(&self) -> Option<Duration> {
         let mut ordered = self.ordered.subscribe();
         let ordered = ordered.wait_for(Option::is_some).await.ok()?;
@@ -60,12 +59,12 @@ impl Draining {
         self.ordered.borrow().map(|(_, until)| until)
     }
 
-    /// Notes whether a command still waits to read from this node how its stop has gone.
+    /// Records whether an operator's command is still waiting to read the outcome of this node's shutdown.
     pub fn set_reader(&self, has_reader: bool) {
         self.has_reader.send_replace(has_reader);
     }
 
-    /// Waits until no command waits for that.
+    /// Waits until no operator's command is waiting to read the outcome of this node's shutdown.
     pub async fn outcome_read(&self) {
         let _ = self.has_reader.subscribe().wait_for(|has_reader| !has_reader).await;
     }

@@ -10,53 +10,57 @@ use rookery_gossip::Member;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::failover::Position;
 
-/// The version of its binary, which [`Release::of`] reads.
+/// The gossip key for the version of a node's binary. [`Release::of`] reads it.
 pub const VERSION: &str = "ver";
-/// How many matches the node owns, in steps of about a tenth.
+/// The gossip key for the number of matches that a node owns, rounded to steps of about a tenth.
 pub const LOAD: &str = "load";
-/// The node takes no new matches.
+/// The gossip key that is set while a node takes no new matches.
 pub const FULL: &str = "full";
-/// The node takes no new copies either.
+/// The gossip key that is set while a node takes no new backup replicas of matches.
 pub const NO_COPIES: &str = "nocopy";
-/// Its [`Headroom`].
+/// The gossip key for a node's spare capacity, its [`Headroom`].
 pub const HEADROOM: &str = "head";
-/// Its `node.zone`, by [`zone_fact`].
+/// The gossip key for a node's `node.zone`, normalised by [`zone_fact`].
 pub const ZONE: &str = "zone";
-/// Its `node.region`, by [`zone_fact`].
+/// The gossip key for a node's `node.region`, normalised by [`zone_fact`].
 pub const REGION: &str = "region";
-/// Its round trip to the database in milliseconds, by [`store_distance_fact`].
+/// The gossip key for a node's round trip to the database in milliseconds, as formatted by [`store_distance_fact`].
 pub const STORE_DISTANCE: &str = "dbms";
 
-/// Its [`Position`] in PostgreSQL, as JSON.
+/// The gossip key for a node's [`Position`] (how far its writes to PostgreSQL have got), as JSON.
 pub(crate) const POSITION: &str = "dbpos";
 
-/// The [build](crate::relay::build) of the far nodes whose operations on the database it can run.
+/// The gossip key with which a node offers to run database operations for nodes with higher latency. Its value is the
+/// [build](crate::relay::build) that those nodes must have.
 pub const RELAYS: &str = "dbrelay";
 
-/// A number while its renewals fail, which others repeat in [`WRITE_ANSWERS`] when they have written since.
+/// The gossip key under which a node whose lease renewals fail publishes a number. Other nodes echo that number in [`WRITE_ANSWERS`] once
+/// they have written to the database since.
 pub(crate) const WRITE_QUESTION: &str = "dbask";
 pub(crate) const WRITE_ANSWERS: &str = "dbwrote";
-/// It cannot write while others can. It also states [`FULL`] then.
+/// The gossip key that is set while a node cannot write to the database although others can. The node then also sets [`FULL`].
 pub const UNWRITABLE: &str = "nowrite";
 
-/// The modules that it has compiled, by [`modules_fact`].
+/// The gossip key for the modules that a node has compiled, as encoded by [`modules_fact`].
 pub const MODULES: &str = "mods";
-/// The modules of which it serves an older version than the newest, by [`outdated_fact`].
+/// The gossip key for the modules of which a node serves an outdated version, as encoded by [`outdated_fact`].
 pub const OUTDATED: &str = "outdated";
-/// Whether its last reading of the roll was [`LEASES_FINE`] or [`LEASES_OVERDUE`]. A node that states this tells its witnesses of each renewal.
+/// The gossip key for the result of a node's last read of the node leases: [`LEASES_FINE`] or [`LEASES_OVERDUE`]. A node that publishes
+/// this key also reports each renewal to its witnesses (the nodes that can vouch for it).
 pub const NODE_LEASES: &str = "roll";
 pub(crate) const LEASES_FINE: &str = "fine";
 pub(crate) const LEASES_OVERDUE: &str = "overdue";
 
-/// How its stop has gone: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it loses.
+/// The gossip key for the outcome of a node's shutdown: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it
+/// loses.
 pub const STOP: &str = "stop";
 pub const STOP_UNDER_WAY: &str = "?";
 pub const STOP_CLEAN: &str = "ok";
 
-/// The modules that fit into one fact. Of a node that has more, the others count as not compiled.
+/// The most compiled modules that a node lists in gossip. Any further ones count as not compiled.
 const MODULES_MAX: usize = 100;
 
-/// The names of modules that fit into one fact.
+/// The most names of outdated modules that a node lists in gossip.
 const OUTDATED_MAX: usize = 15;
 
 /// A release of Rookery, as its major and minor version. Only neighbouring releases share a cluster.
@@ -95,9 +99,9 @@ impl fmt::Display for Release {
 pub struct Headroom {
     pub memory_mib: u64,
     pub matches: u64,
-    /// Thousandths of a processor.
+    /// Spare CPU time, in thousandths of a core.
     pub cpu_milli: u64,
-    /// The highest share that it uses of its memory, mappings or processors, in tenths. 0 below one half.
+    /// The node's highest utilisation of memory, memory mappings or CPU, in tenths. It is 0 below one half.
     pub pressure: u64,
 }
 
@@ -110,7 +114,7 @@ impl Headroom {
         pressure: 0,
     };
 
-    /// The headroom that a member states in gossip. It counts as unlimited until its facts have arrived.
+    /// Returns the spare capacity that a member advertises in gossip. It counts as unlimited until the member's gossip data has arrived.
     pub fn of(member: &Member) -> Self {
         let stated = member.facts.get(HEADROOM).and_then(|text| {
             let mut numbers = text
@@ -128,7 +132,8 @@ impl Headroom {
     }
 }
 
-/// Each amount is rounded down to its three highest bits, so that gossip does not carry every change.
+/// Formats the headroom for gossip. Each amount is rounded down to its three highest bits, so that gossip does not carry every small
+/// change.
 impl fmt::Display for Headroom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let coarse = |amount: u64| {
@@ -140,30 +145,31 @@ impl fmt::Display for Headroom {
     }
 }
 
-/// Whether a member has the memory for another copy.
+/// Whether a member has the memory to be the backup of another match.
 pub fn has_room_for_copies(member: &Member) -> bool {
     !member.facts.contains_key(NO_COPIES)
 }
 
-/// A zone or a region as nodes compare it: letter case and the space around it do not matter.
+/// Normalises a zone or region name for comparison: trims it and makes it lower case.
 pub fn zone_fact(configured: Option<&str>) -> Option<String> {
     configured
         .map(|zone| zone.trim().to_lowercase())
         .filter(|zone| !zone.is_empty())
 }
 
-/// The region that a member states.
+/// The region that a member advertises in gossip.
 pub fn region_of(member: &Member) -> Option<&str> {
     member.facts.get(REGION).map(String::as_str)
 }
 
-/// A distance keeps its `stated` value until it is off by a tenth and 2 ms, so that gossip does not carry every change.
+/// Formats this node's round trip to the database for gossip. It keeps the published value `stated` until `measured` differs by a tenth
+/// plus 2 ms, so that gossip does not carry every small change.
 pub fn store_distance_fact(stated: Option<Duration>, measured: Duration) -> String {
     let holds = |stated: &Duration| stated.abs_diff(measured) < *stated / 10 + Duration::from_millis(2);
     stated.filter(holds).unwrap_or(measured).as_millis().to_string()
 }
 
-/// The round trip to the database that a member states. None until it has stated one.
+/// The round trip to the database that a member advertises in gossip. `None` until it has published one.
 pub fn store_distance_of(member: &Member) -> Option<Duration> {
     let millis: u32 = member.facts.get(STORE_DISTANCE)?.parse().ok()?;
     Some(Duration::from_millis(millis.into()))
@@ -183,7 +189,7 @@ pub fn modules_fact(mut digests: Vec<Digest>) -> String {
         .join(",")
 }
 
-/// Whether a member states that it has compiled this module.
+/// Whether a member advertises that it has compiled this module.
 pub fn has_module(member: &Member, digest: &Digest) -> bool {
     member
         .facts
@@ -195,7 +201,7 @@ pub fn outdated_fact(names: &[String]) -> String {
     names[..names.len().min(OUTDATED_MAX)].join(",")
 }
 
-/// The modules of which a member states that it serves an older version.
+/// The modules of which a member advertises that it serves an older version.
 pub fn outdated_on(member: &Member) -> impl Iterator<Item = &str> {
     let names = member.facts.get(OUTDATED).map_or("", String::as_str);
     names.split(',').filter(|name| !name.is_empty())

@@ -1,11 +1,12 @@
-//! Keeps all nodes on one PostgreSQL primary, and mends what a failover has lost. This is the driver of `failover/choice.rs`.
+//! Keeps all nodes on one PostgreSQL primary, and repairs the writes that a failover has lost. This is the driver of `failover/choice.rs`.
 //!
-//! When a node reaches another server, its statements wait at the store's gate. It asks the other nodes for their counters, and compares
-//! all with the database. If nothing is missing, it goes on. Otherwise it asks which primaries they reach, records the loss, writes the
-//! rows of its matches again, and waits until the others have written theirs. So nobody acts on a row that is about to be corrected.
+//! When a node reaches a different server, its statements are held at the store's gate. It asks the other nodes for their commit counters,
+//! and compares all of them with the database. If nothing is missing, it continues. Otherwise it asks which primaries they reach, records
+//! the loss, rewrites the rows of its matches, and waits until the others have rewritten theirs. So nobody acts on a row that is about to
+//! be corrected.
 //!
-//! Counters are also in gossip, for a node that dies with the primary, and are sent at once after a sign-out or an operator's request. The
-//! others remember them (`heard`). A loss goes unnoticed if every node that knew of it dies.
+//! The counters are also in gossip, in case a node dies together with the primary. They are sent at once after a sign-out or an operator's
+//! request, and the other nodes remember them (`heard`). A loss goes unnoticed if every node that knew of it dies.
 
 mod choice;
 mod heard;
@@ -34,26 +35,27 @@ use crate::member::{life_of, may_answer};
 use crate::peers::Peers;
 use crate::retry;
 
-/// How often a node states its position, and compares those of the others.
+/// How often a node publishes its write position (commit counters) in gossip, and compares it with those of the others.
 const STATE_EVERY: Duration = Duration::from_secs(1);
 
-/// How often it inspects the database without a reason. Only so does it find an operator's `--restored`.
+/// How often a node inspects the database when nothing has prompted it to. This is the only way that it detects an operator's `--restored`.
 const INSPECT_EVERY: Duration = Duration::from_secs(8);
 
-/// The least time between two inspections, and between two questions to the others.
+/// The minimum time between two inspections of the database, and between two queries to the other nodes.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The least time between two rounds in which a node tells the others of its position.
+/// The minimum time between two broadcasts of this node's write position to the other nodes.
 const TELL_GAP: Duration = Duration::from_millis(20);
 
-/// How long another node may take to answer, and how much longer to inspect its database first.
+/// The timeout for asking another node for its write position. `INSPECT_WITHIN` is added if that node must inspect its database first.
 const ANSWER_WITHIN: Duration = Duration::from_millis(750);
 const INSPECT_WITHIN: Duration = Duration::from_millis(1_250);
 
-/// How long a node waits for the others to write their rows. One may first have to give up a silent connection.
+/// How long a node waits for the others to rewrite their lost rows after a failover. One of them may first have to time out a dead
+/// connection.
 const MENDED_WITHIN: Duration = Duration::from_secs(6);
 
-/// The counters that fit into a fact.
+/// The most commit counters, one for each connection slot, that a node publishes in gossip.
 const STATED_SLOTS_MAX: usize = 64;
 
 const REPLACED: &str =
@@ -62,10 +64,11 @@ const SPLIT: &str = "has two primaries: choose one with `rookery store choose`";
 
 type Positions = Vec<(NodeLife, Position)>;
 
-/// Whether this node has a match, in any form.
+/// A callback that tells whether this node holds a match, in any form.
 pub type Has = Box<dyn Fn(MatchId) -> bool + Send + Sync>;
 
-/// Whether a life has started while this node could not write, and is not known to use its database.
+/// A callback that tells whether a node process is unverified: it started while this node could not write, and is not known to use the same
+/// database.
 pub type IsUnproven = Box<dyn Fn(&NodeLife) -> bool + Send + Sync>;
 
 pub struct Failover {
@@ -73,7 +76,7 @@ pub struct Failover {
     peers: Peers,
     has: Has,
     is_unproven: OnceLock<IsUnproven>,
-    /// See [`Position::mended_ms`].
+    /// When the last loss of writes that this node has repaired was found. See [`Position::mended_ms`].
     mended_ms: AtomicU64,
     heard: Mutex<Heard>,
 }
@@ -94,7 +97,8 @@ impl Failover {
         })
     }
 
-    /// Names the lives that may use a copy. Their counters prove no loss, and their primaries count only if they outrank this node's.
+    /// Sets the callback that identifies node processes that may be using a copy of the database. Their commit counters are no evidence of
+    /// lost writes, and their primaries count only if they outrank this node's.
     pub fn distrust(&self, is_unproven: IsUnproven) {
         self.is_unproven.get_or_init(|| is_unproven);
     }
@@ -103,7 +107,7 @@ impl Failover {
         self.is_unproven.get().is_none_or(|is_unproven| !is_unproven(life))
     }
 
-    /// Returns only when the node must start again, because the database was replaced on purpose.
+    /// Runs the failover checks in a loop. Returns only when the node must restart, because the database was replaced on purpose.
     pub async fn keep(self: Arc<Self>) {
         let Some(gate) = self.context.store().gate() else {
             return std::future::pending().await;
@@ -151,7 +155,7 @@ impl Failover {
         }
     }
 
-    /// Remembers the position with which another node has asked.
+    /// Records the write position that another node sent with its request.
     pub fn hear(&self, life: NodeLife, position: &Position) {
         if position.origin == self.position().origin {
             self.heard.lock().note(boot_ms(), life, position);
@@ -182,7 +186,7 @@ impl Failover {
         }))
     }
 
-    /// Inspects the database, and opens or closes the gate. False if the node must start again.
+    /// Inspects the database, and opens or closes the gate that holds back this node's statements. Returns false if the node must restart.
     async fn settle(self: &Arc<Self>, gate: &Gate, choice: &mut Choice) -> Result<bool, StoreError> {
         let (store, mut doubts) = (self.context.store(), gate.doubts());
         let (mut known, was) = (self.stated(|_| true), gate.passage());
@@ -254,7 +258,7 @@ impl Failover {
         Ok(true)
     }
 
-    /// Records and mends a loss, if there is one.
+    /// If the database has lost writes, records the loss and rewrites this node's rows.
     async fn mend(self: &Arc<Self>, sight: &Sight) -> Result<(), StoreError> {
         let store = self.context.store();
         let (rows, is_recorded) = (store.lost_rows(&self.has).await?, self.is_news(sight));
@@ -298,7 +302,7 @@ impl Failover {
         Ok(())
     }
 
-    /// Whether another node has recorded a loss that this one has not mended.
+    /// Whether another node has recorded a loss of writes that this node has not repaired yet.
     fn is_news(&self, sight: &Sight) -> bool {
         sight.loss_found_ms > self.mended_ms.load(Ordering::Relaxed)
     }
@@ -334,7 +338,8 @@ impl Failover {
         }
     }
 
-    /// A question carries the position of its asker, and takes milliseconds where gossip takes seconds.
+    /// Sends this node's write position to the other nodes after each notable write, by asking for theirs. The request carries the
+    /// position, and takes milliseconds where gossip takes seconds.
     async fn keep_telling(self: Arc<Self>) {
         loop {
             self.context.store().notable_write().await;
@@ -354,7 +359,8 @@ impl Failover {
         }
     }
 
-    /// The positions that other members of this origin have stated.
+    /// Returns the write positions that other members have published in gossip. Only members that pass `counts` and use the same database,
+    /// or a copy of it, are included.
     fn stated(&self, counts: fn(&Member) -> bool) -> Positions {
         let (members, origin) = (
             self.context.cluster().members().borrow().clone(),
@@ -366,7 +372,7 @@ impl Failover {
             .collect()
     }
 
-    /// Asks those members for their positions now.
+    /// Asks the reachable members that use the same database, or a copy of it, for their current write positions.
     async fn ask(&self, with_primary: bool) -> Positions {
         let within = ANSWER_WITHIN + INSPECT_WITHIN * u32::from(with_primary);
         let asking = self

@@ -26,20 +26,20 @@ pub use self::task::Leader;
 /// The default length of a lease. If the leader is killed, another one leads within [`TTL_MS`] + [`LOOK_EVERY_MS`], below 10 s.
 pub(crate) const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
 
-/// How often the leader renews. Two attempts may fail before it has to stop.
+/// How often the leader renews its lease. Two attempts may fail before it has to step down.
 pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.leader.renew_every_ms;
 
-/// How often the other nodes read who leads, unless they see it otherwise.
+/// How often the nodes that do not lead read the leader's lease, unless they have just learned its state from another read.
 pub const LOOK_EVERY_MS: u64 = 1_000;
 
 /// The leader stops this long before its lease ends, to cover work that it began just before and clocks that run at
 /// different speeds.
 pub const MARGIN_MS: u64 = Timing::DEFAULT.leader.margin_ms;
 
-/// A request without an answer is repeated after this time. The store answers or times out sooner.
+/// How long to wait for the answer to a lease request before repeating it. The database call normally returns or times out sooner.
 const LOST_AFTER_MS: u64 = 10_000;
 
-/// The state of the lease, as the store answered.
+/// The state of the leader's lease, as read from the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaseState {
     /// None if nobody holds the lease now.
@@ -49,11 +49,12 @@ pub struct LeaseState {
     pub left_ms: u64,
 }
 
-/// What happens to a candidate. Times are milliseconds of a clock that continues while the machine is suspended.
+/// An input to the election's state machine. Times are milliseconds of a clock that continues while the machine is suspended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     Wake,
-    /// Whether this node may lead, which it may while it is ready and leaves the lease to no nearer node.
+    /// Sets whether this node may lead. It may while it is ready and is not yielding the lease to a node with lower latency to the
+    /// database.
     Eligible(bool),
     /// The node drains or stops, and never leads again.
     Resign,
@@ -64,7 +65,7 @@ pub enum Input {
     },
 }
 
-/// What the driver has to do.
+/// An action that the election's state machine asks its driver to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     /// Acquire or renew the lease for [`TTL_MS`].
@@ -75,7 +76,7 @@ pub enum Effect {
     Release { epoch: u64 },
 }
 
-/// The time in which this node leads.
+/// A period during which this node is the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Term {
     pub epoch: u64,
@@ -102,17 +103,17 @@ pub(crate) struct Candidacy {
     asked: Option<(u64, Request)>,
     /// When to send the next request.
     ask_at_ms: u64,
-    /// The leader that the store named last, and until when that is valid.
+    /// The leader that the database last reported, and until when that information is valid.
     named: Option<(NodeName, u64)>,
 }
 
 impl Candidacy {
-    /// A node that may not lead yet.
+    /// Creates the election state of a node that is not yet eligible to lead.
     pub(crate) fn new(me: NodeLife, jitter_ms: u64) -> Self {
         Self::with_times(me, jitter_ms, Timing::DEFAULT.leader)
     }
 
-    /// A node that may not lead yet, with other times than the default ones.
+    /// Creates the election state of a node that is not yet eligible to lead, with custom lease times.
     pub(crate) fn with_times(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
         Self {
             me,
@@ -172,7 +173,7 @@ impl Candidacy {
         self.term.map_or(asks_ms, |term| asks_ms.min(term.until_ms))
     }
 
-    /// Takes the state of the lease from a reading that this machine has not asked for, which saves its next one.
+    /// Takes the lease's state from a database read that the election did not request, which saves the election its own next read.
     fn see(&mut self, now_ms: u64, asked_ms: u64, lease: LeaseState, out: &mut Vec<Effect>) {
         // A lease under this node's name may be that of its earlier life, which it takes without waiting.
         let is_ours = lease.holder.as_ref().is_some_and(|holder| holder.name == self.me.name);

@@ -20,30 +20,31 @@ use super::facts::{region_of, zone_fact};
 use super::node_leases::{Roll, Standing};
 use crate::context::NodeContext;
 
-/// How often a node checks whether it trusts its view again.
+/// How often an isolated node checks whether it can trust its view of the cluster's members again.
 const TRUSTED_POLL: Duration = Duration::from_millis(50);
 
 /// This node as a member of its cluster.
 pub struct LocalMember {
     pub(super) context: Arc<NodeContext>,
-    /// When it joined, by the context's clock.
+    /// When this node joined the cluster, by `NodeContext::now_ms`.
     joined_ms: OnceLock<u64>,
-    /// Since when this node has reached neither the store nor a majority.
+    /// Since when this node has reached neither the database nor a majority of nodes.
     pub(super) unsupported_since_ms: Mutex<Option<u64>>,
-    /// Whether this node cannot write while others can.
+    /// Whether this node cannot write to the database while other nodes can.
     pub(super) is_down_here: AtomicBool,
     region: Option<String>,
     draining: Draining,
     pub(super) node_leases: Roll,
     /// The step of its start that keeps the node from being ready, as `/readyz` reports it.
     pub(super) preparing: Mutex<Option<String>>,
-    /// Why this newcomer was not admitted. It stands until a peer admits it: the one that refused it may just be restarting.
+    /// Why a peer refused to admit this node when it tried to join. The reason is kept until a peer admits it, since the one that refused
+    /// may just be restarting.
     pub(super) not_admitted: Mutex<Option<String>>,
-    /// Signals what changes this node's readiness or standing, besides the members.
+    /// Signals changes of this node's readiness or connectivity (`Standing`) that do not come from the member list.
     pub(super) changed: watch::Sender<()>,
 }
 
-/// Wakes a task when the members, this node's readiness or its standing may have changed.
+/// Wakes a task when the member list, this node's readiness or its connectivity (`Standing`) may have changed.
 pub struct ViewChanges {
     members: watch::Receiver<Arc<Members>>,
     own: watch::Receiver<()>,
@@ -51,7 +52,7 @@ pub struct ViewChanges {
 
 #[boxed]
 impl ViewChanges {
-    /// Returns at once if there was a change since the last call. It is safe to cancel.
+    /// Waits for the next change, and returns at once if there was one since the last call. It is safe to cancel.
     pub async fn next(&mut self) {
         tokio::select! {
             Ok(()) = self.members.changed() => {}
@@ -96,7 +97,7 @@ impl LocalMember {
         }
     }
 
-    /// Says what this node does before it joins, for those who ask why it is not ready.
+    /// Sets the startup step that this node is performing before it joins. It is reported as the reason why the node is not ready.
     pub fn set_preparing(&self, what: Option<String>) {
         *self.preparing.lock() = what;
     }
@@ -105,7 +106,7 @@ impl LocalMember {
         self.joined_ms.get().is_some()
     }
 
-    /// For how long this node has had both players and the store without a break.
+    /// How long this node has been both a joined member and connected to the database, without interruption.
     pub fn serving_for_ms(&self) -> u64 {
         let joined_for_ms = self
             .joined_ms
@@ -169,7 +170,7 @@ impl LocalMember {
         urls
     }
 
-    /// The URLs of the nodes that this node does not hear, and that renew their rows.
+    /// The URLs of nodes that this node cannot reach, but that still renew their leases in the database.
     pub fn unheard_urls(&self) -> Vec<String> {
         let members = self.context.cluster().members().borrow().clone();
         let renews = |member: &&Member| life_of(&member.peer).is_some_and(|life| !self.may_have_stopped(&life));
@@ -193,7 +194,7 @@ impl LocalMember {
         *name == self.context.local().name || self.find(name).is_some_and(|member| may_answer(member.state))
     }
 
-    /// Whether this life of a node is a member that may own matches, in this node's view.
+    /// Whether this generation of a node is a member that may own matches, in this node's view.
     pub fn is_member(&self, life: &NodeLife) -> bool {
         let local = self.context.local();
         if life.name == local.name {
@@ -203,7 +204,7 @@ impl LocalMember {
             .is_some_and(|member| may_answer(member.state) && member.peer.generation == life.generation)
     }
 
-    /// Whether this life of a node is known to be over: the node left, or a later life of it exists.
+    /// Whether this generation of a node is known to have ended: the node left, or a later generation exists.
     pub fn is_gone(&self, life: &NodeLife) -> bool {
         let local = self.context.local();
         if life.name == local.name {
@@ -214,8 +215,8 @@ impl LocalMember {
         })
     }
 
-    /// Whether this life of a node is still gone once this node trusts its own view. A node that is cut off sees all
-    /// others as dead. It waits here until it reaches them again, or the store shows that they have stopped.
+    /// Waits until this node trusts its own view of the cluster, and returns whether this generation of another node is still gone then. An
+    /// isolated node sees all others as dead, so it waits until it reaches them again, or the database shows that they have stopped.
     pub async fn stays_gone(&self, life: &NodeLife) -> bool {
         if self.trusts_view() {
             return true;
@@ -230,7 +231,7 @@ impl LocalMember {
         }
     }
 
-    /// The member of this name, in whichever life it is.
+    /// Finds the member with this name, whatever its generation.
     pub fn find(&self, name: &NodeName) -> Option<Member> {
         let members = self.context.cluster().members().borrow().clone();
         members.get(&node_id(name)?).cloned()
@@ -250,7 +251,7 @@ pub fn node_id(name: &NodeName) -> Option<NodeId> {
     name.as_str().parse().ok()
 }
 
-/// Which node, and which life of it, a peer of the mesh is. None if its name is not a valid [`NodeName`].
+/// Returns the node name and generation of a mesh peer. `None` if its name is not a valid [`NodeName`].
 pub fn life_of(peer: &Peer) -> Option<NodeLife> {
     Some(NodeLife {
         name: peer.node.as_str().parse().ok()?,

@@ -1,8 +1,10 @@
-//! Reads the roll of nodes in the store, as the witness beside gossip: one node's view of the mesh proves nothing. Each node reads it about
-//! once a second while anything is amiss. Otherwise they take turns, so that the rows that a node reads do not grow with the cluster.
+//! Reads the table of node leases as a second failure detector beside gossip, since one node's view of the mesh proves nothing. While
+//! anything is wrong, each node reads it about once a second. Otherwise the nodes take turns, so that the number of rows that a node reads
+//! does not grow with the cluster.
 //!
-//! This is the driver. `concern` decides whether anything is amiss, `isolation` whether this node is cut off, `rookery_ownership::quorum`
-//! when it gives another one up, `regions` which silent nodes may only be cut off, and `silent` which matches wait for nodes that are gone.
+//! This is the driver. `concern` decides whether anything is wrong, `isolation` whether this node is cut off, and
+//! `rookery_ownership::quorum` when it votes that another node is dead. `regions` decides which silent nodes may only be cut off, and
+//! `silent` finds the matches that wait for nodes that are gone.
 
 mod concern;
 mod isolation;
@@ -33,31 +35,35 @@ use crate::facts::{LEASES_FINE, LEASES_OVERDUE, NODE_LEASES};
 use crate::member::{LocalMember, life_of, may_answer};
 use crate::turns::Turns;
 
-/// How often the roll is read while anything is amiss. In a large cluster, where each node reads many rows, it is [`READ_MS_PER_ROW`] for each.
+/// How often the node leases are read while anything is wrong. In a large cluster the interval is [`READ_MS_PER_ROW`] for each row instead.
 const READ_EVERY_MS: u64 = 1_000;
 const READ_MS_PER_ROW: u64 = 10;
-/// The same while take-overs wait for this node's standing, and the least pause when members change.
+/// How often the node leases are read while takeovers wait to learn whether this node is cut off. It is also the minimum pause between
+/// reads when members change.
 const UNDECIDED_EVERY: Duration = Duration::from_millis(250);
-/// How soon the last reading is compared with gossip after members have changed. Many changes share one comparison.
+/// How soon after a membership change the last read of the node leases is compared with gossip. Many changes share one comparison.
 const COMPARE_WITHIN: Duration = Duration::from_millis(100);
-/// How long a node that starts may hear nobody without a warning. In a large cluster it sees a row renewed before its first handshake ends.
+/// How long a starting node may be without contact to any other before it logs a warning. In a large cluster it sees another node renew its
+/// lease before its own first handshake ends.
 const MET_WITHIN_MS: u64 = 5_000;
-/// How often the matches of silent nodes are counted for the metrics.
+/// How often the matches of unresponsive nodes are counted for the metrics.
 const COUNT_EVERY_MS: u64 = 5_000;
-/// How much longer than its term a witness waits: clocks differ, and what was handed to the transport takes time to leave.
+/// The safety margin that a witness (a node that vouches for another) waits beyond the time that it vouched for. Clocks differ, and what
+/// was handed to the transport takes time to leave.
 const MARGIN_MS: u64 = 2_000;
-/// The most witnesses of a node. Without the store it asks each of them every few seconds.
+/// The most witnesses (nodes that can vouch for it) that a node names. While it cannot reach the database, it asks each of them every few
+/// seconds.
 const WITNESSES_MAX: usize = 9;
 
-/// What this node knows of the roll.
+/// This node's cached view of the table of node leases.
 pub(super) struct Roll(Mutex<State>);
 
 struct State {
     rows: Arc<Vec<NodeLeaseRow>>,
     read_ms: u64,
-    /// The last attempt to read the roll has succeeded.
+    /// Whether the last attempt to read the node leases succeeded.
     is_read: bool,
-    /// The silent lives that no live match named at the last count.
+    /// The stopped node processes that no live match referred to at the last count.
     vacant: BTreeSet<NodeLife>,
     departures: u64,
     regions: Regions,
@@ -95,7 +101,7 @@ impl LocalMember {
         !self.context.cluster().is_isolated() && matches!(self.standing(), Standing::Connected | Standing::Alone)
     }
 
-    /// Whether another member is neither gone nor suspected to be.
+    /// Whether at least one other member is alive and not suspected of having failed.
     pub fn hears_others(&self) -> bool {
         self.hears(|state| may_answer(state) && state != MemberState::Suspect)
     }
@@ -115,7 +121,8 @@ impl LocalMember {
         self.concern() == Concern::Failing
     }
 
-    /// How many readings have lacked a life that the one before had. It has stopped in order, started again, or was forgotten.
+    /// How many reads of the node leases have lacked a node process that the previous read had. Such a node has shut down cleanly,
+    /// restarted, or was forgotten.
     pub fn departures(&self) -> u64 {
         self.node_leases.0.lock().departures
     }
@@ -143,7 +150,8 @@ impl LocalMember {
         }
     }
 
-    /// Says in gossip whether the others should read the roll, too.
+    /// Publishes in gossip whether the node leases look healthy. If they do not, or the read failed, the other nodes start reading them
+    /// too.
     fn state_node_leases(&self, is_read: bool) {
         let is_fine = {
             let mut state = self.node_leases.0.lock();
@@ -157,8 +165,8 @@ impl LocalMember {
         }
     }
 
-    /// Whether a life that this node does not hear has stopped renewing its row, unless it has renewed it since the last reading. Only a
-    /// statement can say for sure.
+    /// Whether an unreachable node process has stopped renewing its lease, assuming that it has not renewed since the last read. Only a
+    /// database statement can tell for sure.
     pub fn may_have_stopped(&self, life: &NodeLife) -> bool {
         let state = self.node_leases.0.lock();
         let row = state.rows.iter().find(|row| row.life == *life);
@@ -166,7 +174,7 @@ impl LocalMember {
         row.is_none_or(|row| row.silent_ms + boot_ms().saturating_sub(state.read_ms) >= stopped_ms)
     }
 
-    /// The lives whose matches must not be marked as lost now, because their region may be cut off.
+    /// The node processes whose matches must not be marked as lost now, because their region may only be cut off.
     pub fn spared(&self) -> Vec<NodeLife> {
         let steady_ms = self.context.store().steady_for_ms();
         self.node_leases
@@ -176,7 +184,8 @@ impl LocalMember {
             .spared(steady_ms, &self.context.config().timing())
     }
 
-    /// The witnesses that this node names with its next renewal: itself, and living nodes from all over the roll.
+    /// Chooses the witnesses (nodes that can vouch for this one) to name in the next lease renewal: this node itself, and live nodes spread
+    /// over the table of node leases.
     pub fn choose_witnesses(&self) -> Vec<NodeName> {
         let (rows, me) = (Arc::clone(&self.node_leases.0.lock().rows), self.context.local());
         let stopped_ms = self.context.config().timing().stopped_after_ms();
@@ -195,12 +204,12 @@ impl LocalMember {
         std::iter::once(&me.name).chain(spread).cloned().collect()
     }
 
-    /// Whether this node vouches for one that cannot renew its lease.
+    /// Answers another node that cannot renew its lease and asks this one to vouch for it. Returns whether this node does.
     pub fn vouch(&self, life: &NodeLife, renewal: u64) -> bool {
         self.node_leases.0.lock().witness.vouch(boot_ms(), life, renewal)
     }
 
-    /// Reads the roll until the node stops.
+    /// Polls the table of node leases until the node stops.
     pub async fn watch_node_leases(self: Arc<Self>) {
         let mut members = self.context.cluster().members();
         let (mut stood, mut counted_ms, mut changes) = (Standing::Connected, 0, self.changes());
@@ -265,7 +274,8 @@ impl LocalMember {
         }
     }
 
-    /// `was_alone`: this node heard nobody when it requested the rows. Returns whether a life has left the roll.
+    /// Updates the cached state from a new read of the node leases. Returns whether a node process has disappeared from the table.
+    /// `was_alone` means that this node reached no other when it requested the rows.
     fn take_node_leases(&self, was_alone: bool, rows: &Arc<Vec<NodeLeaseRow>>) -> bool {
         let (now_ms, me, steady_ms) = (boot_ms(), self.context.local(), self.context.store().steady_for_ms());
         let mut state = self.node_leases.0.lock();

@@ -17,20 +17,21 @@ use crate::context::NodeContext;
 /// The usual timeout of a request to another node.
 pub const ASK_WITHIN: Duration = Duration::from_secs(3);
 
-/// The most that a timeout grows for the distance to a node. A longer round trip is a stall, and no distance.
+/// The most that is added to a request's timeout for the round trip to the other node. A longer round trip is a stall rather than network
+/// latency.
 const TRIP_MAX: Duration = Duration::from_millis(400);
 
-/// Answers requests of other nodes. What answers them is in the layers above and is built later; until then every
-/// request is refused with `not_ready`.
+/// Handles requests from other nodes. The implementation is in the higher layers and is built later. Until then every request is refused
+/// with `not_ready`.
 pub trait AnswerPeers: Send + Sync + 'static {
     fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer>;
 }
 
-/// The outcome of one request to the other nodes: their answers, and who gave none.
+/// The outcome of sending one request to all other nodes: their answers, and the nodes that gave none.
 #[derive(Debug)]
 pub struct Gathered {
     pub answers: Vec<(NodeName, PeerAnswer)>,
-    /// The members whose part is missing, by name. A node that has left or counts as dead has no part.
+    /// The names of the members that did not answer. Nodes that have left or count as dead are not included.
     pub unanswered: Vec<String>,
 }
 
@@ -43,7 +44,7 @@ pub struct Peers {
 
 #[boxed]
 impl Peers {
-    /// `here` answers requests that this node sends to itself.
+    /// Creates the sender. `here` handles the requests that this node sends to itself.
     pub fn new(context: Arc<NodeContext>, here: Arc<dyn AnswerPeers>) -> Self {
         Self { context, here }
     }
@@ -103,7 +104,8 @@ impl Peers {
         self.ask_those(&|_| true, request, within).await
     }
 
-    /// Like [`Peers::ask_all_within`], and names the nodes that did not answer or are suspected. What operators see is gathered so.
+    /// Sends a request to all other nodes like [`Peers::ask_all_within`], and also lists those that did not answer or are suspected to be
+    /// down. Operators' views are collected this way.
     pub async fn gather(&self, request: &PeerRequest, within: Duration) -> Gathered {
         let members = self.context.cluster().members().borrow().clone();
         let answers = self.ask_all_within(request, within).await;

@@ -15,9 +15,10 @@ pub struct Candidate {
     pub node: NodeLife,
     /// Matches owned, as last reported.
     pub load: u64,
-    /// See [`Headroom::pressure`](crate::facts::Headroom::pressure). It counts before the number of matches.
+    /// The node's resource utilisation; see [`Headroom::pressure`](crate::facts::Headroom::pressure). It is compared before the number of
+    /// matches.
     pub pressure: u64,
-    /// Whether it accepts more matches.
+    /// Whether the node accepts more matches.
     pub has_room: bool,
 }
 
@@ -47,17 +48,18 @@ pub fn choose(candidates: &[Candidate], draws: (u64, u64)) -> Option<&Candidate>
     })
 }
 
-/// What speaks for a node as the backup of a match. Of two values the greater is better, and earlier fields count first.
+/// How suitable a node is as the backup of a match. The greater value is better, and fields are compared in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fitness {
     pub is_in_other_zone: bool,
-    /// The players of a match that has lost its backup wait while the next one compiles.
+    /// Whether the node has already compiled the match's module. The players of a match that has lost its backup wait while the new backup
+    /// compiles.
     pub has_module: bool,
-    /// It could run the match, and not only keep its copy.
+    /// Whether the node has the capacity to run the match, and not only to keep its replica.
     pub has_room: bool,
 }
 
-/// Picks one of the fittest nodes by chance, so that a node that fails as a backup is not chosen every time.
+/// Picks one of the most suitable nodes at random, so that a node that fails as a backup is not chosen every time.
 pub fn choose_backup<N>(mut candidates: Vec<(N, Fitness)>, draw: u64) -> Option<N> {
     let best = candidates.iter().map(|(_, fitness)| *fitness).max()?;
     candidates.retain(|(_, fitness)| *fitness == best);

@@ -1,4 +1,4 @@
-//! Whether players may be sent to this node, and if not, why. Load balancers (`/readyz`), clients that open a session
+//! Decides whether this node is ready for players, and if not, why. Load balancers (`/readyz`), clients that open a session
 //! and `rookery status` all get the same answer.
 
 use std::sync::atomic::Ordering;
@@ -11,22 +11,23 @@ use rookery_gossip::{Reach, RefusedPeer, SourceStatus};
 use super::member::LocalMember;
 use super::node_leases::Standing;
 
-/// The words by which a peer's refusal takes back that it has admitted this node. Other releases read them, so do not reword them.
+/// The phrase in a peer's refusal that revokes the provisional admission that it gave this node during an outage. Other releases match on
+/// it, so do not reword it.
 pub const ADMITTED_IN_DOUBT: &str = "admitted during an outage";
 
-/// A node that was ready before must be refused by this many addresses before it believes that it is shut out. With
-/// one, a single misconfigured newcomer could stop a node that serves players alone.
+/// How many addresses must refuse a node that was already ready before it considers itself shut out of the cluster. If one were enough, a
+/// single misconfigured new node could stop a node that serves players alone.
 const REFUSALS_THAT_COUNT: usize = 2;
 
-/// How often a newcomer that hears nobody looks whether the store has shown why.
+/// How often a joining node that reaches no peer checks whether the database has shown it to be alone or cut off.
 const UNDECIDED_POLL: Duration = Duration::from_millis(100);
 
-/// For how long the refusal of a peer that has dialled this node is taken for the reason why the node is alone.
+/// How long after an incoming peer connection was refused that refusal is reported as the reason why this node is alone.
 const REFUSAL_RECENT: Duration = Duration::from_secs(30);
 
 #[boxed]
 impl LocalMember {
-    /// The reason why no players should be sent here. None if they may be.
+    /// The reason why this node is not ready for players. `None` if it is ready.
     pub fn why_not_ready(&self) -> Option<String> {
         if self.draining().is_ordered() {
             Some("draining".into())
@@ -48,12 +49,12 @@ impl LocalMember {
         }
     }
 
-    /// Whether this node is not ready for a reason under which its matches play on, so that their players may resume their sessions.
+    /// Whether this node is not ready, but its matches keep running, so that their players may still resume their sessions.
     pub fn takes_only_resumes(&self) -> bool {
         self.unsupported_for_ms().is_some() || self.down_here().is_some()
     }
 
-    /// Why this node cannot write, if other nodes can.
+    /// The reason why this node cannot write to the database while other nodes can. `None` if that is not the case.
     pub fn down_here(&self) -> Option<String> {
         let why = self
             .is_down_here
@@ -62,29 +63,31 @@ impl LocalMember {
         Some(format!("it cannot write while other nodes can: {why}"))
     }
 
-    /// Returns what was set before.
+    /// Sets whether this node alone cannot write to the database, and returns the previous value.
     pub(super) fn set_down_here(&self, is_down: bool) -> bool {
         self.is_down_here.swap(is_down, Ordering::Relaxed)
     }
 
-    /// Notes whether this node's lease has ended for lack of both the store and a majority.
+    /// Records whether this node's lease has ended because it reaches neither the database nor a majority of nodes.
     pub fn set_unsupported(&self, is_unsupported: bool) {
         *self.unsupported_since_ms.lock() = is_unsupported.then(boot_ms);
     }
 
-    /// For how long this node has had neither the store nor a majority, beyond the term that its lease allows for that.
+    /// How long this node has reached neither the database nor a majority of nodes, beyond the time that its lease allows for that.
     pub fn unsupported_for_ms(&self) -> Option<u64> {
         self.unsupported_since_ms
             .lock()
             .map(|since_ms| boot_ms().saturating_sub(since_ms))
     }
 
-    /// What is wrong with a node that still accepts players: the store does not answer, or takes no writes. Matches continue without it.
+    /// Describes a database fault that does not stop this node from accepting players: the database does not answer, or accepts no writes.
+    /// Matches continue without it.
     pub fn impairment(&self) -> Option<String> {
         self.context.store().fault().map(|fault| format!("the store {fault}"))
     }
 
-    /// The [impairment](Self::impairment) with its cause and the way out, or that the store refuses only some statements.
+    /// Describes the current database problem: the [impairment](Self::impairment) with its cause and fix, or that the database refuses only
+    /// some statements.
     pub fn store_problem(&self) -> Option<String> {
         match (self.impairment(), self.context.store().diagnosis()) {
             (Some(impairment), Some(diagnosis)) => Some(format!("{impairment}: {diagnosis}")),
@@ -93,7 +96,7 @@ impl LocalMember {
         }
     }
 
-    /// Whether this node was ready only because a peer had admitted it in doubt, and that peer has refused it since.
+    /// Whether this node was ready only because a peer had admitted it provisionally during an outage, and that peer has since refused it.
     pub fn is_expelled(&self) -> bool {
         self.is_joined() && self.not_admitted.lock().is_some()
     }
@@ -147,7 +150,7 @@ impl LocalMember {
             })
     }
 
-    /// Whether another node is listed. For a newcomer, one that has departed does not count.
+    /// Whether the member list has any other node. While this node is still joining, departed nodes do not count.
     fn has_company(&self) -> bool {
         let members = self.context.cluster().members().borrow().clone();
         members
@@ -157,7 +160,7 @@ impl LocalMember {
             > 1
     }
 
-    /// Waits until it is known whether this newcomer is let in.
+    /// Waits until it is known whether this joining node is admitted to the cluster.
     pub async fn admission_decided(&self) {
         let cluster = self.context.cluster();
         let mut reach = cluster.reach();
@@ -171,7 +174,7 @@ impl LocalMember {
         }
     }
 
-    /// Says that the others go on without this node, and why it hears none of them.
+    /// Builds the message that this node is cut off while others are alive, with the likely reason why it reaches none of them.
     pub(super) fn cut_off(&self) -> String {
         let cluster = self.context.cluster();
         let why = match cluster.members().borrow().len() {
@@ -204,7 +207,8 @@ fn why_alone(sources: &[SourceStatus], refused: &[RefusedPeer]) -> String {
     }
 }
 
-/// The refusal by a peer that had admitted this node in doubt. Without that outage the node would never have been ready.
+/// Returns the refusal from a peer that had admitted this node provisionally during an outage, if there is one. Without that outage the
+/// node would never have become ready.
 fn expelled(sources: &[SourceStatus]) -> Option<String> {
     let addresses = sources.iter().flat_map(|source| &source.addresses);
     addresses.filter(|address| address.not_admitted).find_map(|address| {
@@ -217,8 +221,8 @@ fn expelled(sources: &[SourceStatus]) -> Option<String> {
     })
 }
 
-/// Counts only addresses that this node dials, which its own configuration names. Nodes that merely connect to it have
-/// no influence.
+/// Returns the reason why the cluster refuses this node, if enough addresses have refused it. Only addresses that this node dials count,
+/// since its own configuration names them. Nodes that merely connect to it have no influence.
 fn refused_by_all(sources: &[SourceStatus], was_ready: bool) -> Option<String> {
     let others = || {
         let addresses = sources.iter().flat_map(|source| &source.addresses);

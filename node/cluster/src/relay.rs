@@ -1,10 +1,10 @@
-//! Carries whole operations of the store from a node that is far from PostgreSQL to one that is near, and their answers back. An operation
-//! then takes one long round trip, holds its locks only for short ones, and joins the near node's groups of writes.
+//! Relays whole database operations from a node with high latency to PostgreSQL (far) to one with low latency (near), and their results
+//! back. An operation then takes one long round trip, holds its locks only during short ones, and joins the near node's write batches.
 //!
-//! Only nodes of one version serve each other, so the operations' encoding is no protocol between releases. Without such a node the far
-//! one uses its own connections.
+//! Only nodes of the same version relay for each other, so the operations' encoding need not be compatible between releases. Without such a
+//! node the far one uses its own connections.
 //!
-//! Invariant: an operation is declined only if nothing of it was done. One whose answer is lost fails as on a broken connection.
+//! Invariant: an operation is declined only if none of it was executed. If its answer is lost, it fails as it would on a broken connection.
 
 mod route;
 
@@ -32,24 +32,29 @@ use crate::channels::RELAY;
 use crate::context::NodeContext;
 use crate::facts::{RELAYS, store_distance_of};
 
-/// Operations of players that a node has under way elsewhere, and all that it runs for others.
+/// The most database operations of players that a node may have in flight on another node. It is also the most operations that it runs for
+/// other nodes at once.
 const UNDER_WAY_MAX: usize = 4_096;
 
-/// A longer operation travels as a request of its own, so that it holds no others up.
+/// The largest relayed operation that is sent on the shared channel. A larger one is sent as a separate request, so that it does not block
+/// others.
 const QUEUED_BYTES_MAX: usize = 64 << 10;
 
-/// An operation that arrives later is declined: a node that was suspended must not write what its caller gave up long ago.
+/// How long a relayed operation may take to arrive before it is declined. A node that was suspended must not write what its caller gave up
+/// on long ago.
 const BEGIN_WITHIN_MS: i64 = 3_000;
 
-/// The near node has timeouts of its own, the longest for a function. This one only bounds the wait.
+/// The overall timeout for a relayed database operation. It is only a backstop: the node that runs the operation has its own timeouts, of
+/// which that for a function is the longest.
 const ANSWER_WITHIN: Duration = Duration::from_secs(35);
 
 const CHOOSE_EVERY: Duration = Duration::from_millis(250);
 
-/// How long a node is passed over after it has declined an operation or lost one.
+/// How long a node is not used as a relay after it has declined an operation or failed to answer.
 const AVOID_FOR: Duration = Duration::from_secs(3);
 
-/// Runs an operation with these arguments. None if it cannot be read.
+/// A callback that runs the named database operation with these encoded arguments, for another node. It returns `None` if the operation
+/// cannot be decoded.
 pub type Serve = Box<dyn Fn(String, Bytes) -> BoxFuture<'static, Option<Bytes>> + Send + Sync>;
 
 #[derive(Serialize, Deserialize)]
@@ -60,14 +65,14 @@ enum Message {
 
 #[derive(Serialize, Deserialize)]
 struct Question {
-    /// See [`Relay::terms`].
+    /// The sender's build and database server, which must match the receiver's. See [`Relay::terms`].
     terms: String,
     operation: String,
     arguments: Bytes,
     player: Option<PlayerId>,
     #[serde(with = "LaneOnWire")]
     lane: Lane,
-    /// By the database's clock.
+    /// The deadline for starting the operation, by the database's clock.
     until_ms: i64,
 }
 
@@ -83,12 +88,12 @@ enum LaneOnWire {
 
 #[derive(Serialize, Deserialize)]
 enum Answer {
-    /// With the time that its player has used.
+    /// The operation's encoded result, and the time to charge to its player.
     Done(Bytes, Duration),
-    /// The node serves nothing now.
+    /// The node is not running relayed operations now. Nothing was executed.
     Declined,
-    /// The far node must run it: it is too large or cannot be read. An answer that is too large has rows of a read or of a claim, and
-    /// both may be repeated.
+    /// The sender must run the operation itself, because it or its result is too large, or it cannot be decoded. An oversized result holds
+    /// the rows of a read or of a claim, and both are safe to repeat.
     Unfit,
 }
 
@@ -126,7 +131,7 @@ impl Relay {
         relay
     }
 
-    /// Takes a message of the channel. False if it cannot be read.
+    /// Handles a message from another node on the relay channel. Returns false if it cannot be decoded.
     pub fn message(self: &Arc<Self>, from: &NodeId, bytes: &[u8]) -> bool {
         match peer::decode(bytes) {
             Ok(Message::Answer(id, answer)) => {
@@ -164,12 +169,13 @@ impl Relay {
         }
     }
 
-    /// Messages to or from this node may be lost.
+    /// Fails all operations that wait for `node`, because messages to or from it may have been lost.
     pub fn link_lost(&self, node: &NodeId) {
         self.state.lock().waiting.retain(|_, (asked, _)| asked != node);
     }
 
-    /// What two nodes must have in common: the build, and the server. None while this one has no database to use.
+    /// Returns what two nodes must have in common to relay operations: the build and the database server. `None` while this node has no
+    /// usable database.
     fn terms(&self) -> Option<String> {
         let store = self.context.store();
         let gate = store
@@ -262,7 +268,7 @@ impl Relay {
         }
     }
 
-    /// None if the outcome is unknown.
+    /// Sends a database operation to the node `near` and waits for its answer. `None` if the outcome is unknown.
     async fn exchange(&self, near: &NodeId, question: Question) -> Option<Answer> {
         if question.arguments.len() > QUEUED_BYTES_MAX {
             let request = peer::encode(&PeerRequest::Relayed(peer::encode(&question)));
@@ -316,7 +322,7 @@ impl Carrier for Relay {
     }
 }
 
-/// The value of the fact [`RELAYS`].
+/// Identifies this build, for deciding which nodes may relay for each other. It is published under the gossip key [`RELAYS`].
 pub fn build() -> String {
     format!("{}/{}", env!("CARGO_PKG_VERSION"), rookery_store::BUILD)
 }

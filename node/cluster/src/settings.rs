@@ -1,8 +1,8 @@
 //! Compares the settings on which all nodes must agree (`rookery_config::agreement`), and reports where they differ. Nothing is refused for
 //! it: nodes differ during every rolling change.
 //!
-//! Each node states one fact for each section in which it has such settings: a digest of them all, then one for each key if they fit. A node
-//! whose facts have not arrived is left out.
+//! Each node publishes one gossip entry for each section in which it has such settings: a digest of them all, then one for each key if they
+//! fit. A node whose entries have not arrived is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,10 +17,11 @@ use rookery_gossip::MemberState;
 use crate::context::NodeContext;
 use crate::member::may_answer;
 
-/// The fact of a node that states its settings. Followed by a dot and a section, it is the fact of that section.
+/// The gossip key that shows that a node publishes its settings. Followed by a dot and a section's name, it is the key for that section's
+/// digests.
 const SETTINGS: &str = "settings";
 
-/// The most that gossip takes for one fact.
+/// The maximum length of one value in gossip.
 const FACT_LEN_MAX: usize = 1_000;
 
 /// How soon the settings are compared after members have changed.
@@ -28,16 +29,16 @@ const COMPARE_WITHIN: Duration = Duration::from_secs(1);
 
 type Facts = BTreeMap<String, String>;
 
-/// A key that must agree, and does not.
+/// A configuration key that must have the same value on all nodes, but does not.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Difference {
-    /// The key's path, or its section if a node has too many keys there to state each.
+    /// The key's path, or only its section if a node has too many keys there to publish a digest for each.
     pub key: String,
     /// The names of the nodes, in groups with the same value. The largest group is first.
     pub nodes: Vec<Vec<String>>,
 }
 
-/// The groups of nodes: `a, b | c`.
+/// Formats the groups of nodes that share a value: `a, b | c`.
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let groups: Vec<String> = self.nodes.iter().map(|group| group.join(", ")).collect();
@@ -45,7 +46,8 @@ impl fmt::Display for Difference {
     }
 }
 
-/// States this node's settings. Call it before the node is ready: gossip keeps the order, so others then see all of them or none.
+/// Publishes the digests of this node's settings in gossip. Call it before the node is ready: gossip preserves order, so other nodes then
+/// see all of them or none.
 pub fn state(context: &NodeContext) {
     for (fact, value) in facts_of(&digests(context.config())).iter().rev() {
         if let Err(error) = context.cluster().set_fact(fact, value) {
@@ -54,7 +56,7 @@ pub fn state(context: &NodeContext) {
     }
 }
 
-/// The differences between the nodes that serve players.
+/// Returns the settings that must agree but differ between the nodes that serve players.
 pub fn differences(context: &NodeContext) -> Vec<Difference> {
     let members = context.cluster().members().borrow().clone();
     let serving = members
@@ -64,7 +66,8 @@ pub fn differences(context: &NodeContext) -> Vec<Difference> {
     compare(nodes.collect())
 }
 
-/// Logs each difference when it begins and when it ends, and keeps their metric, until the node stops.
+/// Logs each mismatch of settings between nodes when it appears and when it ends, and updates the metric for them. Runs until the node
+/// stops.
 #[boxed]
 pub async fn watch(context: Arc<NodeContext>) {
     let (mut before, mut members) = (Vec::new(), context.cluster().members());
@@ -87,7 +90,7 @@ pub async fn watch(context: Arc<NodeContext>) {
     }
 }
 
-/// A section's fact is `digest,key=digest,key=digest`.
+/// Builds the gossip entries for the digests of the settings. A section's value is `digest,key=digest,key=digest`.
 fn facts_of(digests: &BTreeMap<String, String>) -> Facts {
     let mut sections = Facts::new();
     for (path, digest) in digests {

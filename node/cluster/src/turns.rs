@@ -1,7 +1,7 @@
-//! Shares periodic work that any node can do, so that the cluster does it once however many nodes it has.
+//! Rotates periodic work among the nodes, so that the cluster does it once per period however many nodes it has.
 //!
-//! It needs no agreement. Where clocks or views of the members differ, the work is done twice or a turn later, so it must be harmless to
-//! repeat and to delay. What must happen once is the leader's.
+//! It needs no consensus. If clocks or member lists differ, the work is done twice or one period late, so it must be safe to repeat and to
+//! delay. Work that must happen exactly once belongs to the leader.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use rookery_gossip::Member;
 
 use crate::context::NodeContext;
 
-/// Work that the ready nodes do one after the other, one in each period of the wall clock.
+/// A round-robin schedule for periodic work: in each period of the wall clock, one of the ready nodes does it.
 #[derive(Debug)]
 pub struct Turns {
     every_ms: u64,
@@ -24,7 +24,7 @@ impl Turns {
         }
     }
 
-    /// True once in each period that is this node's. All periods are those of a node that is not ready.
+    /// Returns true once in each period in which it is this node's turn. A node that is not ready takes every period.
     pub fn take(&mut self, context: &NodeContext) -> bool {
         let now_ms = context.unix_ms();
         let is_due = self.wait_ms(now_ms, place(context)) == 0;
@@ -47,7 +47,7 @@ impl Turns {
     }
 }
 
-/// This node's place among those that take turns, and their number.
+/// Returns this node's index among the nodes that take turns, and the number of those nodes.
 fn place(context: &NodeContext) -> (u64, u64) {
     let members = context.cluster().members().borrow().clone();
     let mut ready: Vec<&str> = members.ready().map(name).collect();
@@ -56,7 +56,8 @@ fn place(context: &NodeContext) -> (u64, u64) {
     place.map_or((0, 1), |place| (place as u64, ready.len() as u64))
 }
 
-/// Whether this node is the one for work that continues where it has stopped: no ready node has started later. So it is seldom the leader.
+/// Whether no ready node started later than this one. This selects one stable node, seldom the leader, for work that resumes where it left
+/// off.
 pub fn is_youngest(context: &NodeContext) -> bool {
     let (members, local) = (context.cluster().members().borrow().clone(), context.local());
     let mut ready = members.ready();

@@ -1,5 +1,5 @@
-//! Finds out whether this node alone cannot write to the database. This is the driver of `writers/comparison.rs`, and gossip carries its
-//! questions and answers. While all nodes write, nothing is stated.
+//! Detects whether this node alone cannot write to the database. This is the driver of `writers/comparison.rs`, and gossip carries its
+//! challenges and responses. While all nodes can write, nothing is published.
 
 mod comparison;
 
@@ -16,7 +16,7 @@ use crate::member::{LocalMember, may_answer};
 
 #[boxed]
 impl LocalMember {
-    /// Runs until the node stops.
+    /// Keeps checking whether this node alone cannot write to the database, until the node stops.
     pub async fn compare_writes(self: Arc<Self>) {
         let (cluster, timing) = (self.context.cluster(), self.context.config().timing());
         let mut comparison = Comparison::new(&timing, rand::random());

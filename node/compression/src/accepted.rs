@@ -13,7 +13,7 @@ pub struct Accepted {
 }
 
 impl Accepted {
-    /// Adds a line of the header. An entry whose weight cannot be read counts as refused.
+    /// Adds one line of the `Accept-Encoding` header. An encoding whose weight cannot be parsed counts as refused.
     #[must_use]
     pub fn and(mut self, line: &str) -> Self {
         self.is_stated = true;
@@ -33,7 +33,8 @@ impl Accepted {
         self
     }
 
-    /// Whether the request has the header. One without it takes a file as it is stored, and asks for no compression.
+    /// Whether the request has an `Accept-Encoding` header. A request without one accepts a file as it is stored, and asks for no
+    /// compression.
     pub fn is_stated(self) -> bool {
         self.is_stated
     }
@@ -43,7 +44,8 @@ impl Accepted {
         self.weight(encoding) > 0.0
     }
 
-    /// The offer with the greatest weight, and the first among equals. It is the identity if the request prefers that, or takes no offer.
+    /// Returns the offered encoding with the greatest weight, or the first among equals. Returns `Identity` if the request prefers that, or
+    /// accepts none of the offers.
     pub fn best_of(self, offers: &[Encoding]) -> Encoding {
         let taken = offers.iter().copied().filter(|offer| self.takes(*offer));
         let all = taken.chain([Encoding::Identity]);

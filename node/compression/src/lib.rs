@@ -1,6 +1,7 @@
-//! The content codings of HTTP: which of them a request accepts, and how bytes get from one into another. It has no files and no threads.
+//! Handles HTTP content codings: finds which ones a request accepts, and converts bytes between them. It uses no files and no threads.
 //!
-//! No public function is generic. The libraries' generic code is then compiled here, with optimisation also in a development build.
+//! No public function is generic. The libraries' generic code is therefore compiled in this crate, which is optimised even in a development
+//! build.
 
 mod accepted;
 
@@ -12,9 +13,9 @@ use flate2::read::{GzEncoder, MultiGzDecoder};
 
 pub use self::accepted::Accepted;
 
-/// Higher qualities of Brotli take several times as long, for a few percent.
+/// The Brotli quality level. Higher levels take several times as long and save only a few percent.
 const BROTLI_QUALITY: i32 = 5;
-/// A window of 4 MiB, which bounds the memory of both ends.
+/// The Brotli window size, 4 MiB. It bounds the memory of both encoder and decoder.
 const BROTLI_WINDOW_BITS: i32 = 22;
 const BUFFER_BYTES: usize = 64 << 10;
 
@@ -27,7 +28,7 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// Its name in `Accept-Encoding` and `Content-Encoding`.
+    /// The encoding's name in `Accept-Encoding` and `Content-Encoding`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Identity => "identity",

@@ -1,4 +1,5 @@
-//! `[tls.acme]`: its keys, the spellings of a domain, and the defaults of a public server that domains bring.
+//! The configuration section `[tls.acme]`: its keys, the parsing of domain names, and the public-server defaults that apply once domains
+//! are set.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +20,7 @@ const LETS_ENCRYPT_STAGING: &str = "https://acme-staging-v02.api.letsencrypt.org
 
 /// The most names that Let's Encrypt puts into one certificate.
 const DOMAINS_MAX: usize = 100;
-/// The most names in its profile `shortlived`, which an order with an IP address needs.
+/// The most names in one certificate of Let's Encrypt's `shortlived` profile, which an order with an IP address needs.
 const DOMAINS_WITH_ADDRESS_MAX: usize = 25;
 
 section! {
@@ -35,8 +36,8 @@ section! {
         directory: String = LETS_ENCRYPT.into(),
         /// A PEM file with certificates to trust for the directory, beside the system's. Set it for a private authority.
         ca: Option<PathBuf> = None,
-        /// The directory of the authority's test service, where failed validations are retried without using up rate limits. That of
-        /// Let's Encrypt when neither this nor `tls.acme.directory` is set.
+        /// The ACME directory of the authority's staging server, where failed validations are retried without using up rate limits. Let's
+        /// Encrypt's staging server when neither this nor `tls.acme.directory` is set.
         staging: Option<String> = None,
     }
 }
@@ -122,7 +123,7 @@ impl AcmeSection {
     }
 }
 
-/// Whether requests to an authority may go to this URL.
+/// Whether this URL is allowed as the address of an ACME certificate authority.
 pub fn is_authority_url(text: &str) -> bool {
     let Ok(url) = Url::parse(text) else { return false };
     let is_loopback = match url.host() {
@@ -249,7 +250,7 @@ impl Setting for HttpListen {
     }
 }
 
-/// The listeners that the operator has decided on. Domains change the defaults of the others.
+/// Records which listeners the operator has configured explicitly. Setting `tls.acme.domains` changes the defaults of the others.
 #[derive(Default)]
 pub(super) struct Decided {
     pub(super) client: bool,
@@ -257,7 +258,7 @@ pub(super) struct Decided {
 }
 
 impl Decided {
-    /// Also removes `listen.datagrams = "off"`, which is not an address.
+    /// Notes which listeners `raw` sets explicitly. Also removes `listen.datagrams = "off"` from it, since that is not an address.
     pub(super) fn take(raw: &mut Raw) -> Self {
         let Some(listen) = raw.keys().and_then(|sections| sections.get_mut("listen")?.keys()) else {
             return Self::default();

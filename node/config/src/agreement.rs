@@ -1,7 +1,7 @@
-//! The settings on which the nodes of a cluster must agree, in a form in which nodes can compare them: a short digest for each key.
+//! Computes a short digest of each setting on which all nodes of a cluster must agree, so that nodes can compare them.
 //!
-//! No value leaves this file, so no secret does. Ways of writing the same thing have the same digest: a default that is spelled out,
-//! another unit or order, a secret in a file.
+//! Only digests leave this file, so no secret does. Equivalent spellings have the same digest: a default that is written out, another unit
+//! or order, a secret in a file.
 
 mod classes;
 
@@ -13,7 +13,8 @@ use self::classes::{CLASSES, Class};
 use super::setting::{Setting, child};
 use super::{Config, Secret};
 
-/// Returns a digest for each key that must agree and does not have its default, by its path, such as `modules.vault.namespace`.
+/// Returns a digest for each key that must be the same on all nodes and is not at its default. The map is keyed by path, such as
+/// `modules.vault.namespace`.
 pub fn digests(config: &Config) -> BTreeMap<String, String> {
     let (mut config, mut digests) = (config.clone(), BTreeMap::new());
     for (name, module) in &mut config.modules.by_name {
@@ -41,13 +42,13 @@ pub fn digests(config: &Config) -> BTreeMap<String, String> {
     digests
 }
 
-/// Eight hexadecimal digits of the SHA-256 of a text: enough to tell two apart, and too few to find a secret by.
+/// Returns eight hexadecimal digits of the text's SHA-256. That is enough to tell two values apart, and too little to recover a secret.
 pub fn digest(text: &str) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     hex::encode(&digest.as_ref()[..4])
 }
 
-/// The values at a path of the reference, with their own paths.
+/// Returns the values whose paths match `pattern`, each with its full path. `<name>` in the pattern matches any table.
 fn find<'a>(shown: &'a Value, pattern: &str) -> Vec<(String, &'a Value)> {
     pattern.split('.').fold(vec![(String::new(), shown)], |found, part| {
         let mut below = Vec::new();
@@ -62,7 +63,7 @@ fn find<'a>(shown: &'a Value, pattern: &str) -> Vec<(String, &'a Value)> {
     })
 }
 
-/// All lists among these keys are sets.
+/// Formats a value in a canonical form for hashing. Lists are sorted and deduplicated, since all lists among the compared keys are sets.
 fn plain(value: &Value) -> String {
     let Some(items) = value.as_array() else {
         return value.to_string();
@@ -73,7 +74,7 @@ fn plain(value: &Value) -> String {
     format!("[{}]", items.join(","))
 }
 
-/// The values that [`Setting::show`] masks.
+/// Returns the real values of the secrets that [`Setting::show`] masks.
 fn secrets(config: &Config) -> BTreeMap<String, String> {
     let mut secrets = BTreeMap::new();
     let text = |secret: &Option<Secret>| secret.as_ref().map_or("", Secret::expose).to_owned();

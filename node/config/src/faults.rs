@@ -1,4 +1,5 @@
-//! The faults of a configuration, all reported at once: each with its source and, for an unknown key, the nearest known one.
+//! Collects the errors (faults) of a configuration, so that all are reported at once. Each has its source and, for an unknown key, the most
+//! similar known one.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -8,14 +9,14 @@ use std::path::PathBuf;
 pub enum Source {
     File(Option<PathBuf>),
     Environment,
-    /// A variable that sets no key, by its name.
+    /// An environment variable that corresponds to no key, by its name.
     Variable(String),
     Flag,
     /// No single place: a rule over several keys is broken.
     Rule,
 }
 
-/// One fault to fix.
+/// One error or warning in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     pub source: Source,
@@ -35,7 +36,7 @@ pub enum Problem {
 pub struct Faults {
     faults: Vec<Fault>,
     warnings: Vec<Fault>,
-    /// The paths of all keys, of which the nearest is suggested for an unknown one.
+    /// The paths of all valid keys. For an unknown key, the most similar one is suggested.
     known_keys: Vec<String>,
 }
 
@@ -80,7 +81,7 @@ impl Faults {
         });
     }
 
-    /// Puts the cause of a key's faults in their place.
+    /// Replaces the errors recorded for `key` with one that names their root cause. Unknown-key errors are kept.
     pub(super) fn replace(&mut self, source: &Source, key: &str, problem: impl Into<String>) {
         let is_unknown = |fault: &Fault| matches!(fault.problem, Problem::UnknownKey { .. });
         self.faults.retain(|fault| fault.key != key || is_unknown(fault));

@@ -1,7 +1,7 @@
-//! The settings that belong to a game and travel with its releases: queues, worlds, public reads, who creates matches, and the page's
-//! fallback and headers. They are written and checked as in a node's file.
+//! Parses the settings that belong to a game and ship with its game releases: queues, worlds, public reads, who creates matches, and the
+//! page's fallback and headers. They are written and checked as in a node's configuration file.
 //!
-//! Nothing that an operator grants is among them: no limit, namespace, endpoint, key or secret. No file that a key names is read here.
+//! They include nothing that an operator grants: no limit, namespace, endpoint, key or secret. Files that a key names are not read here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,10 +17,10 @@ use super::setting::{Setting, child};
 use super::tables::{Create, Queue, World};
 use super::{known_keys, rules, text};
 
-/// The longest text of a release's settings.
+/// The maximum size of the settings text in a game release.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 
-/// The most queues of a release. Each has a lease, a worker and series of metrics.
+/// The most matchmaking queues in a game release. Each costs a lease, a worker and metric series.
 const QUEUES_MAX: usize = 256;
 
 /// The most zones in all worlds of a release. Each is a match that never ends.
@@ -44,14 +44,14 @@ pub struct GameSettings {
     pub page_headers: PageHeaders,
 }
 
-/// A project's file of settings, divided into what a release carries and what stays behind.
+/// A project's settings file, split into the part that ships with a game release and the keys that do not.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SplitSettings {
-    /// The text for the release. It has no other keys, and none of the file's comments.
+    /// The settings text for the game release. It has only the game's keys, and none of the file's comments.
     pub text: String,
     /// The result of parsing `text`.
     settings: GameSettings,
-    /// The paths of the other keys, such as `endpoints.studio.url`.
+    /// The paths of the keys that do not ship with the game release, such as `endpoints.studio.url`.
     pub not_shipped: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ pub enum SettingChange {
 }
 
 impl GameSettings {
-    /// Parses and checks the settings of a release. A key that is not a game's is a fault.
+    /// Parses and checks the settings of a game release. Any key that is not a game setting is an error.
     pub fn parse(text: &str) -> Result<Self, Faults> {
         let mut faults = Faults::default();
         if text.len() > TEXT_BYTES_MAX {
@@ -105,7 +105,8 @@ impl GameSettings {
         }
     }
 
-    /// The settings in force on a node with this configuration. Its own queue, world or read replaces the release's of that name whole.
+    /// Merges these settings of a game release with a node's own configuration. The node's own queue, world or public read completely
+    /// replaces the release's entry of the same name.
     #[must_use]
     pub fn under(mut self, config: &Config) -> Self {
         let own = Self::of(config);
@@ -145,7 +146,7 @@ impl GameSettings {
         names.into_iter().filter_map(change).collect()
     }
 
-    /// Each key that names a module, with that module: a name, or `name@digest`.
+    /// Lists each key that refers to a module, together with its value: a module's name, or `name@digest`.
     pub fn modules_used(&self) -> Vec<(String, &str)> {
         let mut used = Vec::new();
         for (name, queue) in &self.queues {
@@ -225,7 +226,7 @@ impl GameSettings {
     }
 }
 
-/// Returns the game's keys of the table at the path `at`, and adds the paths of the rest to `others`.
+/// Returns the keys of the table at the path `at` that ship with a game release, and adds the paths of the rest to `others`.
 fn shipped(table: Table, at: &str, others: &mut Vec<String>) -> Table {
     let mut kept = Table::new();
     for (key, value) in table {

@@ -1,4 +1,5 @@
-//! `host:port` as templates write it. One that fills in an address of either family writes `[10.0.0.1]:7701` or `fd00::a:7701`.
+//! Normalises `host:port` values that deployment templates produce. A template that fills in an IPv4 or IPv6 address may write
+//! `[10.0.0.1]:7701` or `fd00::a:7701`.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 

@@ -1,11 +1,12 @@
-//! Reads `tls.cert` and `tls.key`, for the check of the configuration and for the listener. It reads no file, and serves no client.
+//! Parses the contents of `tls.cert` and `tls.key`, for the configuration check and for the listener. It opens no files and serves no
+//! clients.
 
 pub use rookery_gossip::crypto_provider;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-/// What is said of a key that is encrypted.
+/// The error message for a private key that is encrypted with a passphrase.
 pub(super) const HAS_PASSPHRASE: &str =
     "has a passphrase, which a node cannot ask for: write the key without one (`openssl pkey -in OLD -out NEW`)";
 

@@ -1,4 +1,4 @@
-//! The value of `auth.key`: a file, or a URL whose answer cannot be tampered with on the way.
+//! Parses the value of `auth.key`: a file, or a URL whose response cannot be tampered with in transit.
 
 use std::fmt;
 use std::net::IpAddr;

@@ -1,5 +1,4 @@
-//! Finds what a shell would have taken out of a value: quotation marks, which `docker run --env-file` passes on, and variables that
-//! nobody has expanded.
+//! Detects shell syntax left in configuration values: quotation marks, which `docker run --env-file` passes on, and unexpanded variables.
 //!
 //! Invariant: a value with which a node of an earlier release ran keeps its meaning, and gets at most a warning. A cluster whose name has
 //! quotation marks must keep that name.
@@ -11,7 +10,8 @@ use super::setting::child;
 use super::units::Secret;
 use super::urls::unquoted;
 
-/// The last words of the keys whose values are of no use with quotation marks. So are those that end in `_file`.
+/// Keys whose last segment is listed here, or ends in `_file`, have quotation marks stripped from their environment value. Their values
+/// could not work with the marks.
 const UNQUOTED: [&str; 7] = [
     "affinity_cookie",
     "ca",
@@ -22,10 +22,11 @@ const UNQUOTED: [&str; 7] = [
     "peer",
 ];
 
-/// The tables whose keys and values are a game's own.
+/// The tables whose keys and values the game defines freely. They are not searched for quotation marks or unexpanded variables.
 const FREE_FORM: [&str; 2] = ["params", "headers"];
 
-/// The sections and keys that hold names and addresses. Any other value may be secret, so no part of it is repeated.
+/// The sections and keys that hold only names and addresses, and may be quoted in messages. Any other value may be secret, so no part of it
+/// is printed.
 const NOT_SECRET: [&str; 6] = [
     "node.",
     "listen.",
@@ -35,17 +36,18 @@ const NOT_SECRET: [&str; 6] = [
     "cluster.dns",
 ];
 
-/// The values that look unfinished, from before they were parsed.
+/// The raw configuration values that contain quotation marks or unexpanded variables, collected before parsing.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
-    /// Keys whose variables have quotation marks.
+    /// The keys whose environment variables have quotation marks around the value.
     quoted: Vec<String>,
-    /// Keys, where they were set, and their text.
+    /// The values with an unexpanded variable: each one's key, source and text.
     unexpanded: Vec<(String, Source, String)>,
 }
 
 impl Leftovers {
-    /// Also removes quotation marks where that changes no setting that works.
+    /// Finds the values with quotation marks or unexpanded variables. Also strips quotation marks where that cannot change a working
+    /// setting.
     pub(super) fn find(raw: &mut Raw) -> Self {
         let mut found = Self::default();
         found.search(raw, "");
@@ -76,8 +78,8 @@ impl Leftovers {
         }
     }
 
-    /// To be called after all other checks: a variable is a fault where its key has one, and else a warning. `shown` is the configuration as
-    /// it is printed, in which the token is masked.
+    /// Reports quotation marks and unexpanded variables. Call it after all other checks: an unexpanded variable is an error if its key
+    /// already has one, and otherwise usually a warning. `shown` is the configuration as it is printed, in which `ops_token` is masked.
     pub(super) fn report(self, shown: Option<toml::Value>, ops_token: Option<&Secret>, faults: &mut Faults) {
         for key in &self.quoted {
             let value = key.split('.').fold(shown.as_ref(), |value, word| value?.get(word));

@@ -75,7 +75,7 @@ use raw::Raw;
 use reachable::reachable;
 use setting::Setting;
 
-/// The folder of `node.data_dir` that `node.engines_dir` is by default.
+/// The default of `node.engines_dir`, as a folder within `node.data_dir`.
 pub const ENGINES_DIR: &str = "engines";
 
 /// The sources of a configuration. Later ones override earlier ones.
@@ -144,7 +144,8 @@ impl Config {
         if faults.is_empty() { Ok(config) } else { Err(faults) }
     }
 
-    /// Reads the keys. With domains, the listeners that are not set are those of a public server.
+    /// Builds the configuration from the raw keys. If `tls.acme.domains` is set, listeners that are not configured get the defaults of a
+    /// public server.
     fn with_defaults(mut raw: Raw, faults: &mut Faults) -> Self {
         let decided = acme::Decided::take(&mut raw);
         let open_modules = OpenModules::stated_in(&mut raw);
@@ -164,7 +165,7 @@ impl Config {
         self.tls.cert.is_some() || self.tls.acme.is_on()
     }
 
-    /// `listen.http`, or with domains port 80 of the client listener's address.
+    /// The address of the plain HTTP listener: `listen.http`, or else port 80 of the client listener's address if ACME domains are set.
     pub fn http_listener(&self) -> Option<SocketAddr> {
         match self.listen.http {
             Some(HttpListen::At(address)) => Some(address),
@@ -223,18 +224,19 @@ impl Config {
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
-    /// Whether the configuration has this match of a module recorded whole.
+    /// Whether the configuration selects this match of `module` to be recorded in full.
     pub fn records(&self, module: &str, match_id: MatchId) -> bool {
         self.selects_for_recording(module, match_id) == Some(true)
     }
 
-    /// Whether the configuration has any match recorded whole.
+    /// Whether the configuration selects any matches to be recorded in full.
     pub(crate) fn records_any(&self) -> bool {
         let own = self.modules.by_name.values().filter_map(|rules| rules.record);
         own.chain(self.matches.record).any(|share| share != RecordShare::FAILED)
     }
 
-    /// As [`Config::records`]; none if the operator leaves that to the module.
+    /// Whether the configuration selects this match to be recorded in full, as in [`Config::records`]. `None` if the operator leaves the
+    /// decision to the module.
     pub fn selects_for_recording(&self, module: &str, match_id: MatchId) -> Option<bool> {
         let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
         Some(own.or(self.matches.record)?.includes(match_id))
@@ -259,7 +261,7 @@ impl Config {
         Some(named.display().to_string().parse())
     }
 
-    /// `node.engines_dir`, or its place in the data directory.
+    /// `node.engines_dir`, or its default location in the data directory.
     pub fn engines_dir(&self) -> PathBuf {
         let default = || self.node.data_dir.join(ENGINES_DIR);
         self.node.engines_dir.clone().unwrap_or_else(default)

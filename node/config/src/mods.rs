@@ -1,4 +1,4 @@
-//! The keys of mods, and the quotas of a modder.
+//! The configuration keys for mods, including each modder's quotas.
 
 use std::fmt;
 use std::str::FromStr;
@@ -47,7 +47,7 @@ macro_rules! quotas {
             }
         }
 
-        /// A key of `mods.quotas`. Its amounts are counts, bytes or microseconds.
+        /// One of a modder's quotas, a key of `mods.quotas`. Amounts are counts, bytes or microseconds.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Quota {
             $($variant,)*
@@ -62,17 +62,17 @@ macro_rules! quotas {
                 }
             }
 
-            /// Reads an amount as the configuration has it.
+            /// Parses an amount for this quota, written as in the configuration.
             ///
             /// # Errors
-            /// What is wrong with it.
+            /// A message that says what is wrong with the text.
             pub fn read(self, text: &str) -> Result<u64, String> {
                 match self {
                     $(Self::$variant => <$type>::read_amount(text.trim()),)*
                 }
             }
 
-            /// An amount for people.
+            /// Formats an amount of this quota in human-readable form.
             pub fn show(self, amount: u64) -> String {
                 match self {
                     $(Self::$variant => <$type>::show_amount(amount),)*
@@ -91,17 +91,17 @@ macro_rules! quotas {
 }
 
 quotas! {
-    /// Mods. One that was removed counts until its data is erased.
+    /// The number of mods per modder. A removed mod counts until its data is erased.
     Mods mods: u32 = 20,
     /// Stored versions of each mod. A publish removes the oldest ones that no match uses.
     Versions versions: u32 = 3,
     /// The size of one version. A script has about 3 MiB with its engine.
     ModuleSize module_size: Size = Size::mib(8),
-    /// Publishes in an hour through one node, with those that are refused.
+    /// Publishes in an hour through one node, including refused ones.
     Publishes publishes: u32 = 120,
-    /// The time in an hour for which one node compiles.
+    /// The time per hour that one node spends compiling a modder's mods.
     CompileTime compile_time: Duration = Duration::from_secs(600),
-    /// Matches on one node.
+    /// A modder's matches on one node.
     Matches matches: u32 = 20,
     /// The memory of one match, and of one call of a function.
     MatchMemory match_memory: Size = Size::mib(32),
@@ -115,15 +115,15 @@ quotas! {
     Operations operations: u32 = 100,
     /// Bytes in the database: values, counters, scores, the keys of commits, and the records of matches.
     Stored stored: Size = Size::mib(64),
-    /// Jobs, signals and webhooks that wait.
+    /// A modder's pending jobs, signals and webhooks.
     Jobs jobs: u32 = 200,
-    /// Recordings in the database, with the grant `recordings`. Beyond it, new matches are not recorded.
+    /// Bytes of recordings in the database, for a modder with the grant `recordings`. Beyond it, new matches are not recorded.
     Recordings recordings: Size = Size::mib(64),
     /// Lines of the log in a second on one node. Further ones are dropped.
     LogLines log_lines: u32 = 20,
 }
 
-/// The type of a quota's key.
+/// A value type of quotas (a count, size or duration) that converts to and from a plain number.
 trait Amount {
     fn amount(&self) -> u64;
     fn read_amount(text: &str) -> Result<u64, String>;
@@ -179,10 +179,10 @@ impl Quota {
     /// The largest amount of any quota. Sums and products of amounts then fit 64 bits.
     const AMOUNT_MAX: u64 = 1 << 44;
 
-    /// Checks an amount that an operator has set.
+    /// Checks that an amount set by an operator is within this quota's allowed range.
     ///
     /// # Errors
-    /// What it must be.
+    /// A message that states the allowed range.
     pub fn check(self, amount: u64) -> Result<u64, String> {
         let (least, most) = match self {
             // The newest version stays until the next one is stored.

@@ -1,6 +1,6 @@
-//! The keys of jobs, of endpoints that modules may call, and of hooks that other services may call, with their rules.
+//! The configuration keys and checks for jobs, for endpoints that modules may call, and for hooks that other services may call.
 //!
-//! A URL can be a credential, so it is a secret like the others. No fault quotes a secret.
+//! A URL can be a credential, so it is treated as a secret. No error message quotes a secret.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ use super::{Config, text, urls};
 /// The shortest key or token; shorter ones could be guessed.
 const KEY_BYTES_MIN: usize = 16;
 
-/// The longest `timeout`. An upgrade of a match waits for its requests.
+/// The longest `timeout` that an endpoint may have. It is bounded because a match's upgrade waits for its pending requests.
 const TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
 /// The largest `answer_max` and `body_max`. Both are given to a module in one piece.
@@ -50,8 +50,8 @@ section! {
         retry_after: Duration = Duration::from_secs(5),
         /// A job fails when its waits would add up to more than this. Raise it if an endpoint may be away for longer.
         retry_for: Duration = Duration::from_secs(86_400),
-        /// A job that makes several jobs is put off while this many of those functions or endpoints wait, so that jobs cannot multiply
-        /// without end. Jobs of players, matches and hooks are never put off. Raise it if so many wait in normal play.
+        /// A job that creates several jobs is postponed while this many jobs for those functions or endpoints are waiting, so that jobs
+        /// cannot multiply without end. Jobs of players, matches and hooks are never postponed. Raise it if so many wait in normal play.
         waiting_max: u32 = 100_000,
         /// How long a failed job is kept for `rookery job retry`.
         keep_failed: Duration = Duration::from_secs(30 * 86_400),
@@ -84,7 +84,8 @@ section! {
         answer_max: Size = Size::kib(64),
         /// Whether the host may have an address that is not public, such as one on loopback or in your own network.
         private: bool = false,
-        /// The modules that may use the endpoint, and whose matches it hears of. When it is empty, all of the game and no mod.
+        /// The modules that may use the endpoint, and whose matches are reported to it. When it is empty, all of the game's modules and no
+        /// mod.
         modules: Vec<String> = Vec::new(),
         /// Webhooks that need no code: `match.ended`, for every match that has ended, failed or was lost, `player.erased`, and
         /// `player.password_changed`.
@@ -120,7 +121,7 @@ section! {
         /// How a sender proves that it has the secret: `standard` (Standard Webhooks), `stripe` (a header `t=…,v1=…`), `hmac`
         /// (HMAC-SHA256 of the body in `header`) or `token` (`Authorization: Bearer …`).
         check: HookCheck = HookCheck::Standard,
-        /// The secret or token, at least 16 bytes. Needed: no hook is open.
+        /// The secret or token, at least 16 bytes. Needed: every hook is authenticated.
         secret: Option<Secret> = None,
         /// A file that holds `secret`.
         secret_file: Option<PathBuf> = None,

@@ -1,6 +1,7 @@
-//! `node.page_headers`: the headers that a node adds to the files of a game's page.
+//! Parses and checks `node.page_headers`, the headers that a node adds when it serves the files of a game's page.
 //!
-//! Invariant: a value of this type holds only valid headers, and none by which the node frames, types or caches its answers.
+//! Invariant: a value of this type holds only valid headers, and none with which the node controls the framing, content type or caching of
+//! its responses.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,10 +16,10 @@ use super::urls::unquoted;
 pub(super) const KEY: &str = "node.page_headers";
 
 const HEADERS_MAX: usize = 32;
-/// For all names and values. By default nginx refuses an answer whose head has more than 4 KiB.
+/// The size limit for all header names and values together. By default nginx refuses a response whose headers exceed 4 KiB.
 const BYTES_MAX: usize = 3 << 10;
 
-/// The headers that cannot be set, by the reason.
+/// The headers that cannot be configured, grouped by the reason that the error message gives.
 const OWNED: [(&str, &[&str]); 5] = [
     (
         "it belongs to the connection",
@@ -66,7 +67,7 @@ const OF_THE_HOST: [&str; 5] = [
     "strict-transport-security",
 ];
 
-/// The headers of isolation with their values. A browser ignores any other value in silence.
+/// The cross-origin isolation headers, each with its valid values. A browser silently ignores any other value.
 const CHOICES: [(&str, &[&str]); 3] = [
     (
         "cross-origin-opener-policy",
@@ -92,7 +93,7 @@ const CHOICES: [(&str, &[&str]); 3] = [
 pub struct PageHeaders(BTreeMap<String, String>);
 
 impl PageHeaders {
-    /// Reads this key of a file, and no other.
+    /// Reads only `node.page_headers` from a configuration file, and ignores all other keys.
     pub fn of_file(file: &Path) -> Result<Self, Faults> {
         let mut faults = Faults::default();
         let whole = Raw::from_file(file, &mut faults);
@@ -110,7 +111,7 @@ impl PageHeaders {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Returns a release's headers together with a node's `own`, which win.
+    /// Merges these headers of a game release with the node's `own`, which take precedence.
     #[must_use]
     pub fn under(mut self, own: &Self) -> Self {
         self.0.extend(own.0.clone());
@@ -166,7 +167,7 @@ impl Setting for PageHeaders {
     }
 }
 
-/// `_` stands for `-`, which the name of a variable cannot have.
+/// Normalises and checks a header name. `_` becomes `-`, because the name of an environment variable cannot contain a hyphen.
 fn name_of(given: &str) -> Result<String, String> {
     let name = given.trim().to_ascii_lowercase().replace('_', "-");
     if HeaderName::try_from(&name).is_err() {

@@ -2,18 +2,20 @@
 
 use url::form_urlencoded;
 
-/// More hosts than any cluster of PostgreSQL has. A node may ask all of them at once.
+/// The most hosts in one URL. It is more than any PostgreSQL cluster has, and a node may query all of them at once.
 const HOSTS_MAX: usize = 32;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct PostgresHosts {
-    /// One for each host, in their order.
+    /// One single-host URL for each host, in the order given.
     pub urls: Vec<String>,
-    /// A server that takes no writes is ruled out.
+    /// Whether `target_session_attrs` rules out servers that accept no writes.
     pub needs_writes: bool,
 }
 
 impl PostgresHosts {
+    /// Splits a PostgreSQL URL with one or more hosts into a URL for each host.
+    ///
     /// # Errors
     /// A message that names the fault in the hosts, the ports or `target_session_attrs`. It repeats no part of the URL.
     pub fn of(url: &str) -> Result<Self, String> {

@@ -1,4 +1,4 @@
-//! The presets and rules of sign-in providers. No fault quotes a secret.
+//! The presets and configuration checks of sign-in providers. No error message quotes a secret.
 
 mod jwt;
 mod table;
@@ -101,8 +101,8 @@ impl Provider {
     }
 }
 
-/// Takes each provider's kind from its name, reads its secret, sets the defaults of its kind, and removes
-/// quotation marks that a file of variables has left.
+/// Completes each provider's settings: infers its kind from its name, reads its secret, applies the kind's defaults, and removes quotation
+/// marks left by an environment file.
 pub(super) fn complete(config: &mut Config, faults: &mut Faults) {
     for (name, provider) in &mut config.providers.by_name {
         let named = ProviderKind::ALL.into_iter().find(|kind| kind.as_str() == name);
@@ -165,7 +165,7 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Checks that the kind has the keys that it needs, and no others.
+/// Checks that a provider has the configuration keys that its kind needs, and no others.
 fn check_keys(provider: &Provider, kind: ProviderKind, fault: &mut impl FnMut(&str, &str)) {
     let has_secret = provider.secret.is_some() || provider.secret_file.is_some();
     let has = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());

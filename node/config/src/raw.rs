@@ -127,7 +127,7 @@ impl Raw {
         };
     }
 
-    /// The keys of a table.
+    /// Returns the entries of this table. `None` if the value is not a table.
     pub(super) fn keys(&mut self) -> Option<&mut BTreeMap<String, Raw>> {
         match &mut self.node {
             Node::Table(table) => Some(table),
@@ -165,7 +165,8 @@ impl Raw {
     }
 }
 
-/// Finds characters in the line of a syntax error that only look right: copied from a web page, a word processor or the path of a folder.
+/// Returns a hint if the line of a TOML syntax error has characters that only look right, such as ones pasted from a web page, a word
+/// processor or a folder's path.
 fn lookalike_hint(text: &str, at: usize) -> Option<&'static str> {
     let (before, after) = text.split_at_checked(at)?;
     let line = before.lines().next_back().filter(|_| !before.ends_with('\n'));

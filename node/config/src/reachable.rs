@@ -5,7 +5,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-/// Addresses reserved for documentation. Nothing is sent to them; they are only looked up in the routing table.
+/// An address reserved for documentation, used to find the route to the internet. Nothing is sent to it; it is only looked up in the
+/// routing table.
 const FAR_V4: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9);
 const FAR_V6: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)), 9);
 
@@ -37,7 +38,8 @@ fn route_to(far: SocketAddr) -> Option<IpAddr> {
     socket.local_addr().ok().map(|address| address.ip())
 }
 
-/// Prefers IPv4 if the listener accepts both, because every node can dial it.
+/// Chooses the IP address to advertise for a listener that is bound to all addresses. It prefers IPv4 if the listener accepts both
+/// families, because every node can dial that.
 fn choose(
     listens: IpAddr,
     route: impl Fn(SocketAddr) -> Option<IpAddr>,
@@ -54,7 +56,7 @@ fn choose(
     found.first().copied().unwrap_or(Ipv4Addr::LOCALHOST.into())
 }
 
-/// Neither loopback nor link-local, as those mean something else on other machines.
+/// Whether other machines can use this address. Loopback and link-local addresses mean something else there.
 fn is_for_others(ip: &IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => !ip.is_loopback() && !ip.is_link_local() && !ip.is_unspecified(),

@@ -1,4 +1,4 @@
-//! The keys of public reads, with their rules.
+//! The configuration keys and checks for public reads: HTTP paths that return a function's result without a sign-in.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ section! {
     PublicRead {
         /// The module that has the function. Needed.
         module: Option<String> = None,
-        /// Which of the module's `functions` is called. Without it the one that has this read's name.
+        /// Which of the module's `functions` is called. By default the one with the same name as this read.
         function: Option<String> = None,
         /// How long nodes, browsers and proxies keep the answer to a query; a day at most. With `0s` they keep none.
         cache: Duration = Duration::from_secs(10),

@@ -1,4 +1,4 @@
-//! Which matches of a module are recorded whole.
+//! The setting that selects which of a module's matches are recorded from start to end.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,7 +13,7 @@ const MILLION: u32 = 1_000_000;
 
 const EXPECTED: &str = "`failed`, `all` or a share such as `10%`";
 
-/// The share of a module's matches that are recorded whole. Of the others, only those that fail leave a recording.
+/// The fraction of a module's matches that are recorded from start to end. Of the others, only those that fail leave a recording.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordShare {
     per_million: u32,
@@ -23,7 +23,7 @@ impl RecordShare {
     pub const FAILED: Self = Self { per_million: 0 };
     pub const ALL: Self = Self { per_million: MILLION };
 
-    /// Whether a match is among the share. Its id decides, so every node that runs it comes to the same.
+    /// Whether this match is among the recorded fraction. Its id decides, so every node that runs it gets the same result.
     pub fn includes(self, match_id: MatchId) -> bool {
         // The low bits of an id are random. The multiplier, 2^64 divided by the golden ratio, also spreads ids that follow each other.
         let draw = (match_id.to_u128() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;

@@ -15,7 +15,7 @@ This page is what `rookery config reference` prints.
 ";
 
 impl Config {
-    /// The page, as Markdown.
+    /// Renders the reference of all configuration keys as Markdown.
     pub fn reference_page() -> String {
         let mut page = HEAD.to_owned();
         let mut current = "";

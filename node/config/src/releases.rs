@@ -1,4 +1,4 @@
-//! The keys of releases, with their rules.
+//! The configuration keys and checks for game releases.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +9,8 @@ use super::setting::{KeyDoc, Setting, section, unknown_leaves};
 use super::tables::Create;
 use super::units::Size;
 
-/// Half of the releases that can be retained. The other half is left for `keep_for`.
+/// The largest value of `releases.keep`: half of the game releases that can be retained. The other half is left for those kept by
+/// `keep_for`.
 const KEEP_MAX: u32 = 50;
 
 section! {
@@ -18,25 +19,26 @@ section! {
         /// Whether the client listener takes deploys: only over TLS, and only with a token of the class `release`. Set it for authors or
         /// a CI without SSH.
         public: bool = false,
-        /// How many releases stay for rollbacks whatever their age, with the active one; 1 to 50.
+        /// How many releases are kept for rollbacks whatever their age, including the active one; 1 to 50.
         keep: u32 = 10,
         /// How long any release stays after it was last active, so that open pages keep their files. Lower it if large releases fill
         /// `releases.storage`.
         keep_for: Duration = Duration::from_secs(86_400),
-        /// What the files and modules of all releases may take in the database. What several releases share counts once.
+        /// How much space the files and modules of all releases may take in the database. What several releases share counts once.
         storage: Size = Size::mib(4 << 10),
-        /// Not a key: it follows from the keys `modules.<name>.create`.
+        /// The modules that this node explicitly lets clients create. Not a key: it is derived from the keys `modules.<name>.create`.
         open_modules: OpenModules = OpenModules::default(),
     }
 }
 
-/// The modules for which a node states `create = "clients"`, so that no release closes them. A module's own section cannot tell that
-/// from the default.
+/// The modules for which a node's configuration explicitly sets `create = "clients"`, so that no game release can restrict them. A module's
+/// parsed section cannot distinguish that from the default.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct OpenModules(pub(super) BTreeSet<String>);
 
 impl OpenModules {
-    /// Finds them in an unparsed configuration. Faults are left to the reading of the modules' sections.
+    /// Finds the modules with an explicit `create = "clients"` in an unparsed configuration. Errors are reported later, when the modules'
+    /// sections are read.
     pub(super) fn stated_in(raw: &mut Raw) -> Self {
         let modules = raw.keys().and_then(|sections| sections.get_mut("modules")?.keys());
         let open = modules.into_iter().flatten().filter_map(|(name, rules)| {
@@ -46,7 +48,8 @@ impl OpenModules {
         Self(open.collect())
     }
 
-    /// Removes each `create = "clients"` that was not stated from a printed configuration. Read back, it would override releases.
+    /// Removes from a printed configuration each `create = "clients"` that is only the default. If it were read back, it would override
+    /// game releases.
     pub(super) fn hide_defaults(&self, printed: &mut toml::Table) {
         let modules = printed.get_mut("modules").and_then(toml::Value::as_table_mut);
         for (name, rules) in modules.into_iter().flatten() {

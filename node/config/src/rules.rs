@@ -1,5 +1,5 @@
-//! Rules over several keys, and the contents of files that keys name. Each broken rule is a fault of its own and names
-//! the key to change.
+//! Validates the configuration: rules that span several keys, and the contents of files that keys name. Each broken rule is reported
+//! separately and names the key to change.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use super::{text, urls};
 /// The largest value of shared content that any configuration allows. `content.value` sets the actual limit.
 pub const CONTENT_BYTES_MAX: usize = 16 << 20;
 
-/// The longest allowed duration for what somebody waits for. Longer ones are probably a mistaken unit.
+/// The longest allowed value of a setting that somebody has to wait for, such as a timeout. A longer one probably has the wrong unit.
 const WAIT_MAX: Duration = Duration::from_secs(30 * 86_400);
 
 /// The shortest cluster secret; shorter ones could be guessed.
@@ -395,7 +395,7 @@ fn check_listeners(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Whether two listeners cannot both have their addresses.
+/// Whether two listeners' addresses conflict, so that they cannot both be bound.
 fn collide(one: SocketAddr, other: SocketAddr) -> bool {
     let has_all = one.is_ipv4() == other.is_ipv4() && (one.ip().is_unspecified() || other.ip().is_unspecified());
     one.port() == other.port() && one.port() != 0 && (one.ip() == other.ip() || has_all)
@@ -646,7 +646,7 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     }
 }
 
-/// Refuses duplicate keys: during a rotation an operator could remove one and leave the other.
+/// Rejects duplicates in `modules.keys`. During a rotation an operator could remove one copy and leave the other.
 fn check_module_keys(config: &Config, faults: &mut Faults) {
     let keys = &config.modules.keys;
     for (place, key) in keys.iter().enumerate() {

@@ -98,7 +98,7 @@ section! {
 }
 
 words! {
-    /// What a node can be without.
+    /// A service that `node.without` can turn off.
     Service {
         Backups = "backups",
         Chat = "chat",
@@ -118,20 +118,20 @@ section! {
     ClusterSection {
         /// The cluster's name. Nodes of another name are refused: change it where two clusters could meet.
         name: String = "rookery".into(),
-        /// What all nodes of the cluster share, at least 32 bytes; `rookery secret` prints one. Without it a node runs alone,
+        /// The secret that all nodes of the cluster share, at least 32 bytes; `rookery secret` prints one. Without it a node runs alone,
         /// with its peer listener on loopback.
         secret: Option<Secret> = None,
         /// A file that holds the secret, instead of `cluster.secret`: set it where secrets are mounted as files.
         secret_file: Option<PathBuf> = None,
-        /// The secret to come, accepted beside the current one, so that a rotation is a rolling change.
+        /// The next cluster secret. It is accepted beside the current one, so that a rotation is a rolling change.
         secret_next: Option<Secret> = None,
         /// A file that holds `cluster.secret_next`.
         secret_next_file: Option<PathBuf> = None,
-        /// Your own authority for the certificates by which nodes know each other, a PEM file with one or several; together with
-        /// `cluster.cert` and `cluster.key`, and on all nodes or on none. Set it where nodes must be let in and shut out one by one, which
-        /// the secret alone cannot do. The secret stays needed: players' tokens are signed with it.
+        /// Your own authority for the certificates by which nodes authenticate each other, as a PEM file with one or several; set together
+        /// with `cluster.cert` and `cluster.key`, and on all nodes or on none. Set it where nodes must be let in and shut out one by one,
+        /// which the secret alone cannot do. The secret stays needed: players' tokens are signed with it.
         ca: Option<PathBuf> = None,
-        /// This node's certificate and those between it and the authority, a PEM file. One of its DNS names (or its common name) must be
+        /// This node's certificate and its intermediate certificates, a PEM file. One of its DNS names (or its common name) must be
         /// `node.name`, and it must be good for both servers and clients. The files are looked at every 2 s; a change needs no restart.
         cert: Option<PathBuf> = None,
         /// The private key of `cluster.cert`, a PEM file.
@@ -145,8 +145,8 @@ section! {
         dns_resolver: Option<SocketAddr> = None,
         /// How often seeds and names are resolved again. A node that is alone asks every 2 s, whatever this says.
         poll_interval: Duration = Duration::from_secs(10),
-        /// How soon silence becomes suspicion: `default` (after 2.3 s, with gossip every 500 ms) suits clouds, `lan` (0.8 s, 200 ms) one
-        /// quiet network.
+        /// How soon a silent node is suspected to be down: `default` (after 2.3 s, with gossip every 500 ms) suits clouds, `lan` (0.8 s,
+        /// 200 ms) one quiet network.
         profile: Profile = Profile::Default,
         /// For tests of failures: `short` makes a node's lease 5 s instead of 10, that of a replicated match 20 s instead of 15 minutes,
         /// and the other leases shorter too. All nodes must have the same value, or a match can have two owners.
@@ -169,7 +169,7 @@ words! {
 }
 
 words! {
-    /// The mesh's timing.
+    /// The timing profile of gossip and failure detection.
     Profile {
         Default = "default",
         Lan = "lan",
@@ -202,9 +202,9 @@ section! {
         /// node pauses only while its processors are full, and only as long as it needs to; streams of paced inputs are read once a
         /// millisecond at any load. `0ms` always reads each input at once.
         gather: Duration = Duration::from_millis(4),
-        /// The load balancers and other proxies in front of the client listener, as addresses or networks such as `10.0.0.0/8`. Where
-        /// their clients are is taken from `X-Forwarded-For`; without this all players behind a proxy share one `limits.accounts`. Name
-        /// nobody else: who is named here can pretend to be at any address.
+        /// The load balancers and other proxies in front of the client listener, as addresses or networks such as `10.0.0.0/8`. Their
+        /// clients' addresses are taken from `X-Forwarded-For`; without this all players behind a proxy share one `limits.accounts`. List
+        /// nothing else: a host that is listed here can claim any client address.
         trusted_proxies: Vec<IpNet> = Vec::new(),
         /// Whether connections of `listen.trusted_proxies` begin with the PROXY protocol, version 1 or 2. Set it for proxies that pass TCP or
         /// TLS on without looking inside; a connection of theirs without it is then closed.
@@ -213,7 +213,7 @@ section! {
 }
 
 section! {
-    /// What others are told, where that differs from what is listened on (a proxy, NAT, or `0.0.0.0`).
+    /// The addresses that this node gives to others, where they differ from those it listens on (a proxy, NAT, or `0.0.0.0`).
     AdvertiseSection {
         /// Where players reach this node: `host:port`, or a URL where a proxy speaks TLS for it. From the first of
         /// `tls.acme.domains` and `listen.client` when it is not set.
@@ -238,7 +238,7 @@ section! {
         /// server gives; raise it where `rookery_store_seconds` grows while the server is idle.
         connections: u32 = 8,
         /// How long a node that starts waits for a database that does not answer, before it says why and exits with 1. Raise it where nodes
-        /// may start before their database does. What waiting cannot mend, such as a wrong password, ends it at once.
+        /// may start before their database does. An error that waiting cannot fix, such as a wrong password, ends the node at once.
         wait: Duration = Duration::from_secs(8),
     }
 }
@@ -248,7 +248,7 @@ section! {
     TlsSection {
         /// The certificate chain, a PEM file.
         cert: Option<PathBuf> = None,
-        /// Its private key, a PEM file.
+        /// The private key of `tls.cert`, a PEM file.
         key: Option<PathBuf> = None,
         acme: AcmeSection = AcmeSection::default(),
     }
@@ -290,7 +290,7 @@ section! {
         guests_expire_after: Option<Duration> = None,
         /// How many times in a row a player may change their name by `player.rename`. With 0 nobody may.
         renames: u32 = 5,
-        /// After each such time a player gets one of `auth.renames` back. Raise it where players should be known by their names; `0s`
+        /// The interval at which a player regains one of their `auth.renames`. Raise it where players should be known by their names; `0s`
         /// lifts the limit.
         rename_every: Duration = Duration::from_secs(86_400),
         /// How long a code that resets a password is valid; `1s` to `7d`. Raise it if codes reach players by a slow way, such as a support
@@ -311,11 +311,11 @@ words! {
 section! {
     /// What one client or one match may use. Raise one when honest traffic is refused (`rookery_rate_limited_total`).
     LimitsSection {
-        /// Match inputs, a session.
+        /// The rate of match inputs per session.
         inputs: Rate = Rate { per_second: 300, burst: 600 },
-        /// Other requests, a session.
+        /// The rate of requests other than match inputs and chat lines, per session.
         control: Rate = Rate { per_second: 100, burst: 200 },
-        /// Chat lines, a session.
+        /// The rate of chat lines per session.
         chat: Rate = Rate { per_second: 10, burst: 20 },
         /// A player's sessions on a node may together send this many times `limits.inputs`, `limits.control` and `limits.chat`. Raise it
         /// where one account plays in many windows at once.
@@ -328,15 +328,15 @@ section! {
         /// Beyond it they are slowed down while other players make requests. Unless it is set, that is 1 ms for each request a second of
         /// `limits.control`, and at least 100 ms. Raise it where honest players often call functions that compute for long.
         time_per_player: Option<Duration> = None,
-        /// Account calls, an address. Raise it where many players share one address.
+        /// The rate of account calls per IP address. Raise it where many players share one address.
         accounts: Rate = Rate { per_second: 20, burst: 200 },
-        /// Requests of `GET /v1/reads/NAME`, an address. Raise it where many visitors share one address.
+        /// The rate of `GET /v1/reads/NAME` requests per IP address. Raise it where many visitors share one address.
         reads: Rate = Rate { per_second: 20, burst: 200 },
-        /// Searches by `player.find`, a player on a node. Raise it where bots share an account.
+        /// The rate of `player.find` searches per player on a node. Raise it where bots share an account.
         searches: Rate = Rate { per_second: 10, burst: 50 },
-        /// One inbound frame.
+        /// The largest inbound frame.
         frame: Size = Size::kib(64),
-        /// What may wait for a client that reads slowly; past it the socket is closed with `slow_consumer`.
+        /// How much output may be queued for a client that reads slowly; past it the socket is closed with `slow_consumer`.
         outbox: Size = Size::mib(1),
         /// Open sockets on this node; further ones are closed as they come. Each is an open file: when the process may not open that many, the
         /// node takes fewer and says so at its start.
@@ -356,33 +356,34 @@ section! {
         /// The memory that this node plans with; `0B` for the limit of its cgroup, or else the machine's memory. It takes no new matches beyond
         /// four fifths of it, counting those that it would have to take over. Set it where several nodes share a machine.
         memory: Size = Size::mib(0),
-        /// One value that a player keeps by `storage.put`, as JSON text.
+        /// The largest value that a player may store by `storage.put`, as JSON text.
         storage_value: Size = Size::kib(32),
-        /// Values that a player keeps so, in all collections together. What modules keep for players does not count.
+        /// How many values a player may store by `storage.put`, in all collections together. What modules keep for players does not count.
         storage_values: u32 = 1_000,
         /// Players whose presence a session may watch.
         presence_watches: u32 = 1_000,
-        /// One component that is published, 256 MiB at most. It is in memory while it is compiled, and a row of the database. Raise it for
-        /// languages that bring a large runtime along.
+        /// The largest component that may be published, 256 MiB at most. It is in memory while it is compiled, and a row of the database.
+        /// Raise it for languages that bring a large runtime along.
         module: Size = Size::mib(64),
-        /// Names of published modules.
+        /// How many differently named modules may be published.
         modules: u32 = 1_000,
-        /// Versions of one module, without those of releases; `rookery module remove` makes room. Raise it where every build is published.
+        /// How many versions one module may have, not counting those of releases; `rookery module remove` makes room. Raise it where every
+        /// build is published.
         module_versions: u32 = 200,
-        /// What components may take together that every node compiles ahead of their use, the newest version of each name; compiled code
-        /// takes two to four times as much memory. What is over it is compiled when a match first needs it. Lower it where nodes have
-        /// little memory; `0B` compiles nothing ahead, but for a version that replaces another while it is published.
+        /// The total size of the components that every node compiles ahead of their use, the newest version of each name; compiled code
+        /// takes two to four times as much memory. Components beyond it are compiled when a match first needs them. Lower it where nodes
+        /// have little memory; `0B` compiles nothing ahead, except a version that replaces another while it is published.
         modules_ahead: Size = Size::mib(128),
         /// Linear memory of one match.
         match_memory: Size = Size::mib(64),
-        /// Processor time at which any call of a match is cut. Unless it is set, that is 250 ms, and 2 s for `start`, `save` and `load`.
-        /// Whatever it is, a call gives way to other matches after 10 ms.
+        /// Processor time after which any call of a match is aborted. Unless it is set, that is 250 ms, and 2 s for `start`, `save` and
+        /// `load`. In any case, a call yields to other matches after 10 ms.
         match_cpu: Option<Duration> = None,
         /// The most processor time for one call that a module's manifest may ask for. Unless it is set, that is `limits.match_cpu`, or
         /// 5 s without that.
         match_cpu_max: Option<Duration> = None,
-        /// A match fails for good with so many failed calls within a minute. Fewer are undone, for a second a minute at most,
-        /// or one for every 50.
+        /// A match fails for good after this many failed calls within a minute. Until then failed calls are undone, which may take at most
+        /// one second per minute, or one second for every 50 of this limit.
         match_failures: u32 = 50,
     }
 }
@@ -422,8 +423,8 @@ section! {
         /// The longest that a match can have its recording and its record kept after its end, by `keepRecording`. Lower it if your privacy
         /// policy promises less; `0s` lets no match do so. It does not shorten what was granted before.
         recordings_for_max: Duration = Duration::from_secs(30 * 86_400),
-        /// The most spectators who can join one match, whatever its manifest allows. Each hears of all others, so twice as many cost four times
-        /// as much. Raise it only for a game that cannot use an audience instead.
+        /// The most spectators who can join one match, whatever its manifest allows. Each is told about all others, so twice as many cost
+        /// four times as much. Raise it only for a game that cannot use an audience instead.
         spectators_max: u32 = 1_000,
         /// Threads that run match logic; 0 is one a processor. Lower it to leave processors to other programs.
         threads: u32 = 0,
@@ -433,9 +434,9 @@ section! {
 section! {
     /// Whose modules may run, and what each may be used for.
     ModulesSection {
-        /// Public keys (ed25519, base64) of those whose modules may run. Without any every module may that an operator publishes. With
-        /// some, a module needs a signature by one of them, which each node checks before it runs the module. Set it where the store or
-        /// the operators' token is less trusted than your build machine; two keys while one replaces the other.
+        /// Public keys (ed25519, base64) of those whose modules may run. Without keys, every module that an operator publishes may run.
+        /// With keys, a module needs a signature by one of them, which each node checks before it runs the module. Set it where the store
+        /// or the operators' token is less trusted than your build machine; two keys while one replaces the other.
         keys: Vec<PublicKey> = Vec::new(),
         .. by_name: Module,
     }
@@ -451,7 +452,7 @@ section! {
         /// are dropped. Keys are never dropped early: a player who uses up the rest is slowed down. Raise it if honest players make more than
         /// 200,000 calls with writes in a week.
         receipts_per_player: Size = Size::mib(64),
-        /// How long a line of the ledger is kept. Counters stay.
+        /// How long an entry in the counters' ledger is kept. The counters themselves stay.
         ledger_for: Duration = Duration::from_secs(400 * 86_400),
         /// The module whose gates judge sign-ins, names and lines of chat. While it is not published, all these are refused. The gate of
         /// tickets is that of each queue's module, and needs no key.
@@ -478,10 +479,10 @@ section! {
 section! {
     /// Shared content, of which every node keeps a copy in memory.
     ContentSection {
-        /// What all values may take together, 128 bytes for each counted in; a write past it is refused with `too_large`. Raise it where
-        /// every node has the memory.
+        /// The total size of all content values, counting 128 extra bytes for each; a write past it is refused with `too_large`. Raise it
+        /// where every node has the memory.
         total: Size = Size::mib(64),
-        /// One value.
+        /// The largest single content value.
         value: Size = Size::kib(256),
     }
 }

@@ -18,9 +18,9 @@ use crate::signature::PublicKey;
 /// The documentation of one key, as `docs/reference/configuration.md` lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyDoc {
-    /// The path, with `<name>` where operators use names of their own.
+    /// The key's path, with `<name>` where operators use names of their own.
     pub path: String,
-    /// As TOML. None if the key is not set by default.
+    /// The key's default value, as TOML. `None` if the key is not set by default.
     pub default: Option<String>,
     pub doc: String,
 }
@@ -29,7 +29,7 @@ pub(super) trait Setting: Sized {
     /// Whether the name of an entry of this type may end in `*`.
     const MAY_BE_PATTERN: bool = false;
 
-    /// Whether its text is a single word, so that a list of them may be separated by spaces.
+    /// Whether a value of this type is a single word, so that a list of such values may be separated by spaces.
     const IS_WORD: bool = false;
 
     /// Reads the value at the path `at`. None if it was reported as a fault.
@@ -313,7 +313,7 @@ text_setting!(
 
 text_setting!(PublicKey, "a public key", str::parse, |key| key.to_string(), true);
 
-/// Accepts addresses, and the two host names that mean the same everywhere.
+/// Parses a socket address. The host must be an IP address, or one of the two names that mean the same everywhere: `localhost` and `*`.
 fn address(text: &str) -> Option<SocketAddr> {
     let of_name = || {
         let (host, port) = text.rsplit_once(':')?;
@@ -490,7 +490,7 @@ pub(super) fn list_items(text: &str, are_words: bool) -> impl Iterator<Item = &s
 }
 
 impl<T: Setting + Default> Setting for BTreeMap<String, T> {
-    /// Entries under names that the operator chooses.
+    /// Reads a table of entries whose names the operator chooses.
     fn read(raw: Raw, at: &str, faults: &mut Faults) -> Option<Self> {
         let mut map = Self::new();
         for (name, raw) in table_of(raw, at, faults)? {

@@ -19,7 +19,8 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::text::pem;
 
-/// The prefixes of what is signed, so that a signature made for one purpose is not valid for another.
+/// The domain-separation prefix for module signatures. Game releases use another, so that a signature made for one purpose is not valid for
+/// the other.
 const DOMAIN: &[u8] = b"rookery module signature 1\0";
 const RELEASE_DOMAIN: &[u8] = b"rookery release signature 1\0";
 
@@ -114,7 +115,7 @@ impl fmt::Debug for Signature {
     }
 }
 
-/// The text is not 64 bytes in base64.
+/// The error for a signature text that is not 64 bytes in base64.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a signature of 64 bytes in base64, as `rookery module sign` prints it")]
 pub struct NotASignature;
@@ -249,7 +250,7 @@ impl SigningKey {
     }
 }
 
-/// The file contains no ed25519 private key.
+/// The error for a file that contains no ed25519 private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not an ed25519 private key in PEM (PKCS#8), as `rookery module keygen` writes it")]
 pub struct NotASigningKey;

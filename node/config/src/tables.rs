@@ -57,18 +57,18 @@ section! {
 }
 
 section! {
-    /// How far apart players of one match may be.
+    /// How far apart in skill the players of one match may be.
     Skill {
-        /// The property that holds the number. Without it and without `board`, skill does not count.
+        /// The ticket property that holds the player's skill. Without it and without `board`, skill does not count.
         property: Option<String> = None,
         /// A leaderboard of the queue's module. The player's score there replaces what the client states for `property`, which then is
         /// the board's name unless it is set.
         board: Option<String> = None,
-        /// How far apart two players may be at first.
+        /// How far apart in skill two players may be at first.
         window: Option<f64> = None,
-        /// By how much the window grows.
+        /// By how much the skill window grows while a ticket waits.
         widen: Option<f64> = None,
-        /// How often it grows.
+        /// How often the skill window grows.
         every: Option<Duration> = None,
     }
 }
@@ -83,11 +83,11 @@ impl Skill {
 section! {
     /// How far from a match's region its players may be.
     Rtt {
-        /// The longest round trip to a region in which a player plays at once. Their nearest region counts in any case.
+        /// The longest round trip to a region in which a player may be matched without waiting. Their nearest region is always allowed.
         limit: Duration = Duration::from_millis(50),
-        /// By how much the limit grows while a ticket waits. 0 keeps players in their near regions for good.
+        /// By how much the round-trip limit grows while a ticket waits. 0 keeps players in their near regions for good.
         widen: Duration = Duration::from_millis(25),
-        /// How often it grows.
+        /// How often the round-trip limit grows.
         every: Duration = Duration::from_secs(1),
     }
 }
@@ -95,13 +95,13 @@ section! {
 section! {
     /// One world: zones, and which of them touch.
     World {
-        /// Pairs of zones that players may walk between. Clients and operators are told them; who crosses where is the module's rule.
-        /// A name that is no zone is warned of: it may be one to come.
+        /// Pairs of zones that players may walk between. They are reported to clients and operators; the module decides who crosses where.
+        /// A name that is not a zone only gives a warning, since the zone may be added later.
         neighbours: Vec<Vec<String>> = Vec::new(),
-        /// The zone in which players arrive who name none. Without it the first one in the alphabet.
+        /// The zone in which players arrive if they name none. By default the first one in alphabetical order.
         entry: Option<String> = None,
-        /// Whether the world is restored as a whole after a crash, so that nothing in it is doubled or lost. Doors, mail, writes and commits
-        /// then wait for the database to have their cause. A zone that was consistent stays so until it ends.
+        /// Whether the world is restored as a whole after a crash, so that nothing in it is doubled or lost. Transfers, mail, writes and
+        /// commits then wait until the database has the event that caused them. A zone that was consistent stays so until it ends.
         consistent: bool = false,
         /// The zones: each is a module, or a table of `module` and `params`. A name that ends in `*`, such as `dungeon-*`, stands for zones
         /// on demand.
@@ -110,7 +110,7 @@ section! {
 }
 
 impl World {
-    /// The zone in which players arrive who name none.
+    /// The zone in which players arrive if they name none.
     pub fn entry_zone(&self) -> Option<&str> {
         let first = || self.standing_zones().next().map(|(name, _)| name.as_str());
         self.entry.as_deref().or_else(first)
@@ -130,7 +130,7 @@ impl World {
         self.zones.keys().any(|name| name.ends_with('*'))
     }
 
-    /// The longest pattern that makes this a zone on demand, without its `*`.
+    /// Finds the longest on-demand pattern that matches this zone name. Returns the pattern without its `*`, and its settings.
     pub fn pattern_of(&self, zone: &str) -> Option<(&str, &Zone)> {
         let patterns = (self.zones.iter()).filter_map(|(name, rules)| Some((name.strip_suffix('*')?, rules)));
         let fitting = patterns.filter(|(prefix, _)| zone.len() > prefix.len() && zone.starts_with(prefix));
@@ -138,7 +138,7 @@ impl World {
         longest.filter(|_| is_zone_name(zone) && !self.has_standing(zone))
     }
 
-    /// The zones that share a pair with this one.
+    /// The zones that `neighbours` lists as adjacent to this one.
     pub fn neighbours_of(&self, zone: &str) -> Vec<String> {
         let beside = |pair: &Vec<String>| match &pair[..] {
             [one, other] if one == zone => Some(other.clone()),
@@ -169,13 +169,13 @@ pub struct Zone {
     pub module: String,
     /// The parameters that the match is created with, as JSON. Null if none are set.
     pub params: serde_json::Value,
-    /// Only for a pattern.
+    /// How many on-demand zones of this pattern may exist at once. Only a pattern (a name that ends in `*`) can set it.
     pub max: Option<u32>,
     pub empty_after: Option<Duration>,
 }
 
 impl Zone {
-    /// How many zones of a pattern may exist at once, unless it says otherwise.
+    /// How many on-demand zones of a pattern may exist at once, unless the pattern sets `max`.
     pub const DEFAULT_MAX: u32 = 100;
 }
 
@@ -250,7 +250,7 @@ impl Setting for Zone {
     }
 }
 
-/// Parameters are passed to the module, so any TOML value is converted to JSON. A variable or flag contains JSON or else plain text.
+/// Converts a zone's parameters from TOML to the JSON that is passed to the module. A variable or flag contains JSON or else plain text.
 fn json(raw: Raw) -> serde_json::Value {
     match raw.node {
         Node::Table(table) => table.into_iter().map(|(key, raw)| (key, json(raw))).collect(),

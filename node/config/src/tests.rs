@@ -29,7 +29,7 @@ fn problems(file: &str, environment: &[(&str, &str)]) -> Vec<String> {
         .collect()
 }
 
-/// The temporary file's name differs from run to run.
+/// Removes the path from a file source, because the temporary file's name differs from run to run.
 fn without_path(source: &Source) -> Source {
     match source {
         Source::File(_) => Source::File(None),
@@ -364,7 +364,7 @@ fn rules_over_several_keys_name_the_key_to_change() {
     }
 }
 
-/// One of the neighbours is not a zone, which is allowed.
+/// `node.page_dir` must be a readable folder that does not contain `node.data_dir`, and cannot be combined with `node.demo_page`.
 #[test]
 fn the_folder_of_the_page_is_there_and_has_nothing_private() {
     let project = tempfile::tempdir().unwrap();
@@ -687,7 +687,7 @@ fn the_page_of_keys_is_up_to_date() {
     );
 }
 
-/// The same configuration and secret file in each form give the same configuration.
+/// A configuration file and a secret file load the same in every form that editors save, such as with a byte-order mark.
 #[test]
 fn configurations_and_secrets_are_read_as_editors_save_them() {
     let directory = tempfile::tempdir().unwrap();

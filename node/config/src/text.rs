@@ -46,7 +46,7 @@ pub fn secret(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
 }
 
-/// For tests of what reads files: a text in the forms in which editors save it.
+/// Returns `text` in each of the encodings in which editors save files. It is for tests of code that reads files.
 #[doc(hidden)]
 pub fn as_saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     let utf16 = |mark: [u8; 2], bytes: fn(u16) -> [u8; 2]| {

@@ -10,8 +10,8 @@ use super::{Config, Timers};
 pub struct Timing {
     /// The lease under which a node owns matches that have no backup.
     pub node: LeaseTimes,
-    /// How long a node's lease holds for matches with a backup. The pair plays on without the database for this long, so a third
-    /// node waits as long before it takes a match of which it has heard neither, unless a majority has given both up.
+    /// How long a node's lease holds for matches with a backup. Owner and backup keep running without the database for this long. So a
+    /// third node that reaches neither waits as long before it takes the match over, unless a majority has declared both dead.
     pub pair_lease_ms: u64,
     /// The leader's lease.
     pub leader: LeaseTimes,
@@ -42,23 +42,25 @@ impl Timing {
         seen_within_ms: 6_000,
     };
 
-    /// When the matches without a lease of a missing node are marked as lost: if the node is not a member of the cluster, and has not
-    /// renewed its row for this long. A node that is alive and cannot reach the database is still a member.
+    /// How long a node that is not a cluster member must have gone without renewing its lease before those of its matches that have no
+    /// lease are marked as lost. A node that is alive but cannot reach the database is still a member.
     pub const fn abandoned_after_ms(&self) -> u64 {
         3 * self.node.lasts_ms
     }
 
-    /// When a node that others take for dead has stopped by the store's account, too: it has missed two renewals.
+    /// How long a node must go without renewing its lease before the database confirms that it has stopped. By then it has missed two
+    /// renewals.
     pub const fn stopped_after_ms(&self) -> u64 {
         self.node.lasts_ms * 3 / 5
     }
 
-    /// When a node's next renewal is overdue.
+    /// How long after a node's last lease renewal the next one counts as overdue.
     pub const fn overdue_after_ms(&self) -> u64 {
         self.node.renew_every_ms * 7 / 5
     }
 
-    /// How long the lease for matches with a backup holds without the database, unless a majority of the node's witnesses vouches for it.
+    /// How long the lease for matches with a backup holds without the database, unless a majority of the node's witnesses (peers that it
+    /// has named) vouches for it.
     pub const fn unsupported_ms(&self) -> u64 {
         2 * self.node.lasts_ms
     }

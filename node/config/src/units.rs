@@ -19,7 +19,7 @@ pub struct Rate {
 impl FromStr for Rate {
     type Err = String;
 
-    /// Parses `300/s burst 600`. Rates for a minute or an hour are accepted if they are whole numbers for a second.
+    /// Parses `300/s burst 600`. Rates per minute or per hour are accepted if they come to a whole number per second.
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || format!("`{text}` is not a rate such as `300/s burst 600`");
         let plain = text.to_lowercase();

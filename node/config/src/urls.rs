@@ -10,7 +10,7 @@ use url::form_urlencoded;
 use super::postgres_hosts::PostgresHosts;
 use super::units::Secret;
 
-/// How reserved characters are escaped in a password.
+/// The hint in error messages that explains how to escape reserved characters in a password.
 const ESCAPES: &str = "in a user name or password `@` is written %40, `/` %2F, `?` %3F, `#` %23, `%` %25 and `:` %3A";
 
 /// The URL with its scheme in lower case, without surrounding white space or quotation marks.
@@ -35,7 +35,7 @@ pub(super) fn host_and_port_of_https(text: &str) -> String {
     address.unwrap_or(text)
 }
 
-/// As [`normalize`], for a database. Other programs write the URL of a SQLite file without the slashes.
+/// Normalizes a database URL as [`normalize`] does. It also accepts `sqlite:path` without the slashes, as other programs write it.
 pub(super) fn normalize_store(url: &str) -> String {
     let url = normalize(url);
     match url.strip_prefix("sqlite:") {

@@ -2,7 +2,7 @@
 //! double underscore for each dot. A variable without one may belong to another program, so it is never an error, but
 //! if it is similar to a key there is a warning.
 
-/// Variables that commands read.
+/// The `ROOKERY_` variables that commands read. They are not configuration keys, and give no warning.
 const OF_COMMANDS: [&str; 4] = [
     "ROOKERY_OPS_URL",
     "ROOKERY_OPS_TOKEN",

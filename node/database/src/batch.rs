@@ -1,10 +1,11 @@
 //! Group commit: frequent writes wait in one bounded queue, and one task writes all that are waiting in one transaction.
 //!
 //! If a write is refused (a name is taken, a version has changed), only its caller gets an error: the statements skip such rows and report
-//! them. If a statement fails as a whole, the writes of the group are retried one by one. Writes are sorted by key, so that the groups
-//! of two nodes never deadlock, and no two writes of a group have the same key. A write whose caller has given up is dropped.
+//! them. If a statement fails as a whole, the writes of the group are retried one by one. Writes are sorted by key, so that the groups of
+//! two nodes never deadlock, and no two writes of a group have the same key. A write whose caller has given up is dropped.
 //!
-//! No player fills the queue: the fuller it is, the less one may have there. The players of a group pay for its statements in equal parts.
+//! No single player can fill the queue: the fuller it is, the fewer entries one player may have. The time of a group's statements is
+//! charged to its players in equal parts.
 
 use std::any::Any;
 use std::collections::{BTreeSet, VecDeque};
@@ -26,21 +27,23 @@ const QUEUE_LEN_MAX: usize = 4_096;
 /// The most writes in one transaction.
 const GROUP_LEN_MAX: usize = 256;
 
-/// If a group takes longer than this, the next one is half as large, because other processes wait for the SQLite file meanwhile.
+/// If a batch of writes takes longer than this, the next one is half as large, because other processes wait for the SQLite file meanwhile.
 const GROUP_BUSY_MAX: Duration = Duration::from_millis(20);
 
-/// But no smaller than this. A group may also be slow because it waited for the file or for a processor, or because the database is far
-/// away. Smaller groups would then wait more often for the same writes, and the queue would never empty.
+/// The lower limit when slow batches of writes are halved. A batch may also be slow because it waited for the file or for a processor, or
+/// because of latency to the database. Smaller batches would then wait more often for the same writes, and the queue would never empty.
 const GROUP_LEN_MIN: usize = 64;
 
-/// How often a group is retried after a conflict with another node's transaction.
+/// How often a batch of writes is retried after a conflict with another node's transaction.
 const COLLISIONS_MAX: u32 = 2;
 
-/// Applies writes `W` of one kind, and returns an answer `A` for each. `N` collects the news of the transaction.
+/// A function that applies writes `W` of one kind in a transaction, and returns a result `A` for each. `N` collects the changes to announce
+/// after the commit.
 pub type Apply<W, A, N> =
     for<'a> fn(&'a mut Transaction, &'a [W], &'a mut N) -> BoxFuture<'a, Result<Vec<A>, StoreError>>;
 
-/// The sending side of a queue whose writes have keys `K`, and whose transactions have news `N`.
+/// The sending side of the group-commit queue. `K` is the type of the writes' keys, and `N` collects the changes to announce after each
+/// commit.
 pub struct Queue<K, N> {
     writes: mpsc::Sender<Write<K, N>>,
 }
@@ -54,8 +57,8 @@ struct Write<K, N> {
 }
 
 impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
-    /// Starts the task, which gives the news of each committed group to `announce`. When `closing` is cancelled, it writes what is
-    /// queued and ends.
+    /// Starts the writer task, which passes the changes collected by each committed batch to `announce`. When `closing` is cancelled, it
+    /// writes what is queued and ends.
     pub fn start(
         database: Arc<Database>,
         observe: Option<Observe>,
@@ -74,8 +77,8 @@ impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
         Self { writes }
     }
 
-    /// Queues a write and waits for its answer. A group applies its kinds by rising `rank`, so each rank must have one `apply`. Within
-    /// a kind, writes without a key follow the others in their order of arrival.
+    /// Queues a write and waits for its result. `rank` identifies the kind of write, so each rank must always use the same `apply`. A batch
+    /// applies its kinds in ascending rank. Within a kind, writes without a key come after the others, in their order of arrival.
     pub async fn submit<W, A>(&self, rank: u8, key: Option<K>, write: W, apply: Apply<W, A, N>) -> Result<A, StoreError>
     where
         W: Send + Sync + 'static,
@@ -103,7 +106,7 @@ impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
 /// The writes of one transaction, by kind.
 type Group<N> = Vec<Box<dyn Pending<N>>>;
 
-/// The task that writes groups.
+/// The task that commits the queued writes in batches.
 struct Writer<N> {
     database: Arc<Database>,
     observe: Option<Observe>,
@@ -144,7 +147,7 @@ impl<N: Default + Send + 'static> Writer<N> {
         }
     }
 
-    /// Writes a group and answers its callers. They have paid by then.
+    /// Commits a batch of writes and sends each caller its result. The callers' players have been charged for the time by then.
     async fn commit(&self, mut group: Group<N>, queued: &[Queued]) {
         let len: usize = group.iter().map(|kind| kind.len()).sum();
         match self.attempt(&mut group, queued).await {
@@ -233,7 +236,7 @@ fn gather<K: Ord + Clone, N: 'static>(
     (group, queued)
 }
 
-/// [`Writes`] of any kind.
+/// A type-erased [`Writes`], so that one batch can hold writes of different kinds.
 trait Pending<N>: Any + Send {
     fn len(&self) -> usize;
     fn is_given_up(&self) -> bool;

@@ -14,7 +14,8 @@ pub struct DatabaseClock {
 }
 
 impl DatabaseClock {
-    /// Records a row with `now_ms` that was requested at `asked_ms` and has just arrived.
+    /// Records a reading of the database's clock from the column `now_ms` of a row that has just arrived. The row was requested at
+    /// `asked_ms`.
     pub fn read(&self, asked_ms: u64, row: &Row) -> Result<(), StoreError> {
         let reading = Reading {
             asked_ms,

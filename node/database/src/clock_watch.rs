@@ -11,31 +11,34 @@
 
 use std::collections::VecDeque;
 
-/// How far the clocks may diverge between two readings that are at most [`COMPARED_MS`] apart. A node renews its lease of 10 s every
-/// 2.5 s, so no live node loses it by a step below six seconds. The limit is lower for the sake of those near the end of their lease.
+/// How far the database's clock may diverge from this node's between two readings at most [`COMPARED_MS`] apart, before it counts as a
+/// step. A node renews its 10 s lease every 2.5 s, so no live node loses it through a step below six seconds. The limit is lower to protect
+/// holders near the end of their lease.
 const PART_MS: i64 = 500;
 
-/// A larger step may mean that the clock is wrong. Smaller ones are routine where a time service corrects a virtual machine, and must
-/// not keep old rows for ever. Each of them can delete a row this much early.
+/// The largest step of the database's clock that counts as routine. A larger one may mean that the clock is wrong. Smaller ones are common
+/// where a time service corrects a virtual machine, and must not block the deletion of old rows for ever. Each of them can cause a row to
+/// be deleted this much too early.
 pub const ROUTINE_STEP_MS: u64 = 60_000;
 
-/// How long the clock may be wrong after a larger step. Deleted rows do not come back, so operators get this long to correct it.
+/// How long age-based deletion is suspended after a large step of the database's clock. Deleted rows do not come back, so operators get
+/// this long to correct the clock.
 const DOUBTED_MS: u64 = 3_600_000;
 
-/// Older readings are not compared any more, except for the last one.
+/// How far back readings of the database's clock are kept for comparison. The latest reading is kept whatever its age.
 const COMPARED_MS: u64 = 10_000;
 
-/// Two clocks that nobody sets drift apart by less than a thousandth.
+/// The divisor for the allowed clock drift: two clocks that nobody sets drift apart by less than one part in this many.
 const DRIFT: i64 = 1_000;
 
-/// What rounding and drift may add to the time since a recent reading.
+/// The error margin, for rounding and drift, of the database's time as estimated from a recent reading.
 const UNSURE_MS: i64 = 10;
 
-/// The time between readings that are kept.
+/// The spacing of the clock readings that are kept for comparison.
 const KEEP_EVERY_MS: u64 = 500;
 
-/// After so long without a reading, the database may have been down for all nodes, and nobody could renew. A renewal
-/// fails after 3 s, and a lease of 10 s that was renewed up to 2.5 s earlier has 5 s left then.
+/// The longest gap between clock readings that still counts as uninterrupted. After a longer one the database may have been down for all
+/// nodes, so that nobody could renew. A renewal fails after 3 s, and a 10 s lease that was renewed up to 2.5 s earlier has 5 s left then.
 const GAP_MS: u64 = 5_000;
 
 /// A reading of the database's clock, and this node's time before and after it.
@@ -46,11 +49,11 @@ pub struct Reading {
     pub database_ms: i64,
 }
 
-/// What one node has seen of the database's clock.
+/// Detects steps of the database's clock by comparing its readings with this node's own clock.
 #[derive(Debug, Default)]
 pub struct ClockWatch {
     readings: VecDeque<Reading>,
-    /// Since when the readings agree, without a gap.
+    /// Since when the database's clock has been read without a step or a gap.
     steady_since_ms: Option<u64>,
     stepped_at_ms: Option<u64>,
     doubted_until_ms: u64,
@@ -80,13 +83,13 @@ impl ClockWatch {
         None
     }
 
-    /// Whether a lease of this length is over when the database's clock says so. The clock has been steady for as long
-    /// as the lease, so every live holder has had the time to renew it.
+    /// Whether the database's clock can be trusted to expire a lease of this length. It must have been steady for as long as the lease, so
+    /// that every live holder has had time to renew.
     pub fn is_steady_for(&self, now_ms: u64, lease_ms: u64) -> bool {
         self.steady_since_ms.is_some() && self.steady_for_ms(now_ms) >= lease_ms.min(COMPARED_MS)
     }
 
-    /// A request has failed: the database may have been down for all nodes, however briefly.
+    /// Restarts the clock's steady period because a request has failed. The database may have been down for all nodes, however briefly.
     pub fn interrupt(&mut self) {
         self.steady_since_ms = None;
     }
@@ -104,7 +107,7 @@ impl ClockWatch {
             .is_some_and(|stepped_at_ms| now_ms < stepped_at_ms.saturating_add(within_ms))
     }
 
-    /// Whether the clock may be so wrong that nothing must be deleted for its age.
+    /// Whether the database's clock has recently stepped so far that no rows may be deleted because of their age.
     pub fn may_be_wrong(&self, now_ms: u64) -> bool {
         now_ms < self.doubted_until_ms
     }
@@ -146,13 +149,13 @@ impl ClockWatch {
     }
 }
 
-/// Whether deletions go on after a step of this size.
+/// Whether a clock step of this size is small enough that age-based deletion continues.
 pub(crate) fn is_routine(step_ms: i64) -> bool {
     step_ms.unsigned_abs() <= ROUTINE_STEP_MS
 }
 
-/// By how much the database's clock moved against ours between two readings, if it certainly did: the time that an
-/// answer took may lie on either side of the reading.
+/// Returns by how much the database's clock stepped relative to ours between two readings. `None` unless the step is certain, given that
+/// each reading may have been taken at any time during its round trip.
 fn step(earlier: &Reading, later: &Reading) -> Option<i64> {
     let database_ms = later.database_ms - earlier.database_ms;
     let longest_ms = later.answered_ms as i64 - earlier.asked_ms as i64;
@@ -191,7 +194,7 @@ mod tests {
             self.database_ms += ms as i64;
         }
 
-        /// A reading whose answer takes this long.
+        /// Simulates a reading of the clock whose round trip takes `takes_ms`.
         fn read(&mut self, takes_ms: u64) -> Option<i64> {
             let asked_ms = self.now_ms;
             self.pass(takes_ms / 2);

@@ -31,7 +31,7 @@ use super::{Observe, migrate};
 /// How long a SQLite writer waits for another process.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reading connections to a SQLite file. Each is a thread. Four of them serve players.
+/// The number of read connections to a SQLite file. Each is a thread. Four of them serve players.
 const SQLITE_READERS: u32 = 6;
 
 /// Options for opening a store.
@@ -57,12 +57,12 @@ impl Default for StoreOptions {
 /// What opening a database does to its tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Schema {
-    /// An empty database gets its tables. Those of an older build are left to [`migrate::run`].
+    /// Creates the tables in an empty database. An older schema is left for [`migrate::run`] to upgrade.
     Create,
     Leave,
 }
 
-/// What a URL names.
+/// The database that a URL names: a SQLite file or PostgreSQL hosts.
 enum Place {
     Sqlite(PathBuf),
     Postgres { targets: Vec<Target>, needs_writes: bool },

@@ -21,12 +21,12 @@ use super::migrate::{self, BUILD, MIGRATIONS};
 use super::sql::{Database, Row, Sql, Transaction, args};
 use super::{StoreError, StoreOptions};
 
-/// A node whose row is silent for this long does not run. Nodes renew it every 2.5 s.
+/// A node that has not renewed its lease for this long counts as stopped. Nodes renew every 2.5 s.
 const SILENT_MS: i64 = 8_000;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// The copy takes as long as it takes, and each side waits while the other works.
+/// Turns off PostgreSQL's timeouts for the transaction. A copy can take any time, and each database waits while the other works.
 const NO_TIMEOUTS: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local statement_timeout = 0; set local idle_in_transaction_session_timeout = 0; set local tcp_user_timeout = 0",
@@ -43,10 +43,10 @@ const NODES: Sql = Sql::both(
     "select name, generation, renewed_at, (select now_ms from clock) - renewed_at as silent from nodes order by name",
 );
 
-/// What a copy is doing.
+/// The current step of a database copy, for progress reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress<'a> {
-    /// These nodes ran until a moment ago: the copy waits some seconds to see whether they still do.
+    /// The copy waits a few seconds to see whether these nodes, which ran until a moment ago, are still running.
     Waiting {
         nodes: &'a [String],
     },
@@ -62,7 +62,7 @@ pub enum Progress<'a> {
     },
 }
 
-/// A copy that is complete, compared and committed.
+/// The report of a database copy that is complete, verified and committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Copied {
     pub tables: Vec<CopiedTable>,
@@ -76,13 +76,14 @@ pub struct CopiedTable {
     pub rows: u64,
     /// The size of all values.
     pub bytes: u64,
-    /// Over all values, whatever the order of the rows; the same in both databases.
+    /// A checksum of all values, independent of the order of the rows. It is the same in both databases.
     pub checksum: u128,
-    /// Texts in which U+0000 was replaced by its symbol. Only early versions stored it, and PostgreSQL cannot.
+    /// The number of texts in which U+0000 was replaced by its visible symbol. Only early versions stored that character, and PostgreSQL
+    /// cannot.
     pub replaced: u64,
 }
 
-/// Why there is no copy. The source is unchanged, and so is the target, except after [`CopyError::Commit`].
+/// Why copying a database failed. The source is unchanged, and so is the target, except after [`CopyError::Commit`].
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
     #[error("cannot read the source")]
@@ -114,7 +115,7 @@ pub enum CopyError {
         "the copy of the table {table} differs from the source ({copied} rows of {rows}), so nothing was written to the target"
     )]
     Differs { table: String, rows: u64, copied: u64 },
-    /// The target has everything or nothing.
+    /// The final commit failed, and its outcome is unknown. The target has either everything or nothing.
     #[error("the target did not confirm the copy: copy again, and if it then is not empty, it has everything")]
     Commit(#[source] StoreError),
 }
@@ -199,7 +200,7 @@ fn refuse_tables(found: Result<Vec<Row>, StoreError>) -> Result<(), CopyError> {
     }
 }
 
-/// What shows whether a node runs.
+/// A node's last lease renewal, used to tell whether the node is still running.
 struct Renewal {
     name: String,
     /// The generation and the time of the last renewal.
@@ -232,8 +233,8 @@ fn refuse_changes(before: &[Renewal], now: &[Renewal]) -> Result<(), CopyError> 
     }
 }
 
-/// Returns the nodes' rows once none of them can belong to a node that runs. A node that stopped in order has cleared its renewal; the
-/// row of one that was killed looks alive for some seconds.
+/// Waits until no node can still be running on the source database, and returns the nodes' lease rows. A node that shut down cleanly has
+/// cleared its renewal; the row of one that was killed looks alive for a few seconds.
 async fn wait_for_silence(
     source: &Database,
     progress: &mut impl FnMut(Progress<'_>),
@@ -254,7 +255,8 @@ async fn wait_for_silence(
     Ok(first)
 }
 
-/// Runs the migrations that the source has. Nodes run the later ones, as they would have on the source.
+/// Creates the target's tables by running the same migrations that the source has. Nodes run the later ones, as they would have on the
+/// source.
 async fn create_tables(writing: &mut Transaction, version: usize) -> Result<Vec<Table>, StoreError> {
     migrate::migrate(writing, &MIGRATIONS[..version], BUILD).await?;
     writing.script(&NO_TIMEOUTS).await?;
@@ -262,7 +264,7 @@ async fn create_tables(writing: &mut Transaction, version: usize) -> Result<Vec<
     schema::tables(writing).await
 }
 
-/// Keeps writers out of the source. A transaction on SQLite has done so from its start.
+/// Locks the source's tables against writers. On SQLite the transaction has held that lock from its start.
 async fn lock(reading: &mut Transaction, tables: &[Table]) -> Result<(), StoreError> {
     reading.script(&NO_TIMEOUTS).await?;
     for table in tables {
@@ -303,7 +305,7 @@ async fn copy_table(
     })
 }
 
-/// Reads a table of the target back.
+/// Reads a table back from the target, and checks its row count and checksum against what was copied.
 async fn compare(
     table: &Table,
     copied: &CopiedTable,

@@ -1,19 +1,21 @@
-//! How far away the database is: the shortest of the recent answers. A busy server or node delays many answers, but hardly all.
+//! Estimates the round trip to the database as the shortest of the recent response times. A busy server or node delays many responses, but
+//! hardly all of them.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
-/// A window ends when it has lasted this long and has so many answers. An outage, with its few late ones, then ends none.
+/// The minimum length of a measuring window. A window also needs `WINDOW_ANSWERS` responses to end, so an outage with its few late
+/// responses ends none.
 const WINDOW_MS: u64 = 2_000;
 const WINDOW_ANSWERS: u32 = 8;
 
-/// Timeouts grow with the distance, so it has a bound.
+/// The upper bound on the estimated round trip to the database. It is needed because timeouts grow with the estimate.
 const DISTANCE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct Distance {
-    /// Of the current window, and of the one before.
+    /// The shortest response time in the current window, and in the previous one.
     shortest: [Option<Duration>; 2],
     since_ms: u64,
     answers: u32,

@@ -11,7 +11,7 @@ use sqlx::error::DatabaseError;
 
 use self::class::Class;
 
-/// Outages that this side finds, for [`StoreError::away`].
+/// The reason passed to [`StoreError::away`] when this node finds that the database does not confirm commits.
 pub(crate) const NO_COMMITS: &str = "confirms no commits";
 pub(crate) const NO_WRITABLE_HOST: &str = "has no host that takes writes";
 
@@ -105,7 +105,7 @@ impl StoreError {
         }
     }
 
-    /// An outage that this side has found. `why` completes "the store …".
+    /// Builds the error for an outage that this node has detected itself. `why` completes the sentence "the store …".
     #[doc(hidden)]
     pub fn away(why: &str) -> Self {
         sqlx::Error::Io(std::io::Error::other(format!("it {why}"))).into()
@@ -130,15 +130,15 @@ impl StoreError {
         )
     }
 
-    /// Whether the database answers, but has refused this request, failed in it or given up waiting for its locks. Other requests may
-    /// succeed meanwhile.
+    /// Whether the error concerns only this request: the database is answering, but refused the request, failed in it or timed out waiting
+    /// for its locks. Other requests may succeed meanwhile.
     pub fn is_about_request(&self) -> bool {
         matches!(self, Self::Damaged { .. } | Self::Statement { .. })
             || self.class().is_some_and(|it| it != Class::Outage)
     }
 
     /// Whether the database has answered with an error that is neither a known outage nor a conflict. A server that lacks an optional
-    /// function may do so with any code. It does not say that nothing was written.
+    /// function may do so with any code. This does not imply that nothing was written.
     #[doc(hidden)]
     pub fn is_objection(&self) -> bool {
         matches!(self.class(), Some(Class::Refusal | Class::Unexplained))
@@ -175,7 +175,7 @@ impl StoreError {
     }
 
     /// Whether the same request will always fail in the same way, because its own content or a row that it reads is at
-    /// fault. All other errors may pass, even those that are not outages: an operator can fix a locked table or a
+    /// fault. All other errors may be temporary, even those that are not outages: an operator can fix a locked table or a
     /// missing permission, so they are no reason to give up a match.
     pub fn is_lasting(&self) -> bool {
         match self {

@@ -1,9 +1,11 @@
-//! Holds a node's statements back while its database may be another one than before, and counts the commits that were acknowledged.
+//! Blocks a node's statements while it may be connected to a different database than before, as after a failover, and counts acknowledged
+//! commits.
 //!
-//! Each connection slot has a counter in the table `write_marks`, which every writing transaction raises with its `commit`. A row below
-//! the count here proves that the database has lost writes. The gate only notices and waits: whoever has called [`Gate::enroll`] decides.
+//! Each connection slot has a counter in the table `write_marks`, which every writing transaction increments with its `commit`. A stored
+//! counter below the count kept here proves that the database has lost writes. The gate only detects and blocks: the caller of
+//! [`Gate::enroll`] decides what to do.
 //!
-//! Invariant: once a connection has reached another server, only the work of [`inspecting`] runs until the gate is opened again.
+//! Invariant: once a connection has reached another server, only work within [`inspecting`] runs until the gate is opened again.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -15,10 +17,10 @@ use tokio::sync::{Notify, watch};
 
 use crate::StoreError;
 
-/// The error code of the function `raise_mark` for a counter that is behind.
+/// The error code that the SQL function `raise_mark` returns when the stored commit counter is behind the node's, which means lost writes.
 pub(crate) const MARK_BEHIND: &str = "RK001";
 
-/// An expression that tells one database of one running server from all others. Any role may evaluate it.
+/// An SQL expression that uniquely identifies one database in one run of a PostgreSQL server. Any role may evaluate it.
 macro_rules! instance {
     () => {
         "(select (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint + oid::bigint
@@ -31,7 +33,7 @@ tokio::task_local! {
     static INSPECTING: ();
 }
 
-/// Runs work that passes the gate in any state, and raises no counter.
+/// Runs `work` so that its statements bypass the failover gate, whatever its state, and increment no commit counter.
 pub fn inspecting<F: Future>(work: F) -> impl Future<Output = F::Output> {
     INSPECTING.scope((), work)
 }
@@ -40,23 +42,23 @@ pub fn is_inspecting() -> bool {
     INSPECTING.try_with(|()| ()).is_ok()
 }
 
-/// What becomes of statements.
+/// The state of the failover gate: whether statements run, wait or fail.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Passage {
     #[default]
     Open,
-    /// They wait.
+    /// Statements wait until the database has been inspected.
     Held,
-    /// They fail at once. The text completes "the store …".
+    /// Statements fail at once. The text completes the sentence "the store …".
     Refused(&'static str),
 }
 
-/// Whether a lone statement raises a counter.
+/// Whether a statement outside a transaction increments the commit counter that detects lost writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Counting {
-    /// Its loss does no harm, or shows otherwise.
+    /// The statement is not counted, because losing its write is harmless or is detected in another way.
     Uncounted,
-    /// It must return the rows that it writes.
+    /// The statement is counted. It must return the rows that it writes.
     Counted,
 }
 
@@ -64,10 +66,10 @@ pub enum Counting {
 struct State {
     passage: Passage,
     doubts: u64,
-    /// When the last doubt arose, by [`boot_ms`].
+    /// When a change of server or a loss of writes was last suspected, by [`boot_ms`].
     doubted_ms: Option<u64>,
     instance: i64,
-    /// Connections of an earlier round are closed.
+    /// The current generation of connections. Connections of an earlier generation are closed.
     round: u64,
     shunned: BTreeSet<i64>,
 }
@@ -75,15 +77,15 @@ struct State {
 /// The commits that the database has acknowledged to this process.
 #[derive(Debug, Clone, Default)]
 pub struct Acknowledged {
-    /// By slot.
+    /// The number of acknowledged commits of each connection slot.
     pub counts: Vec<u64>,
-    /// When the last one was, by [`boot_ms`].
+    /// When the last commit was acknowledged, by [`boot_ms`].
     pub last_ms: u64,
 }
 
 #[derive(Debug, Default)]
 pub struct Gate {
-    /// The first arguments of `raise_mark`.
+    /// The node's name and generation as SQL text. They are the first arguments of the SQL function `raise_mark`.
     writer: OnceLock<String>,
     acknowledged: Mutex<Acknowledged>,
     state: watch::Sender<State>,
@@ -92,7 +94,7 @@ pub struct Gate {
 
 #[boxed]
 impl Gate {
-    /// Counts commits under this life of a node from now on. Until then the gate never closes.
+    /// Starts counting commits under this node's name and generation. Until this is called, the gate never closes.
     pub fn enroll(&self, node: &str, generation: u64) {
         let node = node.replace('\'', "''");
         self.writer.get_or_init(|| format!("'{node}', {generation}"));
@@ -110,17 +112,17 @@ impl Gate {
         self.state.borrow().passage
     }
 
-    /// Names the database and the run of the server that was reached last.
+    /// The id of the database and server run that a connection reached last.
     pub fn instance(&self) -> i64 {
         self.state.borrow().instance
     }
 
-    /// Holds statements back, and asks for an inspection.
+    /// Reports a suspected change of server or loss of writes: blocks statements, and requests an inspection of the database.
     pub fn doubt(&self) {
         self.state.send_modify(|state| self.doubt_in(state));
     }
 
-    /// How many doubts there were. An inspection settles only those from before its beginning.
+    /// How often a change of server or a loss of writes has been suspected. An inspection clears only the suspicions from before it began.
     pub fn doubts(&self) -> u64 {
         self.state.borrow().doubts
     }
@@ -131,7 +133,7 @@ impl Gate {
         doubted_ms.map(|doubted_ms| boot_ms().saturating_sub(doubted_ms))
     }
 
-    /// Lets statements pass, unless there were more than so many doubts.
+    /// Lets statements run again, unless a new suspicion has arisen since `doubts` was read from `Gate::doubts`.
     pub fn open(&self, doubts: u64) {
         self.state.send_if_modified(|state| {
             state.doubts == doubts && std::mem::replace(&mut state.passage, Passage::Open) != Passage::Open
@@ -142,7 +144,7 @@ impl Gate {
         self.state.send_modify(|state| state.passage = Passage::Refused(why));
     }
 
-    /// Closes all connections, and has new ones prefer any other server to this instance.
+    /// Closes all connections, and makes new ones avoid this server instance if any other is available.
     pub fn shun(&self, instance: i64) {
         self.state.send_modify(|state| {
             state.shunned.insert(instance);
@@ -150,7 +152,7 @@ impl Gate {
         });
     }
 
-    /// Closes all connections, and has new ones prefer this instance to the one that they had.
+    /// Closes all connections, and makes new ones prefer this server instance to the current one.
     pub(crate) fn prefer(&self, instance: i64) {
         self.state.send_modify(|state| {
             state.shunned.insert(state.instance);
@@ -160,12 +162,12 @@ impl Gate {
         });
     }
 
-    /// Closes all connections, so that the hosts are asked again.
+    /// Closes all connections, so that a host is chosen afresh.
     pub fn reconnect(&self) {
         self.state.send_modify(|state| state.round += 1);
     }
 
-    /// Asks for an inspection, while statements go on.
+    /// Requests an inspection of the database without blocking statements.
     pub fn ring(&self) {
         self.bell.notify_one();
     }
@@ -174,7 +176,7 @@ impl Gate {
         self.bell.notified().await;
     }
 
-    /// Waits while statements are held.
+    /// Waits while the gate blocks statements. Fails if the gate refuses them.
     pub(crate) async fn pass(&self) -> Result<(), StoreError> {
         if self.admits() {
             return Ok(());
@@ -200,7 +202,8 @@ impl Gate {
         state.shunned.contains(&instance) && (state.instance, state.passage) != (instance, Passage::Open)
     }
 
-    /// A connection has reached this instance. Returns its round.
+    /// Records that a connection has reached this server instance, and returns the connection's generation. A change of instance blocks
+    /// statements until it is inspected.
     pub(crate) fn reach(&self, instance: i64) -> u64 {
         let mut round = 0;
         self.state.send_if_modified(|state| {
@@ -215,14 +218,16 @@ impl Gate {
         round
     }
 
-    /// The statements that commit a transaction of this slot, if it is counted. They return the new count if it has written.
+    /// Returns the SQL that increments this connection slot's commit counter and commits. That SQL returns the new count if the transaction
+    /// wrote. `None` if commits are not being counted.
     pub(crate) fn counted_commit(&self, slot: usize) -> Option<String> {
         let (writer, count) = self.counter(slot)?;
         Some(format!("select raise_mark({writer}, {slot}, {count}); commit"))
     }
 
-    /// Makes a statement that returns the rows which it writes raise the counter of this slot, if it is counted. Each row then has the new
-    /// count as `raised`. Also returns its next argument, after the `given` ones.
+    /// Wraps a statement so that it also increments this connection slot's commit counter. The statement must return the rows that it
+    /// writes, and each row then has the new count as `raised`. Also returns the extra argument to bind after the `given` ones. `None` if
+    /// commits are not being counted.
     pub(crate) fn counted_statement(&self, slot: usize, sql: &str, given: usize) -> Option<(String, u64)> {
         let ((writer, count), next) = (self.counter(slot)?, given + 1);
         let raised = format!("(select raise_mark({writer}, {slot}, ${next})) as raised");

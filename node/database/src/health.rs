@@ -1,6 +1,6 @@
-//! Whether the database is up: it answers pings, and it takes writes.
+//! Monitors whether the database is up, which means that it answers pings and accepts writes.
 //!
-//! A read-only replica answers pings, and so does a server with a full disk. The node's own renewals show whether it takes writes.
+//! A read-only replica answers pings, and so does a server with a full disk. The node's own lease renewals show whether it accepts writes.
 
 mod cause;
 
@@ -20,25 +20,26 @@ use super::sql::{Database, Sql, args, urgently};
 use super::timing::CONNECTING_TRIPS;
 use super::{Observe, StoreError, timed};
 
-/// The database is pinged after this long without an answer: the age of the last one while the store counts as up.
+/// The database is pinged after this long without any answer from it. So this is the greatest age of the last answer while the database
+/// counts as up.
 const PING_EVERY: Duration = Duration::from_secs(1);
 
 /// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.
 const PING_DEADLINE: Duration = Duration::from_secs(2);
 
-/// How long a statement counts that found the disk full or lacked a right. A renewal proves nothing then: it may fit where an insert does
-/// not, and it uses one table.
+/// How long a disk-full or permission error keeps counting against the database's health. A successful lease renewal does not clear it,
+/// since a renewal may fit where an insert does not, and uses only one table.
 const REFUSAL_COUNTS_MS: u64 = 30_000;
 
-/// When a node's last renewals began, by [`boot_ms`].
+/// When this node's last successful and last failed lease renewals began, by [`boot_ms`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Renewals {
     pub confirmed_ms: Option<u64>,
-    /// None unless the very last one has failed.
+    /// When the latest lease renewal began, if it failed. `None` if it succeeded.
     pub failed_ms: Option<u64>,
 }
 
-/// What recent requests have shown.
+/// The database's health, as recent pings, lease renewals and statements have shown it.
 #[derive(Debug, Default)]
 pub struct Health {
     state: Mutex<State>,
@@ -50,7 +51,7 @@ struct State {
     ping: Option<Diagnosis>,
     renewal: Option<Diagnosis>,
     renewals: Renewals,
-    /// Each with the time until which it counts.
+    /// The last disk-full error, and the time until which it counts.
     full: Option<(Diagnosis, u64)>,
     denied: Option<(Diagnosis, u64)>,
 }
@@ -71,7 +72,7 @@ impl Health {
         }
     }
 
-    /// Another statement has just read the database's clock, which saves the next ping.
+    /// Records that another statement has just read the database's clock, so that the next ping can be skipped.
     pub fn note_answer(&self) {
         self.answered.notify_waiters();
     }
@@ -110,7 +111,7 @@ impl Health {
         }
     }
 
-    /// The cause of the [fault](Self::fault), or without one a right that a statement has lacked.
+    /// The cause of the current [fault](Self::fault). If there is no fault, a recent permission error of a statement, if any.
     pub fn diagnosis(&self) -> Option<Diagnosis> {
         let state = self.state.lock();
         let (ping, renewal) = (state.ping.as_ref(), state.renewal.as_ref());
@@ -133,7 +134,7 @@ pub async fn ping(database: &Database, clock: &DatabaseClock, observe: Option<&O
     Ok(())
 }
 
-/// Keeps `up` current and logs when it changes.
+/// Keeps pinging the database, publishes whether it is up in `up`, and logs each change.
 #[boxed]
 pub async fn watch_database(
     database: Arc<Database>,

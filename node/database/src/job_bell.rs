@@ -4,11 +4,11 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::Notify;
 
-/// An endpoint that hears of ended matches.
+/// A webhook endpoint that is notified when matches end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndListener {
     pub endpoint: String,
-    /// It hears only of matches of these modules, or of all if there is none.
+    /// The modules whose matches are reported to the endpoint. Empty means all.
     pub modules: Vec<String>,
 }
 
@@ -19,7 +19,8 @@ pub struct JobHub {
     pub end_listeners: OnceLock<Vec<EndListener>>,
 }
 
-/// Part of a transaction. If it is set, it wakes the runner when the transaction is over, which may have committed even without an answer.
+/// A guard in a transaction that, if set, wakes the job runner when the transaction ends. It does so whatever the outcome, since a commit
+/// may have succeeded even without an answer.
 pub struct JobBell {
     pub hub: Arc<JobHub>,
     pub is_set: bool,

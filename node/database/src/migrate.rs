@@ -1,4 +1,4 @@
-//! Migrations: embedded in the binary, with the same numbers for both databases, and only ever adding.
+//! Schema migrations. They are embedded in the binary, have the same numbers for both databases, and only ever add to the schema.
 //!
 //! The table `meta` holds the version of the schema and the oldest build that can use it. An older schema is migrated.
 //! A newer one is used as it is, because migrations only add. A database that needs a newer build is refused.
@@ -36,7 +36,7 @@ pub const BUILD: u64 = 13;
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
     pub sql: Sql,
-    /// The oldest build that can use the database afterwards, and from the start of a run that will apply this migration.
+    /// The oldest build that can use the database after this migration. It applies from the start of any run that includes the migration.
     pub min_build: u64,
 }
 
@@ -207,8 +207,8 @@ pub const MIGRATIONS: &[Migration] = &[
     },
 ];
 
-/// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually
-/// take. On SQLite the writer already has the lock.
+/// Takes the migration lock. On PostgreSQL, nodes that start at the same time wait here for each other, for longer than the usual statement
+/// timeout. On SQLite the writer already has the lock.
 pub const LOCK: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local statement_timeout = '30s'; set local lock_timeout = '30s'; \
@@ -233,7 +233,7 @@ const WRITE_META: Sql = Sql::both(
      on conflict (one) do update set schema_version = excluded.schema_version, min_build = excluded.min_build",
 );
 
-/// A table of the database, or of PostgreSQL's current schema.
+/// The query for whether a table exists in the database, or in PostgreSQL's current schema.
 const HAS_TABLE: Sql = Sql {
     sqlite: "select 1 from sqlite_schema where type = 'table' and name = $1",
     postgres: "select 1 from pg_tables where schemaname = current_schema() and tablename = $1",
@@ -241,7 +241,7 @@ const HAS_TABLE: Sql = Sql {
 
 const VERSION: Sql = Sql::both("select schema_version, min_build from meta");
 
-/// The row of `meta`.
+/// The single row of the table `meta`: the schema's version and the oldest build that can use it.
 #[derive(Default)]
 struct Meta {
     version: usize,
@@ -334,7 +334,7 @@ async fn version(database: &Database) -> Result<usize, StoreError> {
     Ok(rows.first().map_or(Ok(0), |row| row.unsigned("schema_version"))? as usize)
 }
 
-/// As [`version`], and refuses a database that needs a newer build.
+/// Returns the number of migrations that the database has, like [`version`]. Fails if the database needs a newer build.
 pub(crate) async fn version_seen_by(visit: &mut crate::connect::Visit) -> Result<usize, StoreError> {
     const HAS_META: Sql = Sql {
         sqlite: "select 1 from sqlite_schema where type = 'table' and name = 'meta'",

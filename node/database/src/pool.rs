@@ -1,9 +1,11 @@
-//! A node's connections to PostgreSQL, in numbered slots. The one that was used last is used next, because its statements are prepared.
+//! A node's pool of connections to PostgreSQL, in numbered slots. The most recently used connection is reused first, because its statements
+//! are prepared.
 //!
-//! sqlx's pool does not serve here. It pings after each use, knows one host, and frees the place of a connection whose server process
+//! sqlx's pool is not suitable here. It pings after each use, knows only one host, and frees the slot of a connection whose server process
 //! still waits for a standby.
 //!
-//! Invariant: a slot stays taken while its `commit` may wait on the server, and one slot never commits, so that it can ask about them.
+//! Invariant: a slot stays taken while its `commit` may be waiting on the server. One slot is always kept free of commits, so that the pool
+//! can query the state of the others.
 
 mod checkout;
 mod connecting;
@@ -66,12 +68,12 @@ pub(crate) struct Pool {
     pub(crate) sessions: Sessions,
     pub(crate) gate: Gate,
     size: usize,
-    /// In the order of their last use.
+    /// The free slots, each with its number and its open connection if it has one, in the order of their last use.
     free: Mutex<Vec<(usize, Option<Open>)>>,
     free_count: Semaphore,
-    /// A slot with a connection has become free.
+    /// Notified when a slot with an open connection becomes free.
     warm_freed: Notify,
-    /// The right of one attempt to connect to go on for longer than callers wait.
+    /// A permit that lets one connection attempt at a time continue for longer than callers wait.
     slow_attempt: Semaphore,
     commits: Arc<Semaphore>,
     hanging: Hanging,
@@ -80,15 +82,15 @@ pub(crate) struct Pool {
 
 struct Open {
     connection: PgConnection,
-    /// See [`Gate::round`].
+    /// The generation in which the connection was opened. It is closed once [`Gate::round`] has moved on.
     round: u64,
-    /// The server process that has this connection, or behind a pooler its transaction.
+    /// The id of the server process that serves this connection, or behind a pooler its current transaction.
     process: i32,
     opened: Instant,
     used: Instant,
 }
 
-/// A slot that is taken. Dropping it frees it, with the connection that it has then.
+/// A checked-out slot of the pool. Dropping it returns it to the pool, with whatever connection it has then.
 struct Slot {
     pool: Arc<Pool>,
     number: usize,
@@ -142,7 +144,7 @@ impl Pool {
         Some(self.pop())
     }
 
-    /// The caller has taken one from `free_count`.
+    /// Takes a free slot, preferring the most recently used open connection. The caller must already have taken a permit from `free_count`.
     fn pop(self: &Arc<Self>) -> Slot {
         let (round, now, mut free) = (self.gate.round(), Instant::now(), self.free.lock());
         for (_, open) in free.iter_mut() {

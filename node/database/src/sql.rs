@@ -23,8 +23,8 @@ use super::turns::{SqliteTurns, Turns};
 
 /// An open database.
 pub enum Database {
-    /// All writes use one connection, so that this process's writers wait in our fair queue and not in SQLite's busy
-    /// handler, which sleeps. Readers never wait for it.
+    /// A SQLite file. All writes use one connection, so that this process's writers wait in our fair queue and not in SQLite's busy
+    /// handler, which sleeps. Readers never wait for that connection.
     Sqlite {
         write: Arc<Mutex<SqliteConnection>>,
         read: SqlitePool,
@@ -37,18 +37,19 @@ pub enum Database {
 /// A PostgreSQL server, or a pooler in front of one.
 pub struct Server {
     pub(crate) pool: Arc<Pool>,
-    /// Limits how many connections may transfer a whole component at a time.
+    /// Limits how many connections may transfer a whole WebAssembly component at a time.
     pub large: Semaphore,
     pub turns: Turns,
     pub jobs: Arc<JobHub>,
 }
 
-/// Runs requests on which the node's lease depends. A flood of others must not make them wait for a connection.
+/// Runs database requests on which the node's lease depends, with top priority. A flood of other requests must not make them wait for a
+/// connection.
 pub async fn urgently<T>(work: impl Future<Output = T>) -> T {
     in_lane(Lane::Lease, work).await
 }
 
-/// For statements that transfer a whole component: the server counts the time to send an answer as part of the
+/// Longer timeouts for statements that transfer a whole WebAssembly component. The server counts the time to send a result as part of the
 /// statement, and the time to receive a statement as idle.
 const LONG_TIMEOUTS: Sql = Sql {
     sqlite: "select 1",
@@ -86,7 +87,7 @@ pub enum Arg {
 }
 
 impl Arg {
-    /// A JSON array, for a statement that handles many rows.
+    /// Encodes `items` as one JSON array argument, for a statement that handles many rows.
     pub fn list(items: impl IntoIterator<Item: Serialize>) -> Self {
         let mut text = serde_json::Serializer::new(Vec::new());
         text.collect_seq(items).expect("plain values");
@@ -160,12 +161,12 @@ impl Row {
         }
     }
 
-    /// An unsigned number.
+    /// Reads an integer column as an unsigned number.
     pub fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
         Ok(self.get::<i64>(column)? as u64)
     }
 
-    /// An unsigned number that may be null.
+    /// Reads a nullable integer column as an unsigned number.
     pub fn unsigned_opt(&self, column: &str) -> Result<Option<u64>, StoreError> {
         Ok(self.get::<Option<i64>>(column)?.map(|number| number as u64))
     }
@@ -347,7 +348,7 @@ impl Database {
         }
     }
 
-    /// None for SQLite, which has no failover.
+    /// The gate that blocks statements during a failover. `None` for SQLite, which has no failover.
     pub fn gate(&self) -> Option<&Gate> {
         match self {
             Self::Sqlite { .. } => None,
@@ -411,7 +412,7 @@ impl Database {
         }
     }
 
-    /// Runs one writing statement, if possible without `begin` and `commit`. Then it holds no lock while an answer travels.
+    /// Runs one writing statement, if possible without `begin` and `commit`. It then holds no lock during a network round trip.
     pub async fn write_alone(&self, sql: &Sql, args: Vec<Arg>, counting: Counting) -> Result<Vec<Row>, StoreError> {
         match self {
             Self::Postgres(Server { pool, turns, .. }) if pool.sessions == Sessions::Dedicated => {
@@ -441,7 +442,8 @@ impl Database {
         }
     }
 
-    /// Closes the pool. SQLite's writer stays open while the database is held, unless that would keep its folder from being removed.
+    /// Closes the pool. SQLite's write connection stays open until the `Database` is dropped, except on platforms where an open file keeps
+    /// its folder from being removed.
     pub async fn close(&self) {
         match self {
             Self::Sqlite { read, write, .. } => {

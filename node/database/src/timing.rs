@@ -1,6 +1,6 @@
-//! The timeout of an operation, and the report of its duration.
+//! Applies timeouts to database operations, and reports their duration.
 //!
-//! A timeout counts from the last answer of PostgreSQL, so an operation that moves on is never given up, however many statements it has.
+//! A timeout counts from PostgreSQL's last answer, so an operation that makes progress never times out, however many statements it has.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,23 +14,24 @@ use tracing::Instrument;
 use super::StoreError;
 use super::sql::Database;
 
-/// How long a PostgreSQL nearby may take to answer: its own `statement_timeout` of 2 s, and a margin.
+/// The timeout for an answer from a PostgreSQL with low latency: its own `statement_timeout` of 2 s, plus a margin.
 const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
 
-/// The round trips of the longest step, a new connection with TLS and a password.
+/// The number of round trips in the longest step of an operation, which is opening a connection with TLS and a password.
 pub(crate) const CONNECTING_TRIPS: u32 = 8;
 
-/// The round trips of two groups of writes on new connections: a queued write waits for the one under way, and then for its own.
+/// The number of round trips allowed for a queued write: enough for two batches on new connections. The write waits for the batch in
+/// progress, and then for its own.
 const QUEUED_TRIPS: u32 = 120;
 
 tokio::task_local! {
     static LAST_ANSWER: Arc<Mutex<Instant>>;
 }
 
-/// On SQLite a writer may wait for another process for the whole busy timeout of 5 s.
+/// The timeout of an operation on SQLite. It exceeds the busy timeout of 5 s, for all of which a writer may wait for another process.
 const SQLITE_DEADLINE: Duration = Duration::from_secs(6);
 
-/// Is called with the name and duration of each operation. The names are a closed set: the store's `OPERATIONS`.
+/// A callback that receives the name and duration of each database operation. The names are a closed set: the store's `OPERATIONS`.
 pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 
 /// The timeout of an ordinary operation.
@@ -50,12 +51,12 @@ pub(crate) fn patience(distance: Duration) -> Duration {
     POSTGRES_DEADLINE + distance * CONNECTING_TRIPS
 }
 
-/// The database has answered this task.
+/// Records that the database has answered this task, which restarts the timeout of its operation.
 pub(crate) fn progress() {
     let _ = LAST_ANSWER.try_with(|last| *last.lock() = Instant::now());
 }
 
-/// Runs work until it has made no [`progress`] for this long.
+/// Runs `work`, and gives up with `None` once it has made no [`progress`] for the time `patience`.
 pub(crate) async fn while_progressing<F: Future>(patience: Duration, work: F) -> Option<F::Output> {
     let mut since = Instant::now();
     let last = LAST_ANSWER.try_get().unwrap_or_else(|_| Arc::new(Mutex::new(since)));

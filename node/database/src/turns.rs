@@ -1,13 +1,13 @@
-//! Who gets the next connection. Every statement waits here, under the share of the request that it is made for.
+//! Decides who gets the next database connection. Every statement waits here, under the quota of the player whose request it serves.
 
 use rookery_base::share::{self, Place, Places, Sizes};
 
 use super::StoreError;
 
-/// The turns at some connections.
+/// A fair queue for a set of database connections.
 pub struct Turns(Places);
 
-/// The turns at a SQLite file.
+/// The fair queues for a SQLite file's read connections and its write connection.
 pub struct SqliteTurns {
     pub(crate) write: Turns,
     pub(crate) read: Turns,
@@ -18,7 +18,7 @@ impl Turns {
         Self(Places::new(Sizes::of_connections(connections as usize)))
     }
 
-    /// Waits until the current payer may use a connection.
+    /// Waits in the fair queue until the current request may use a connection.
     pub(crate) async fn take(&self) -> Result<Place, StoreError> {
         let place = self.0.take().await;
         share::proceed().map_err(|_| StoreError::Busy)?;

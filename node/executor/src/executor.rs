@@ -4,10 +4,10 @@
 //! Each match lives on one thread, chosen by its id. A thread takes all commands of its inbox at once, applies them to the rooms, and then
 //! sends one frame for each stream that has something to send: the busier the node, the larger the batch.
 //!
-//! A call that has taken 10 ms gives way: another thread goes on with its neighbours (`worker/giving_way.rs`). If that happens often, its
-//! match continues for a while on a slow thread, which has a low priority (`worker/away.rs`, `throttle.rs`). So it plays on at once, and
-//! neither its neighbours nor sockets wait for it. A slow thread exists only while it has matches: a killed process ends with its last
-//! thread, and on a busy host one of a low priority takes long for that.
+//! A call that has taken 10 ms yields: another thread takes over the other matches of its thread (`worker/giving_way.rs`). If that happens
+//! often, its match continues for a while on a slow thread, which has a low priority (`worker/away.rs`, `throttle.rs`). So it resumes at
+//! once, and neither other matches nor sockets wait for it. A slow thread exists only while it has matches: a killed process exits only
+//! with its last thread, and on a busy host a low-priority thread takes long to exit.
 
 mod callbacks;
 mod command;
@@ -66,17 +66,19 @@ use super::trial::Portable;
 pub struct Executor {
     threads: Arc<Threads>,
     running: Arc<Mutex<Vec<JoinHandle<()>>>>,
-    /// The zero of the threads' clocks.
+    /// The instant from which the executor threads' clocks count.
     clock_start: Instant,
 }
 
 impl Executor {
-    /// A handle to this many threads and the slow ones, which [`Executor::start`] starts. Commands that are sent before wait for them.
+    /// Creates an executor with this many match threads, plus the slow threads for heavy matches. [`Executor::start`] starts them; commands
+    /// that are sent earlier are queued.
     pub fn new(threads: usize) -> Self {
         Self::with_mods(threads, 0)
     }
 
-    /// The same with further threads for the matches of mods. Each needs a lane, too.
+    /// Creates an executor with `threads` match threads, plus `of_mods` threads for the matches of mods. Each of those also needs a lane (a
+    /// queue to this node's gateway).
     pub fn with_mods(threads: usize, of_mods: usize) -> Self {
         Self {
             threads: Arc::new(Threads::new(threads, of_mods)),
@@ -121,29 +123,29 @@ impl Executor {
         self.threads.home_of(match_id)
     }
 
-    /// Queues a command for a match's room; false if too many wait.
+    /// Queues a command for a match's room. Returns false if the thread's inbox is full.
     fn send(&self, match_id: MatchId, command: RoomCommand) -> bool {
         self.shard(match_id).push(Command::Room(match_id, command))
     }
 
-    /// Queues a command for a match's room that must not be lost.
+    /// Queues a command for a match's room even if the inbox is full, for commands that must not be lost.
     fn send_always(&self, match_id: MatchId, command: RoomCommand) {
         self.shard(match_id).push_always(Command::Room(match_id, command));
     }
 
-    /// Queues a command about a match that must not be lost.
+    /// Queues a control command about a match even if the inbox is full, so that it cannot be lost.
     fn control(&self, match_id: MatchId, command: ControlCommand) {
         self.shard(match_id).push_always(Command::Control(match_id, command));
     }
 
-    /// Asks a match's thread. None if too many commands wait, or the thread has ended.
+    /// Sends a command to a match's thread and awaits the reply. `None` if the inbox is full or the thread has ended.
     async fn ask<T>(&self, match_id: MatchId, command: impl FnOnce(oneshot::Sender<T>) -> ControlCommand) -> Option<T> {
         let (reply, answer) = oneshot::channel();
         self.shard(match_id).push(Command::Control(match_id, command(reply)));
         answer.await.ok()
     }
 
-    /// Queues a command for every match that must not be lost.
+    /// Broadcasts a command to all matches. It is queued even if an inbox is full, so that it cannot be lost.
     fn send_all(&self, command: EachMatch) {
         for shard in self.threads.homes() {
             shard.push_always(Command::Every(command.clone()));
@@ -170,7 +172,7 @@ impl Executor {
         answer.await.map_err(|_| busy())?
     }
 
-    /// Returns when matches of the module do not have to rest any more, or after [`REST_MAX`].
+    /// Waits until the module is no longer throttled for CPU use, or at most [`REST_MAX`].
     async fn wait_for_throttle(&self, module: Digest) {
         let latest = self.clock_start.elapsed() + REST_MAX;
         loop {
@@ -184,23 +186,24 @@ impl Executor {
         }
     }
 
-    /// The match's row says `running`: the match may send.
+    /// Opens a match, so that it may send. Call this once its database row says `running`.
     pub fn open(&self, match_id: MatchId) {
         self.shard(match_id)
             .push_always(Command::Control(match_id, ControlCommand::Open));
     }
 
-    /// Returns when a match that was released before is listed.
+    /// Waits until a match that was just opened with `release` appears in the listings.
     pub async fn listed(&self, match_id: MatchId) {
         self.ask(match_id, |reply| ControlCommand::Flush { reply }).await;
     }
 
-    /// Whether the match is on its thread, released or not, running or over. None if the thread cannot be asked.
+    /// Whether the match is on its thread, open or not, running or over. `None` if the thread cannot be asked.
     pub async fn holds(&self, match_id: MatchId) -> Option<bool> {
         self.ask(match_id, |reply| ControlCommand::Holds { reply }).await
     }
 
-    /// How a match stands after all commands that were queued before. None if it is not here, or its thread cannot be asked.
+    /// Returns a match's epoch and status after all commands queued so far. `None` if it is not on this node, or its thread cannot be
+    /// asked.
     pub async fn footing(&self, match_id: MatchId) -> Option<Footing> {
         self.ask(match_id, |reply| ControlCommand::Footing { reply }).await?
     }
@@ -210,76 +213,77 @@ impl Executor {
         self.ask(match_id, |reply| ControlCommand::AwaitBackup { reply }).await;
     }
 
-    /// Gives the owner of a replicated match an answer of its backup, or its row. Lost if too many commands wait: the owner asks again.
+    /// Passes a reply from the backup, or the match's database row, to a replicated match's ownership state machine. It is dropped if the
+    /// inbox is full, and the owner then asks again.
     pub fn ownership(&self, match_id: MatchId, input: OwnerInput) {
         let command = ControlCommand::Ownership(Box::new(input));
         self.shard(match_id).push(Command::Control(match_id, command));
     }
 
-    /// Tells the owners of all replicated matches what has become of a node.
+    /// Tells the ownership state machines of all replicated matches about a change in another node's status.
     pub fn ownership_of_all(&self, input: OwnerInput) {
         self.send_all(EachMatch::Ownership(Box::new(input)));
     }
 
-    /// Copies a match to another node while it plays, and lets that node take over. Returns for how long the match stood still, once it is
-    /// not here any more; none if it stays.
+    /// Moves a running match by replicating it to the node `to`, which then takes over. Once it has left this node, returns how long it was
+    /// paused. `None` if it stays here.
     pub async fn move_by_copy(&self, match_id: MatchId, to: NodeLife, cause: MoveCause) -> Option<Duration> {
         self.ask(match_id, |reply| ControlCommand::Move { to, cause, reply })
             .await
     }
 
-    /// Delivers a mail message; false if too many commands wait: the sender resends it.
+    /// Delivers a mail message to its target match. Returns false if the inbox is full; the sender will resend it.
     pub fn mail(&self, from: NodeLife, message: MailMessage) -> bool {
         let (match_id, message) = (message.to, Box::new(message));
         self.send(match_id, RoomCommand::Mail(MailCommand::Message { from, message }))
     }
 
-    /// Delivers a receipt for mail; false if too many commands wait: the message is resent.
+    /// Delivers a mail receipt to the match that sent the mail. Returns false if the inbox is full; the message will be resent.
     pub fn receipt(&self, from: NodeLife, receipt: Receipt) -> bool {
         self.send(receipt.to, RoomCommand::Mail(MailCommand::Receipt { from, receipt }))
     }
 
-    /// Which match has the name that the sender's mail is addressed to.
+    /// Gives the match `sender` the result of looking up `name`, to which it has addressed mail.
     pub fn found(&self, sender: MatchId, name: String, found: Result<MatchId, Absence>) {
         self.send_always(sender, RoomCommand::Mail(MailCommand::Found { name, found }));
     }
 
-    /// The match that the sender's mail is addressed to does not exist.
+    /// Tells the match `sender` that the match `to`, to which it has addressed mail, does not exist.
     pub fn target_gone(&self, sender: MatchId, to: MatchId, absence: Absence) {
         self.send_always(sender, RoomCommand::Mail(MailCommand::TargetGone { to, absence }));
     }
 
-    /// The target was not on the node to which this message of the sender was sent.
+    /// Tells the match `sender` that its mail message `number` went to a node that does not have the target match.
     pub fn mail_not_received(&self, sender: MatchId, number: u64) {
         self.send_always(sender, RoomCommand::Mail(MailCommand::NotReceived { number }));
     }
 
-    /// The sender's target was found: the match resends the mail that has no receipt.
+    /// Makes the match `sender` resend its unacknowledged mail, because the target has been located.
     pub fn resend_mail(&self, sender: MatchId) {
         self.send_always(sender, RoomCommand::Mail(MailCommand::Resend));
     }
 
-    /// Every match resends the mail that has no receipt: a connection broke, or a full queue has room again.
+    /// Makes every match resend its unacknowledged mail, because a connection broke or a full queue has room again.
     pub fn resend_all_mail(&self) {
         self.send_all(EachMatch::ResendMail);
     }
 
-    /// A save of the match under this epoch has ended.
+    /// Tells a match that a save made under this epoch has finished. `written` says whether it was stored.
     pub fn saved(&self, match_id: MatchId, epoch: u64, written: bool) {
         self.control(match_id, ControlCommand::Saved { epoch, written });
     }
 
-    /// The store has answered a write of a zone, see [`Room::written`](crate::room::Room::written).
+    /// Gives a zone the database's answer to a write of its write log. See [`Room::written`](crate::room::Room::written).
     pub(crate) fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
         self.control(match_id, ControlCommand::LogWritten { epoch, lost });
     }
 
-    /// Has all zones follow the settings of their worlds. One that is being moved or upgraded misses this.
+    /// Applies the current settings of their worlds to all zones. A zone that is being moved or upgraded misses this.
     pub fn follow_worlds(&self, rules: crate::room::WorldRules) {
         self.send_all(EachMatch::Worlds(Arc::new(rules)));
     }
 
-    /// Has every saved match saved again, because the database has lost writes.
+    /// Makes every match that is being saved save again, because the database has lost writes.
     pub fn doubt_saves(&self) {
         self.send_all(EachMatch::DoubtSaves);
     }
@@ -295,7 +299,8 @@ impl Executor {
         count
     }
 
-    /// Queues an image of every saved match whose last save was a state. Dropping the future skips the remaining matches.
+    /// Queues a snapshot of guest memory for every saved match whose last save was only the state from its `save`. Dropping the future
+    /// skips the remaining matches.
     pub async fn save_all_images(&self) {
         let (wanted, mut done) = mpsc::unbounded_channel();
         self.send_all(EachMatch::SaveImage { wanted });
@@ -310,12 +315,12 @@ impl Executor {
         answer.await.ok().flatten()
     }
 
-    /// A frozen match stays on this node, under this epoch, and continues.
+    /// Resumes a frozen match on this node, under this epoch.
     pub fn thaw(&self, match_id: MatchId, epoch: u64) {
         self.control(match_id, ControlCommand::Thaw { epoch });
     }
 
-    /// Puts another version of its module under a match, at an event boundary. From then on the match is frozen until [`Executor::thaw`]
+    /// Switches a match to another version of its module, at an event boundary. From then on the match is frozen until [`Executor::thaw`]
     /// or [`Executor::drop_match`]. Returns its epoch.
     ///
     /// # Errors
@@ -325,17 +330,18 @@ impl Executor {
         Ok(epoch)
     }
 
-    /// Like [`Executor::upgrade`], in any of the ways. Also returns the version that the match had.
+    /// Switches a match to another version of its module, like [`Executor::upgrade`], with `how` selecting the mode. Returns the epoch and
+    /// the match's previous version.
     ///
     /// # Errors
-    /// As there.
+    /// The same as for `Executor::upgrade`.
     pub async fn switch(&self, match_id: MatchId, module: Module, how: Switch) -> Result<(u64, Digest), Refusal> {
         let (reply, answer) = oneshot::channel();
         self.control(match_id, ControlCommand::Upgrade { module, how, reply });
         answer.await.map_err(|_| busy())?
     }
 
-    /// Saves a match for a trial of another version. It plays on.
+    /// Saves a match's state so that another version of its module can be tried on it. The match keeps running.
     ///
     /// # Errors
     /// As [`Executor::upgrade`].
@@ -350,57 +356,60 @@ impl Executor {
         rollback.await.flatten()
     }
 
-    /// A match that waits for its rollback plays on under the version that fails.
+    /// Tells a match that is waiting for a rollback that there will be none. It continues under the failing version.
     pub fn stay(&self, match_id: MatchId, why: String) {
         self.control(match_id, ControlCommand::Stay { why });
     }
 
-    /// Gives a match the signal `operator` with this JSON text, and returns after the call; none if the match is not here.
+    /// Sends a match the signal `operator` with this JSON text, and returns after its logic has handled it. `None` if the match is not on
+    /// this node.
     pub async fn signal(&self, match_id: MatchId, data: String) -> Option<Result<(), Refusal>> {
         let (reply, answer) = oneshot::channel();
         self.send(match_id, RoomCommand::Signal { data, reply });
         answer.await.ok()
     }
 
-    /// Tells the players of the matches under the lapsed lease why these are paused. They are told again when the lease is restored.
+    /// Tells the players of the matches that depend on this node's lapsed lease why those matches are paused. They are told again when the
+    /// lease is restored.
     pub fn notify_paused(&self, why: &'static str) {
         self.send_all(EachMatch::NotifyPaused { why });
     }
 
-    /// The lease holds again: the matches under it continue.
+    /// Resumes the matches that were paused because this node's lease had lapsed.
     pub fn lease_restored(&self) {
         self.send_all(EachMatch::LeaseRestored);
     }
 
-    /// Delivers a gateway's message; false if too many commands wait.
+    /// Delivers a gateway's message to its match. Returns false if the inbox is full.
     pub fn up(&self, from: NodeLife, up: Up) -> bool {
         self.shard(up.target).push_up(from, up, self.clock_start)
     }
 
-    /// This life of a node is over.
+    /// Tells all matches that this generation of a gateway node has ended.
     pub fn gateway_gone(&self, node: &NodeName, generation: u64) {
         let node = node.clone();
         self.send_all(EachMatch::Node(NodeEvent::Gone { node, generation }));
     }
 
-    /// The same for one match, which has come to this node since.
+    /// Tells one match that this generation of a gateway node has ended. It is for a match that came to this node after `gateway_gone` was
+    /// broadcast.
     pub fn gateway_gone_for(&self, match_id: MatchId, gateway: NodeLife) {
         let NodeLife { name: node, generation } = gateway;
         self.send_always(match_id, RoomCommand::Node(NodeEvent::Gone { node, generation }));
     }
 
-    /// The connection to this node broke: what was sent to it may be lost.
+    /// Tells all matches that the connection to `node` broke, so that messages sent to it may be lost.
     pub fn link_lost(&self, node: &NodeName) {
         self.send_all(EachMatch::Node(NodeEvent::LinkLost { node: node.clone() }));
     }
 
-    /// The transport towards this node has room again.
+    /// Tells all matches that the send queue to `node` has room again.
     pub fn writable(&self, node: &NodeName) {
         self.send_all(EachMatch::Node(NodeEvent::Writable { node: node.clone() }));
     }
 
-    /// A value of shared content was changed or removed: matches that have read its collection are signalled. A thread whose inbox is
-    /// full misses it, just as a node that was away would.
+    /// Signals the matches that have read this collection of shared content that one of its values was changed or removed. A thread whose
+    /// inbox is full misses the signal, just as a disconnected node would.
     pub fn content_changed(&self, collection: &str, key: &str) {
         let changed = EachMatch::ContentChanged {
             collection: collection.into(),
@@ -411,7 +420,8 @@ impl Executor {
         }
     }
 
-    /// Gives a match the answer to an effect that was performed under this epoch; none for effects that have no answer.
+    /// Gives a match the result of an effect (such as a database write) that was performed under this epoch. `answer` is `None` for effects
+    /// that have no result.
     pub fn answer(
         &self,
         match_id: MatchId,
@@ -422,8 +432,8 @@ impl Executor {
         self.send_always(match_id, RoomCommand::Answer { epoch, id, answer });
     }
 
-    /// The store has refused a match's effects under this epoch: none of those that wait is answered. The match is dropped, unless it
-    /// has a later epoch here.
+    /// Tells a match that the database has refused its effects under this epoch, so none of the pending ones will be answered. The match is
+    /// dropped, unless it has a later epoch on this node.
     pub fn fenced(&self, match_id: MatchId, epoch: u64) {
         self.control(match_id, ControlCommand::Fenced { epoch });
     }
@@ -433,14 +443,14 @@ impl Executor {
         self.control(match_id, ControlCommand::EndWritten { epoch, commits });
     }
 
-    /// The matches that are over here and their epochs, while their rows are still live: their backups have to confirm the end, or their
-    /// last effects or their ends are being written. They have no listings any more.
+    /// Returns the matches that have ended on this node but are still live in the database, with their epochs. Their backups have yet to
+    /// confirm the end, or their last effects or their ends are being written. They are no longer in the listings.
     pub fn ending(&self) -> BTreeMap<MatchId, u64> {
         let homes = self.threads.homes().iter();
         homes.flat_map(|shard| shard.ending().clone()).collect()
     }
 
-    /// The epoch of a match that is released or [ending](Self::ending). Another node may take over either.
+    /// The epoch of a match that is open or [ending](Self::ending) on this node. Another node may take it over in either state.
     pub fn held_epoch_of(&self, match_id: MatchId) -> Option<u64> {
         self.epoch_of(match_id)
             .or_else(|| self.shard(match_id).ending().get(&match_id).copied())
@@ -463,12 +473,12 @@ impl Executor {
         capture.flatten()
     }
 
-    /// Samples the calls of a match for this long. None if it is not here, or not for all of that time.
+    /// Profiles the guest calls of a match for this long. `None` if the match is not on this node for all of that time.
     ///
     /// # Errors
-    /// `unavailable`: the match is being sampled already, or the node has too much to do.
+    /// `unavailable`: the match is being profiled already, or the node is overloaded.
     pub async fn profile(&self, match_id: MatchId, time: Duration) -> Result<Option<Samples>, Refusal> {
-        /// Ends the sampling also if nobody waits for it any more.
+        /// A guard that stops the profiling even if the caller's future is dropped.
         struct Ending<'a>(&'a Executor, MatchId, Option<oneshot::Sender<Option<Samples>>>);
         impl Drop for Ending<'_> {
             fn drop(&mut self) {
@@ -489,13 +499,13 @@ impl Executor {
         samples.await.map_err(|_| busy())
     }
 
-    /// Gives an order about the tape of a match, and returns when it is carried out. It is lost if too many commands wait.
+    /// Sends a command for a match's recording buffer, and returns when it has been carried out. It is dropped if the inbox is full.
     pub async fn order_recording(&self, match_id: MatchId, order: RecordingOrder) {
         self.ask(match_id, |reply| ControlCommand::RecordingBuffer { order, reply })
             .await;
     }
 
-    /// Has the recording of a match kept that others have marked as lost.
+    /// Keeps the recording of a match that other nodes have marked as lost.
     pub fn keep_recording(&self, match_id: MatchId) {
         self.control(match_id, ControlCommand::KeepRecording);
     }
@@ -507,20 +517,21 @@ impl Executor {
             .flatten()
     }
 
-    /// What a player is to a match; none if the match is not here, not released yet, or paused here because it may continue elsewhere.
+    /// Returns whether a player is seated in a match, or is being or has been transferred from it. `None` if the match is not on this node,
+    /// not open yet, or paused here because it may continue elsewhere.
     pub async fn standing(&self, match_id: MatchId, player: PlayerId) -> Option<Standing> {
         let standing = self.ask(match_id, |reply| ControlCommand::Standing { player, reply });
         standing.await.flatten()
     }
 
-    /// What a player has missed of a match that has lately ended here, after the output `since`.
+    /// Returns what a player has missed, after the output `since`, of a match that recently ended on this node.
     pub fn last_view(&self, match_id: MatchId, player: PlayerId, since: u64) -> Option<LastView> {
         let now_ms = self.clock_start.elapsed().as_millis() as u64;
         let ended = self.threads.last_views.lock().get(now_ms, match_id)?;
         ended.view_of(player, since)
     }
 
-    /// For how much longer players are likely to come for the last state of a match that has ended here.
+    /// For how much longer players are likely to ask for the final state of matches that have ended on this node.
     pub fn last_views_awaited_for_ms(&self) -> u64 {
         let now_ms = self.clock_start.elapsed().as_millis() as u64;
         self.threads.last_views.lock().awaited_for_ms(now_ms)
@@ -540,7 +551,7 @@ impl Executor {
         answer.await.ok()
     }
 
-    /// For each module with matches here that ask for players or await them, how many seats may be reserved.
+    /// For each module, how many seats can be reserved in those of its matches on this node that ask for players or await them.
     pub fn backfill_seats(&self) -> BTreeMap<String, u64> {
         let mut by_module = BTreeMap::new();
         for shard in self.threads.homes() {
@@ -567,8 +578,8 @@ impl Executor {
         answer.await.unwrap_or(false)
     }
 
-    /// Drops a match that another node owns now, as it was here under this epoch or an earlier one. Under a later epoch it is ours again,
-    /// and stays.
+    /// Drops a match that another node now owns, if it is here under `epoch` or an earlier one. Under a later epoch this node owns it
+    /// again, and it stays.
     pub fn drop_match(&self, match_id: MatchId, epoch: u64) {
         self.control(match_id, ControlCommand::Drop { epoch });
     }
@@ -590,7 +601,7 @@ impl Executor {
         }
     }
 
-    /// The epoch under which this node owns a match that is released.
+    /// The epoch under which this node owns an open match.
     pub fn epoch_of(&self, match_id: MatchId) -> Option<u64> {
         self.shard(match_id)
             .listings()
@@ -598,7 +609,7 @@ impl Executor {
             .map(|listing| listing.tenure.epoch)
     }
 
-    /// The epoch and incarnation under which this node owns a match that is released.
+    /// The epoch and incarnation under which this node owns an open match.
     pub fn tenure_of(&self, match_id: MatchId) -> Option<Tenure> {
         self.shard(match_id)
             .listings()
@@ -606,12 +617,12 @@ impl Executor {
             .map(|listing| listing.tenure)
     }
 
-    /// What is known of a match that is released.
+    /// Returns the listing (a summary that other layers read) of an open match on this node.
     pub fn listing_of(&self, match_id: MatchId) -> Option<Listing> {
         self.shard(match_id).listings().get(&match_id).cloned()
     }
 
-    /// How many released matches `wanted` accepts.
+    /// Counts the open matches on this node that `wanted` accepts.
     pub fn count(&self, wanted: impl Fn(&Listing) -> bool) -> usize {
         let homes = self.threads.homes().iter();
         homes
@@ -624,7 +635,7 @@ impl Executor {
         self.epochs(|listing| listing.leased)
     }
 
-    /// The released matches that `wanted` accepts, and their epochs.
+    /// The open matches on this node that `wanted` accepts, and their epochs.
     pub fn epochs(&self, wanted: impl Fn(&Listing) -> bool) -> BTreeMap<MatchId, u64> {
         let mut epochs = BTreeMap::new();
         for shard in self.threads.homes() {
@@ -646,7 +657,7 @@ impl Executor {
         counts
     }
 
-    /// Ids of the released matches here that `wanted` accepts, after this id, in order.
+    /// Returns, in order, up to `limit` ids after `after` of the open matches on this node that `wanted` accepts.
     pub fn ids(&self, after: Option<MatchId>, limit: usize, wanted: impl Fn(&Listing) -> bool) -> Vec<MatchId> {
         let mut ids: Vec<MatchId> = Vec::new();
         for shard in self.threads.homes() {

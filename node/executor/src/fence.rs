@@ -1,5 +1,5 @@
-//! Until when this node may send for the matches that it owns under its lease. The executor threads check it right
-//! before they send. So a process that was suspended finds the fence closed before it sends anything more.
+//! The fence: the deadline until which this node may send for the matches that it owns under its lease. Executor threads check it right
+//! before they send. So a process that was suspended past the deadline notices that before it sends anything more.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,23 +9,23 @@ use rookery_base::clock::boot_ms;
 use rookery_config::Timing;
 use rookery_ownership::lease::Moment;
 
-/// The end of a fence that is closed for good.
+/// The special value of `until_ms` for a fence that is permanently closed.
 const SEALED: u64 = 0;
 
-/// The end of a fence that was never open.
+/// The special value of `until_ms` for a fence that has never been opened.
 const UNOPENED: u64 = 1;
 
-/// For which matches the lease holds.
+/// For which matches the node's lease currently holds, so that they may send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Holds {
     ForAll,
-    /// For those with a backup.
+    /// The lease holds only for matches with a backup, for which it lasts longer.
     ForPairs,
     ForNone,
 }
 
 impl Holds {
-    /// This time, as the machines of ownership take it.
+    /// Converts this lease state and `now_ms` into the `Moment` that the ownership state machines take.
     pub fn at(self, now_ms: u64) -> Moment {
         let until = |holds| if holds { u64::MAX } else { 0 };
         Moment {
@@ -36,13 +36,14 @@ impl Holds {
     }
 }
 
-/// There is one for the node. Cheap to clone.
+/// The deadline until which this node's lease lets its matches send. There is one per node. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Fence {
     until_ms: Arc<AtomicU64>,
     /// How much longer the lease holds for matches with a backup.
     pairs_longer_ms: u64,
-    /// Until when the node's witnesses support that lease.
+    /// Until when the longer lease for matches with a backup is backed by the database, or by a majority of the nodes that vouch for this
+    /// one (its witnesses).
     supported_until_ms: Arc<AtomicU64>,
 }
 
@@ -68,7 +69,8 @@ impl Fence {
         let _ = self.until_ms.try_update(Ordering::AcqRel, Ordering::Acquire, open);
     }
 
-    /// Sets when the lease for matches with a backup ends early, for lack of both the store and a majority.
+    /// Sets the time at which the lease for matches with a backup ends early, unless the database or a majority of the nodes that vouch for
+    /// this one responds again.
     pub fn support_until(&self, until_ms: u64) {
         self.supported_until_ms.store(until_ms, Ordering::Release);
     }
@@ -83,7 +85,7 @@ impl Fence {
         self.until_ms.load(Ordering::Acquire) == SEALED
     }
 
-    /// Which matches under the lease may send.
+    /// Returns which of the matches that depend on the node's lease may send now.
     pub fn holds(&self) -> Holds {
         let (now_ms, until_ms) = (boot_ms(), self.until_ms.load(Ordering::Acquire));
         let supported_until_ms = self.supported_until_ms.load(Ordering::Acquire);
@@ -96,12 +98,13 @@ impl Fence {
         }
     }
 
-    /// Whether the store or a majority of the witnesses has answered within their term.
+    /// Whether the database, or a majority of the nodes that vouch for this one (its witnesses), has responded recently enough to back the
+    /// lease.
     pub fn is_supported(&self) -> bool {
         boot_ms() < self.supported_until_ms.load(Ordering::Acquire)
     }
 
-    /// Whether the fence stays open and supported for this long without a renewal.
+    /// Whether the lease, and its backing by the database or other nodes, will last for `time` even without a renewal.
     pub fn lasts(&self, time: Duration) -> bool {
         let until_ms = self.until_ms.load(Ordering::Acquire);
         boot_ms() + (time.as_millis() as u64) < until_ms.min(self.supported_until_ms.load(Ordering::Acquire))

@@ -14,8 +14,8 @@ use tokio::sync::Notify;
 
 use super::executor::Executor;
 
-/// Frames that wait in one lane. If the lane is full the frame is dropped; the gateway gets it later from the match's
-/// output ring, as any other gateway would.
+/// The most frames in one thread's queue to the local gateway. Further frames are dropped. The gateway gets them later from the match's
+/// output ring buffer, as any other gateway would.
 const LANE_MAX: usize = 65_536;
 
 /// Frames delivered before the task yields to others.
@@ -25,17 +25,17 @@ const LANE_TURN: usize = 256;
 struct Lane {
     frames: Mutex<Vec<Down>>,
     ready: Notify,
-    /// A frame was refused: the matches must be told when there is room again.
+    /// Set when a frame was refused because the queue was full. The matches must be notified once it has space again.
     refused: AtomicBool,
 }
 
-/// All lanes of the node.
+/// The queues (lanes) that carry frames from the executor threads to this node's own gateway, one per thread.
 pub struct Lanes {
     lanes: Box<[Lane]>,
 }
 
 impl Lanes {
-    /// One lane for each of this many threads.
+    /// Creates one queue for each of `threads` executor threads.
     pub fn new(threads: usize) -> Arc<Self> {
         Arc::new(Self {
             lanes: (0..threads.max(1)).map(|_| Lane::default()).collect(),
@@ -62,8 +62,8 @@ impl Lanes {
         }
     }
 
-    /// Delivers a message that belongs to no thread. It is never refused: there is one for each match that arrives on
-    /// this node.
+    /// Delivers a message that does not come from an executor thread. It is never refused, since there is only one for each match that
+    /// arrives on this node.
     pub fn announce(&self, message: Down) {
         let lane = &self.lanes[0];
         lane.frames.lock().push(message);

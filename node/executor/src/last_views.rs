@@ -1,7 +1,7 @@
-//! Keeps the host's part of matches that have ended, for players who were away then. A player whose connection is dead may still count
-//! as present, so it is kept whoever seems to be there.
+//! Caches the host-side state of recently ended matches, so that players who were disconnected at the end can get their final view. A match
+//! is cached even if all players seem present, because a dead connection may not have been detected yet.
 //!
-//! Pure. It is a cache: with the node, or beyond [`BYTES_MAX`], a returning player gets only the result.
+//! Pure. It is only a cache: if the node stops, or the entry is evicted at [`BYTES_MAX`], a returning player gets only the match's result.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,20 +13,22 @@ use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, PlayerId, Seat};
 use rookery_runtime::matches::part::HostPart;
 
-/// A client needs up to 12.5 s to find its connection dead, and some more for the next.
+/// The shortest time for which an ended match is cached. A client needs up to 12.5 s to detect a dead connection, and some more to
+/// reconnect.
 const KEPT_MS_MIN: u64 = 30_000;
 
-/// How long a draining node stays after an end: for players who are changing nodes just then, and for one who is known to be away.
+/// How long a draining node stays up after a match ends, for players who are just switching nodes. `AWAY_AWAITED_MS` applies instead if a
+/// player is known to be disconnected.
 const AWAITED_MS: u64 = 5_000;
 const AWAY_AWAITED_MS: u64 = 15_000;
 
-/// Some thousands of small matches. Those whose time ends first are dropped first.
+/// The size limit of the cache of ended matches, enough for a few thousand small ones. Entries that expire first are evicted first.
 const BYTES_MAX: usize = 16 << 20;
 
-/// The cost of an entry beside its bytes.
+/// The fixed number of bytes counted for each cache entry, in addition to its data.
 const OVERHEAD: usize = 256;
 
-/// A match at its end.
+/// The final state of an ended match, kept for players who reconnect afterwards.
 #[derive(Debug, Clone)]
 pub struct EndedMatch {
     pub head: MatchHead,
@@ -48,7 +50,7 @@ pub(crate) struct LastViews {
 }
 
 impl LastViews {
-    /// Keeps a match for its grace period.
+    /// Caches an ended match for its grace period, but at least for `KEPT_MS_MIN`.
     pub(crate) fn keep(&mut self, now_ms: u64, match_id: MatchId, ended: EndedMatch) {
         if self.until_ms.contains_key(&match_id) || ended.part.len() > BYTES_MAX / 2 {
             return;
@@ -72,7 +74,7 @@ impl LastViews {
         }
     }
 
-    /// Has a match's time begin again. Returns false if the match has been dropped.
+    /// Restarts the expiry time of a cached match. Returns false if the match is no longer cached.
     pub(crate) fn renew(&mut self, now_ms: u64, match_id: MatchId) -> bool {
         let until_ms = self.until_ms.remove(&match_id);
         let Some(ended) = until_ms.and_then(|until_ms| self.matches.remove(&(until_ms, match_id))) else {
@@ -83,7 +85,7 @@ impl LastViews {
         true
     }
 
-    /// For how much longer players are likely to come for a view.
+    /// How much longer reconnecting players are likely to ask for the final view of an ended match. A draining node waits this long.
     pub(crate) fn awaited_for_ms(&self, now_ms: u64) -> u64 {
         self.awaited_until_ms.saturating_sub(now_ms)
     }
@@ -99,7 +101,8 @@ impl EndedMatch {
         self.part.len() + size_of_val(&*self.failed) + OVERHEAD
     }
 
-    /// What a player has missed after the output `since`. None if they had no seat at the end.
+    /// Builds a player's final view of the match, with the outputs that they missed after sequence number `since`. `None` if they had no
+    /// seat at the end.
     pub fn view_of(self, player: PlayerId, since: u64) -> Option<LastView> {
         let part = HostPart::decode(&self.part).ok()?;
         let seat = part.seat_of(player).filter(|seat| !part.is_kicked(*seat))?;

@@ -10,13 +10,13 @@ use std::borrow::Cow;
 
 use rookery_runtime::matches::machine::LogLevel;
 
-/// Lines that a match may log at once: as many as two calls that use up their budget.
+/// The burst size of a match's log rate limit: as many lines as two guest calls may log within their budgets.
 const BURST_MAX: u64 = 200;
 
-/// Lines that a match may log in the long run.
+/// The sustained rate at which a match may log lines.
 pub(crate) const LINES_PER_SECOND: u64 = 20;
 
-/// The rate limit of one match.
+/// The rate limiter for one match's log lines.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LogLimiter {
     warnings: Bucket,

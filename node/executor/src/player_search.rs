@@ -1,9 +1,8 @@
-//! Finds the match in which a player is now, from a match in which they were, along their transfers. Decides which
-//! match is asked next, and when the answer is certain.
+//! Finds a player's current match by following their transfers from a match in which they were earlier. Decides which match to ask next,
+//! and when the answer is certain.
 //!
-//! Pure: the caller asks the owners. Invariant: a match is returned as the player's place only if its own owner has
-//! just confirmed that they have a seat there. The word of an earlier match is not enough, because the player may have
-//! been transferred again.
+//! Pure: the caller queries the owners. Invariant: a match is returned as the player's location only if its own owner has just confirmed
+//! that they have a seat there. An earlier match's answer may be stale, because the player may have been transferred again.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,13 +16,13 @@ const HOPS_MAX: usize = 32;
 /// Where a player is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PlayerLocation {
-    /// In the match where the search began, as far as is known.
+    /// As far as is known, the player is in the match where the search began.
     SameMatch,
-    /// Not in that match any more, and not transferred from it. It may be over.
+    /// The player is no longer in the match where the search began, and was not transferred from it. That match may be over.
     NoMatch,
-    /// They are being transferred, or were, and their present match is not known yet.
+    /// The player is being transferred, or was, and their current match is not known yet.
     Moving,
-    /// They have a seat in this match.
+    /// The player was transferred, and now has a seat in this match.
     Moved(MatchId),
 }
 
@@ -104,7 +103,7 @@ impl PlayerSearch {
         }
     }
 
-    /// The result when there is no time for another question.
+    /// Returns the best available result when the search has run out of time.
     pub fn on_timeout(&self) -> PlayerLocation {
         if self.was_transferred {
             PlayerLocation::Moving

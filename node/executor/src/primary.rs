@@ -1,10 +1,10 @@
-//! The owner's side of replication for one room. It gives the room's changes to the machine of ownership
-//! (`rookery_ownership::owner`), and holds frames and effects back until that releases them.
+//! The owner's side of replication for one room. It feeds the room's changes to the ownership state machine (`rookery_ownership::owner`),
+//! and holds frames and effects back until that machine clears them for sending.
 //!
-//! Pure: the network, the database and the members are behind [`PrimaryIo`]. Invariants:
-//! - Nothing that came of an event leaves before the event is released, and everything leaves in its order.
-//! - The database refuses a write under any epoch but the row's, and a new backup means a new epoch. So the row is not
-//!   swapped while an effect is on its way there, and effects wait while it is swapped.
+//! Pure: the network, the database and cluster membership are behind [`PrimaryIo`]. Invariants:
+//! - No result of an event is sent before the event is cleared for sending, and results are sent in order.
+//! - The database refuses a write unless it has the epoch of the match's row, and a new backup means a new epoch. So no compare-and-swap on
+//!   the row starts while an effect is being written, and effects wait while one is pending.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -29,74 +29,78 @@ pub use self::known_pages::{KnownPages, join_parts};
 use self::refresh::RefreshSchedule;
 use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
 
-/// Frames and effects that wait for the backup before the room takes nothing more. Requests that gateways resend are
-/// answered without an event, so the bound on events does not cover them.
+/// The most frames and effects that may wait for the backup's acknowledgement before the room stops taking input. The limit on
+/// unacknowledged events is not enough, because a gateway's resent requests are answered without an event.
 const HELD_MAX: usize = 4_096;
 
-/// How long a new match waits for its first backup, which may have to compile the module. Then it begins without one, but only
-/// if the database answers promptly: otherwise the outage is the cause, and the match would play through it on one node.
+/// How long a new match waits for its first backup, which may have to compile the module. After that it starts without one, but only if the
+/// database answers promptly. Otherwise a database outage is the cause, and the match would run unreplicated throughout it.
 const FIRST_BACKUP_WITHIN_MS: u64 = 3_000;
 const PROMPTLY_MS: u64 = 1_000;
 
-/// How long a match stands still before its players are told. A dead backup is replaced sooner.
+/// How long a match's output may be held back before its players are told that it is paused. A dead backup is normally replaced sooner.
 const TELL_AFTER_MS: u64 = 1_500;
 
-/// How long the next owner may take to get its copy.
+/// How long the next owner of a moving match may take to get its replica before the move is abandoned.
 const MOVE_WITHIN_MS: u64 = 25_000;
 
-/// After a call of this length or more, time-outs that fell into it wait as long again: the backup's answer has not been looked at yet.
+/// If guest calls block the thread for at least this long, replication timeouts that expired meanwhile are postponed by this long. The
+/// backup's answer may still be unread in the inbox.
 const HEARS_WITHIN_MS: u64 = 50;
 
-/// Records of which nothing has come go to the backup with the next tick, if that is this near. In a game with synced state those are
-/// nearly all inputs, and a round trip for each cost more than the rest of the match.
+/// If the next tick is at most this far away, records of events without output are sent to the backup together with that tick. In a game
+/// with synced state that covers nearly all inputs, and a round trip for each would cost more than the rest of the match.
 const TICK_WITHIN_MS: u64 = 100;
 
-/// What the machine of an owner takes.
+/// An input to the owner's replication state machine.
 pub type OwnerInput = Input<NodeLife, Changes>;
 
-/// Which node shall become a backup.
+/// The result of looking for a node to become a match's backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BackupChoice {
     Node(NodeLife),
     /// There is no other node: the match continues without a backup.
     Nobody,
-    /// This node may be the one that is cut off. If it went on alone, it would keep the match from a backup that players reach.
+    /// No decision is possible, because this node may be the one that is partitioned. If it continued alone, it would keep the match from a
+    /// backup that players can reach.
     Unknown,
 }
 
-/// What an owner needs of its node. No method may block, and any message or request may be lost.
+/// The network, database and membership operations that a match's replication needs from its node. No method may block, and any message or
+/// request may be lost.
 pub trait PrimaryIo {
     fn send(&self, to: &NodeLife, message: Replication);
 
     /// Sends a snapshot for a match, an epoch and a position in its journal. It may leave out the pages that the node is `known` to have.
     fn send_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages);
 
-    /// Reads the match's row, after this swap. The row comes back as an input.
+    /// Reads the match's database row, after applying the compare-and-swap `swap` if one is given. The row is delivered later as an input.
     fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>);
 
     /// Chooses a backup, and prefers nodes that have compiled this module. `bytes` is the match's memory, or 0 for
     /// a match that has had no backup yet.
     fn find_backup(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice;
 
-    /// Keeps the room as a copy for its next owner, under that one's epoch. Returns whether it does.
+    /// Keeps the room on this node as a backup replica for its next owner, under that owner's epoch. Returns whether it was kept.
     fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool;
 
     /// Whether the database answers and takes writes.
     fn is_store_up(&self) -> bool;
 }
 
-/// The circumstances of a pass.
+/// The current conditions of a match, which the worker passes to its replication in each loop iteration.
 #[derive(Debug, Clone, Copy)]
 pub struct Pass {
-    /// The match's time, and the lease.
+    /// The current match time, and whether the node's lease holds.
     pub moment: Moment,
-    /// Whether effects are on their way to the database.
+    /// Whether any of the match's effects are being written to the database.
     pub is_writing: bool,
-    /// A task changes the row, for an upgrade or a move by saved state. Nothing else may, and nothing leaves.
+    /// Whether the match is frozen while a task changes its database row, for an upgrade or a move by saved state. Meanwhile nothing else
+    /// may change the row, and nothing is sent.
     pub is_frozen: bool,
 }
 
-/// What a room has to send or to do.
+/// A frame or effect that is held back until the backup has acknowledged its event.
 #[derive(Debug)]
 enum Held {
     Frame(NodeLife, DownFrame),
@@ -108,51 +112,55 @@ struct Move {
     to: NodeLife,
     cause: MoveCause,
     until_ms: Option<u64>,
-    /// Since when the match stands still for the next owner.
+    /// The match time at which the match was halted for its next owner to take over.
     yielded_ms: Option<u64>,
 }
 
-/// The replication of one room.
+/// The owner's side of one room's replication. It sends changes to the backup, and holds output back until they are acknowledged.
 #[derive(Debug)]
 pub struct Primary {
     owner: Owner<NodeLife, Changes>,
-    /// The last place in the log, and the last one that is released.
+    /// The position of the last executed event in the replication log. `released` is the last position cleared for sending.
     executed: u64,
     cleared: u64,
-    /// What came since the last pass. The machine takes it when it has all events, so that a snapshot is of a place in its log.
+    /// Inputs for the state machine that arrived since the last loop iteration. It gets them only after all new events, so that any
+    /// snapshot corresponds to a position in its log.
     inputs: Vec<OwnerInput>,
     caused: Vec<RoomEffect>,
     effects: Vec<Effect<NodeLife, Changes>>,
-    /// Each with the place that it waits for.
+    /// Frames and effects that are held back, each with the log position that the backup must acknowledge first.
     held: VecDeque<(u64, Held)>,
-    /// Since when something is held and nothing was released.
+    /// Since when output has been held back without anything being cleared for sending.
     held_since_ms: Option<u64>,
-    /// Released writes that wait for a swap.
+    /// Database writes that are cleared for sending, but wait for a pending compare-and-swap on the match's row.
     writes: Vec<RoomEffect>,
-    /// A swap that waits for writes.
+    /// A compare-and-swap on the match's row that waits for database writes in progress to finish.
     swap: Option<Swap<NodeLife>>,
     first_backup_by_ms: Option<u64>,
-    /// If its row comes before this, a new match begins without a backup.
+    /// The deadline for the database check that a new match makes when it finds no backup in time. If its row is read by then, the database
+    /// is healthy and the match starts without a backup.
     begins_alone_by_ms: u64,
     moving: Option<Move>,
     refresh: RefreshSchedule,
     last_snapshot: Option<LastSnapshot>,
-    /// The time that events have taken since the last pass.
+    /// The time spent executing events since the last loop iteration.
     busy: Duration,
-    /// From the beginning of the last long call until a moment after its end. An answer that came then may still wait in an inbox.
+    /// The period in which replication timeouts are postponed: from the start of the last long guest call until shortly after its end. An
+    /// answer that arrived then may still be unread in an inbox.
     deaf_ms: Range<u64>,
-    /// The tick that was next when changes were last sent.
+    /// The time of the match's next tick, as of when changes were last sent to the backup.
     next_tick_ms: Option<u64>,
     is_stopped: bool,
 }
 
 impl Primary {
-    /// For a room whose row names this node and no backup.
+    /// Starts replication for a room whose database row names this node as the owner, and no backup.
     pub fn new(room: &mut Room) -> Self {
         Self::with_backup(room, None)
     }
 
-    /// For a room whose row names this backup: its previous owner, which has the room as it came here.
+    /// Starts replication for a room whose database row names `backup`. That is its previous owner, which still has the room in the state
+    /// in which it was handed over.
     pub fn with_backup(room: &mut Room, backup: Option<NodeLife>) -> Self {
         room.begin_copying();
         if backup.is_some() {
@@ -182,7 +190,7 @@ impl Primary {
         }
     }
 
-    /// Holds everything back until the match has a backup, or it is known that it gets none soon.
+    /// Holds all output back until the match has a backup, or it is clear that it will not get one soon.
     pub fn await_first_backup(&mut self, now_ms: u64) {
         self.first_backup_by_ms = Some(now_ms + FIRST_BACKUP_WITHIN_MS);
     }
@@ -191,18 +199,19 @@ impl Primary {
         self.first_backup_by_ms.is_some()
     }
 
-    /// A task has changed the row to the room's epoch, without a backup.
+    /// Restarts the replication state machine after a task has changed the match's row to the room's epoch, with no backup.
     pub fn restart(&mut self, room: &Room) {
         (self.owner, self.swap) = (machine(room, None, self.executed), None);
         self.inputs = vec![Input::Wake];
     }
 
-    /// Takes an input for the next pass.
+    /// Queues an input for the replication state machine, to be processed in the next loop iteration.
     pub fn input(&mut self, input: OwnerInput) {
         self.inputs.push(input);
     }
 
-    /// Begins to move the match. It has stayed when [`Primary::is_moving`] is false again.
+    /// Starts moving the match to the node `to`. If [`Primary::is_moving`] later returns false, the move was abandoned and the match stays
+    /// here.
     pub(crate) fn begin_move(&mut self, now_ms: u64, room: &mut Room, to: NodeLife, cause: MoveCause) {
         room.mark_changed();
         self.inputs.push(Input::Move(to.clone()));
@@ -218,7 +227,7 @@ impl Primary {
         self.moving.is_some()
     }
 
-    /// Since when the match stands still for its next owner.
+    /// The match time at which the match was halted for its next owner to take over, if it was.
     pub(crate) fn yielded_ms(&self) -> Option<u64> {
         self.moving.as_ref()?.yielded_ms
     }
@@ -232,12 +241,12 @@ impl Primary {
         self.is_stopped
     }
 
-    /// The events that the backup has not acknowledged.
+    /// The number of events that the backup has not acknowledged.
     pub fn lag(&self) -> u64 {
         self.executed - self.cleared
     }
 
-    /// Whether everything has left that the room had to send or to do.
+    /// Whether none of the room's frames or effects is still held back.
     pub(crate) fn is_settled(&self) -> bool {
         self.held.is_empty() && self.writes.is_empty() && self.caused.is_empty()
     }
@@ -250,7 +259,7 @@ impl Primary {
         is_ahead || !self.owner.may_execute() || self.held.len() >= HELD_MAX
     }
 
-    /// Why the match has stood still for so long that its players should know.
+    /// What the match is waiting for (`backup` or `store`), once it has been stalled long enough that its players should be told.
     pub fn waits_for(&self, moment: Moment) -> Option<&'static str> {
         self.held_since_ms
             .filter(|since_ms| moment.now_ms >= since_ms + TELL_AFTER_MS)?;
@@ -260,7 +269,7 @@ impl Primary {
         })
     }
 
-    /// When the next pass is due, if nothing happens before.
+    /// When replication next needs to run, if nothing happens before then.
     pub fn next_wake_ms(&self, now_ms: u64) -> Option<u64> {
         let tell = self
             .held_since_ms
@@ -285,13 +294,14 @@ impl Primary {
         self.refresh.due_ms(is_answered)
     }
 
-    /// Counts the time that events took: a replay takes as long.
+    /// Records the time that executing events took, as an estimate of how long the backup would need to replay them.
     pub fn took(&mut self, took: Duration) {
         self.refresh.played(took);
         self.busy += took;
     }
 
-    /// Takes those effects of a step that others would notice. The rest may be performed at once.
+    /// Removes from `effects` those that are visible outside the match, and holds them until the backup has their event. The rest may be
+    /// performed at once.
     pub fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
         self.caused.extend(effects.extract_if(.., |effect| match effect {
             RoomEffect::Perform { .. }
@@ -348,8 +358,8 @@ impl Primary {
         });
     }
 
-    /// Whether this pass would only send records for which nobody waits, shortly before a tick that sends them too. No input among them
-    /// is acknowledged, so gateways still have them.
+    /// Whether sending to the backup can wait for the next tick: the tick is near, and no output depends on the pending records. None of
+    /// their inputs is acknowledged yet, so gateways can still resend them.
     fn may_wait_for_tick(&self, now_ms: u64, room: &Room) -> bool {
         let tick_ms = room.game().part().next_tick_ms();
         let is_near = tick_ms.is_some_and(|tick_ms| (now_ms + 1..=now_ms + TICK_WITHIN_MS).contains(&tick_ms));
@@ -474,7 +484,8 @@ impl Primary {
         }
     }
 
-    /// Passes the frames that may leave to `send`, which returns whether the transport took them, and the effects to `out`.
+    /// Passes the frames that are cleared for sending to `send`, and the cleared effects to `out`. `send` returns whether the transport
+    /// accepted the frame.
     pub fn send_cleared(
         &mut self,
         pass: Pass,
@@ -512,7 +523,7 @@ impl Primary {
     }
 }
 
-/// The machine of a room whose row names this backup.
+/// Creates the owner's replication state machine for a room whose database row names `backup`.
 fn machine(room: &Room, backup: Option<NodeLife>, executed: u64) -> Owner<NodeLife, Changes> {
     let config = room.config();
     let configuration = Configuration {
@@ -530,7 +541,7 @@ fn machine(room: &Room, backup: Option<NodeLife>, executed: u64) -> Owner<NodeLi
     Owner::new(configuration, executed, keeps)
 }
 
-/// About what these take of a backup's memory.
+/// Estimates how many bytes of a backup's memory these changes take.
 fn size_of_changes(changes: &Changes) -> usize {
     let streams = changes.room.iter().flat_map(|room| &room.streams);
     let seats: usize = streams.map(|(stream, _)| size_of_val(stream.seats.as_slice())).sum();

@@ -1,14 +1,14 @@
 //! Finds the state from which a match continues under its old version, after the new one kept failing. There are two ways,
 //! and both keep every input that was applied:
 //!
-//! 1. The old version loads what it saved for the upgrade, and gets all events since. This undoes what the new version did to
-//!    the state, and works whatever format that saves. It holds only if the old version makes the same requests and seats the
-//!    same players, since those have happened.
+//! 1. The old version loads what it saved for the upgrade, and gets all events since. This undoes what the new version did to the state,
+//!    and works whatever format the new version saves in. It is valid only if the old version makes the same requests and seats the same
+//!    players, since those have happened.
 //! 2. The old version loads what the new one saves now.
 //!
 //! Either way the match itself only gets one more upgrade, so its backup and its recording follow as they do for any.
 //!
-//! Pure. This takes as long as the events did, so it runs beside the match and not on its thread.
+//! Pure. The replay takes as long as the original events did, so it runs off the match's thread.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -24,7 +24,7 @@ use rookery_runtime::wasm::Module;
 
 use crate::trial::Portable;
 
-/// A match as it was saved for its upgrade, and what has happened since.
+/// The state that a match saved for its upgrade, and the events and effects since then.
 #[derive(Debug, Clone)]
 pub(crate) struct SinceUpgrade {
     before: Portable,
@@ -37,28 +37,29 @@ pub(crate) struct SinceUpgrade {
 /// The data from which a match's return to its previous version is planned.
 #[derive(Debug)]
 pub struct Rollback {
-    /// The old version.
+    /// The digest of the old module version, to which the match returns.
     pub to: Digest,
     pub(crate) since: Result<SinceUpgrade, &'static str>,
     /// The state that the failing version's `save` returned, or the reason why it returned none.
     pub(crate) saved: Result<Saved, String>,
-    /// The host's part as of now, encoded.
+    /// The match's current host-side state (seats, timers and the like), as an encoded `HostPart`.
     pub(crate) part: Bytes,
 }
 
 /// How a match is rolled back.
 #[derive(Debug)]
 pub struct RollbackPlan {
-    /// The plan holds only while this is the match's last event.
+    /// The number of the match's last event when the plan was made. The plan is invalid once another event follows.
     pub(crate) event_no: u64,
     pub(crate) amendment: Option<Amendment>,
     pub(crate) saved: Saved,
-    /// The way that was taken, for operators.
+    /// A description for operators of which rollback method was used.
     pub(crate) how: String,
 }
 
 impl SinceUpgrade {
-    /// `part` is the host's after the upgrade.
+    /// Starts recording events after an upgrade. `before` is the state saved for the upgrade, and `part` is the host-side state just after
+    /// it.
     pub(crate) fn new(before: Portable, part: &HostPart) -> Self {
         Self {
             before,
@@ -127,7 +128,7 @@ impl Rollback {
     /// Finds a state that the old version loads.
     ///
     /// # Errors
-    /// Why there is none.
+    /// The reason why no such state was found.
     pub fn plan(&self, old: &Module, has_time: impl Fn() -> bool) -> Result<RollbackPlan, String> {
         let part = HostPart::decode(&self.part).map_err(|error| error.to_string())?;
         let not_replayed = match self.by_replay(old, &part, has_time) {
@@ -182,7 +183,7 @@ impl Rollback {
     }
 }
 
-/// Takes out of an event what the old version does not know, or what concerns the new one alone.
+/// Removes from an event the data that the old module version does not understand, or that concerns only the new version.
 fn adapt(event: &mut Event, old: &Module) {
     match event {
         Event::Answer {
@@ -200,8 +201,8 @@ fn adapt(event: &mut Event, old: &Module) {
     }
 }
 
-/// Whether the old version gets an event. An input or a join that failed stays without effect, as its player was told.
-/// Ticks that failed are missed ones, and a timer that failed stays due. What else failed would never come again.
+/// Whether a recorded event is replayed on the old version. A failed input or join is not, since its player was told that it had no effect.
+/// Failed ticks count as missed, and a failed timer stays due. Other failed events are replayed, because they would never come again.
 fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
     let has_failed = matches!(recorded.outcome, Outcome::Trapped(_));
     match recorded.event {
@@ -230,13 +231,14 @@ fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
     }
 }
 
-/// An event that only takes a number.
+/// A no-op event, which only consumes an event number.
 fn nothing() -> Event {
     let player = PlayerId::from_u128(0);
     Event::Unreserve { player }
 }
 
-/// The texts of an upgrade call the version that loads the new one.
+/// Rewords an upgrade's load error for a rollback. The original text calls the loading version "the new version", which here is the old
+/// one.
 fn not_loaded(why: String) -> String {
     why.replacen("the new version", "it", 1)
         .replacen("this one saved", "was saved", 1)

@@ -1,21 +1,22 @@
-//! A match on its owner, with all that connects it to players, other matches, the store and its backup.
+//! `Room`: a match on its owner node, with everything that connects it to players, other matches, the database and its backup.
 //!
 //! Pure: no clock, socket, task or database. The match logic is deterministic, and the seats are part of it. The room decides which events
-//! it gets, and who receives its outputs. Invariants: nothing is sent before the match's row says `running`; every wait has a wake-up.
+//! it gets, and who receives its outputs. Invariants: nothing is sent before the match's database row says `running`; every wait has a
+//! wake-up.
 //!
-//! A room consists of parts, which are the fields of [`Room`]. Each has its own file, its private state and its rules, and none knows the
+//! A room consists of parts, which are the fields of [`Room`]. Each has its own file, private state and rules, and none has access to the
 //! room. A part reads the match and returns events. Only the room applies them, in the files that connect the parts:
 //!
 //! | file | what it connects |
 //! | --- | --- |
-//! | this one | questions about a room, and requests of operators and the matchmaker |
+//! | this one | queries about a room, and requests of operators and the matchmaker |
 //! | `apply` | one event and all its results, up to the end of the match |
 //! | `gateways` | the messages of gateways: joins, inputs, broken connections |
 //! | `post` | mail and transfers, in both directions |
-//! | `zone` | what only a zone has: places, and the writes that its outputs wait for |
+//! | `zone` | zones only: the rows that say which zone holds a player, and the writes that outputs wait for |
 //! | `schedule` | what is due when: timers, ticks, deadlines, saves |
 //! | `resume` | continuing elsewhere, later or under another version |
-//! | `drowsiness` | when to look whether a match may sleep |
+//! | `drowsiness` | when to check whether a match may sleep |
 //! | `sleep` | what keeps a match awake, and what it stores when it falls asleep |
 
 #![deny(clippy::disallowed_methods)]
@@ -102,15 +103,14 @@ use self::waiting::Waiting;
 use self::zone::{ABANDON, Zone};
 use super::last_views::EndedMatch;
 
-/// The reason with which a player is removed who gives up the ticket that the match was formed with. Most of them were
-/// never seated.
+/// The removal reason for a player who cancels the matchmaking ticket from which the match was formed. Most such players never had a seat.
 pub const TICKET_LEFT: &str = "queue.left";
 
 /// What happened in a step, counted for metrics.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Counts {
     pub events: u64,
-    /// How many of these events failed in the guest and were undone.
+    /// How many of the step's events failed in the guest and were undone.
     pub undone: u64,
     pub ticks_late: u64,
     /// Ticks that were left out, because the one before came too late or took too long.
@@ -121,20 +121,21 @@ pub struct Counts {
     pub tick_late_ms: Option<u64>,
     /// Log lines that the rate limit has dropped.
     pub log_dropped: u64,
-    /// Mail and transfers from senders that the manifest does not accept.
+    /// The number of mail messages and transfers refused because the manifest does not accept their sender.
     pub mail_refused: u64,
-    /// Pauses and removals of players whose calls keep failing.
+    /// How often a player was slowed down because their calls keep failing. `players_removed` counts removals for the same reason.
     pub players_slowed: u64,
     pub players_removed: u64,
-    /// Paced inputs that were applied, how long they had waited in all, and steps for which one came too late.
+    /// The number of paced inputs that were applied. `paced_wait_ms` is their total waiting time, and `paced_missed` counts the steps for
+    /// which an input came too late.
     pub paced: u64,
     pub paced_wait_ms: u64,
     pub paced_missed: u64,
-    /// Processor time of calls that were cut off and of undoing them, if they cost more than is free.
+    /// CPU time of aborted guest calls and of undoing them. Only calls that cost more than `COST_FREE` count.
     pub cut_cost: Duration,
 }
 
-/// One owned match.
+/// A match that this node owns, together with its players' connections, output streams, mail and saves.
 pub struct Room {
     game: Match,
     config: RoomConfig,
@@ -142,7 +143,7 @@ pub struct Room {
 
     /// The results of the last event.
     applied: Applied,
-    /// Events that the last ones have caused. They come before any other.
+    /// Follow-up events caused by earlier events. They are applied before any other event.
     follow_ups: VecDeque<Event>,
     /// No event is applied before this time.
     throttled_until_ms: u64,
@@ -170,7 +171,7 @@ pub struct Room {
 }
 
 impl Room {
-    /// A room for a match that was created, and whose `start` was not applied yet.
+    /// Creates a room for a newly created match whose `start` has not been applied yet.
     pub fn new(mut game: Match, config: RoomConfig) -> Self {
         if game.history().is_none() {
             game.keep_history();
@@ -251,7 +252,7 @@ impl Room {
         self.life.is_end_reported()
     }
 
-    /// The match as it has ended, if anybody has a seat to come back to.
+    /// Returns the ended match's final state, for players who reconnect later. `None` if no player has a seat to return to.
     pub fn for_returning_players(&mut self) -> Option<EndedMatch> {
         let has_players = self.game.part().seats().any(|(_, seated)| seated.attachment.is_some());
         has_players.then(|| EndedMatch {
@@ -274,12 +275,13 @@ impl Room {
         self.game.capture()
     }
 
-    /// Records how long the last events took. Returns whether the match needs a new base, see [`Room::renew_base`].
+    /// Records how long the last events took. Returns whether the match needs a new base snapshot for undoing failed calls; see
+    /// [`Room::renew_base`].
     pub fn took(&mut self, took: Duration) -> bool {
         self.game.note_event_time(took)
     }
 
-    /// Makes the current state the base from which a failed call is undone. This takes time, to be recorded with
+    /// Snapshots the current state as the base from which a failed call is undone. This takes time, which the caller should record with
     /// [`Room::base_took`].
     pub fn renew_base(&mut self) {
         copying::renew_base(&mut self.game, self.life.end());
@@ -290,12 +292,12 @@ impl Room {
         self.game.note_base_time(took);
     }
 
-    /// The step that ends now had a tick, and took this long.
+    /// Records how long the step that just ended took, when it included a tick. The pacing of later ticks uses this.
     pub(crate) fn tick_took(&mut self, now_ms: u64, took: Duration) {
         self.tick_pace.leave_room(now_ms, took);
     }
 
-    /// See [`Match::begin_profile`].
+    /// Starts profiling the guest; see [`Match::begin_profile`].
     pub fn begin_profile(&mut self) -> std::io::Result<bool> {
         self.game.begin_profile()
     }
@@ -315,7 +317,7 @@ impl Room {
         self.admissions.take_holds(&self.game, self.life.end())
     }
 
-    /// Whether `start` goes on over several calls, and has not finished.
+    /// Whether the guest's `start` spans several calls and has not finished yet.
     pub(crate) fn is_starting(&self) -> bool {
         is_starting(&self.game)
     }
@@ -367,12 +369,12 @@ impl Room {
         self.send_mail(now_ms, false, out);
     }
 
-    /// Whether gateways may send to this match. Until then, a match is answered for as if it were not here.
+    /// Whether gateways may send to this match. Until it is open, they are answered as if the match were not on this node.
     pub fn is_open(&self) -> bool {
         self.life.is_open()
     }
 
-    /// An answer to an effect; none if the effect has no answer and was performed.
+    /// Delivers the result of an effect to the match. `answer` is `None` for an effect that was performed and has no result.
     pub fn answer(
         &mut self,
         now_ms: u64,
@@ -391,7 +393,8 @@ impl Room {
         self.external_event(now_ms, event, out);
     }
 
-    /// A module that knows no cursor gets none with its scan. Its log says so if it got less than it asked for.
+    /// Removes the cursor from a storage scan's result if the module does not support cursors. Warns in the match's log if the module then
+    /// gets fewer values than it asked for.
     fn fit_scan(
         &mut self,
         now_ms: u64,
@@ -429,7 +432,7 @@ impl Room {
         std::mem::take(&mut self.streams.sent)
     }
 
-    /// A value of shared content was changed or removed.
+    /// Signals the match logic that a value of shared content was changed or removed.
     pub fn content_changed(&mut self, now_ms: u64, collection: &str, key: &str, out: &mut Vec<RoomEffect>) {
         let topic = Topic::ContentChanged {
             collection: collection.into(),
@@ -445,8 +448,8 @@ impl Room {
         }
     }
 
-    /// Takes a player's seat away, or the reservation for one. Returns whether there was either. With the reason `abandon`, a zone
-    /// gives up the player's `leave` that keeps trapping.
+    /// Removes a player's seat, or their reservation. Returns whether they had either. With the reason `abandon`, a zone stops retrying a
+    /// `leave` call for this player that keeps trapping.
     pub fn kick(&mut self, now_ms: u64, player: PlayerId, reason: &str, out: &mut Vec<RoomEffect>) -> bool {
         if reason.trim().eq_ignore_ascii_case(ABANDON) && self.abandon_leave(now_ms, player, out) {
             return true;
@@ -500,12 +503,13 @@ impl Room {
         })
     }
 
-    /// How many seats the matchmaker may reserve now. None if the match neither asks for players nor awaits any that it asked for.
+    /// How many seats the matchmaker may reserve now for backfill. `None` if the match is neither asking for players nor waiting for any
+    /// that it asked for.
     pub fn backfill_seats(&self) -> Option<u32> {
         reservations::open_seats(self.game.part()).filter(|_| self.life.is_running())
     }
 
-    /// The match as the matchmaker sees it; none if [`Room::backfill_seats`] is.
+    /// The match's openings for backfill, as the matchmaker sees them. `None` if [`Room::backfill_seats`] is `None`.
     pub fn vacancy(&self) -> Option<Vacancy> {
         Some(reservations::vacancy(self.game.part(), self.backfill_seats()?))
     }
@@ -513,8 +517,8 @@ impl Room {
     /// Reserves seats, and gives the match logic the signal `invitee.added` for each. A seat that is reserved already is kept for longer.
     ///
     /// # Errors
-    /// `match.closed` if the match does not ask for players, `match.full` if for fewer, and `match.refused` if it has other players than
-    /// the invitees were compared with. No seat was reserved then.
+    /// `match.closed` if the match does not ask for players, `match.full` if it asks for fewer, and `match.refused` if its players are not
+    /// those that the matchmaker compared the invitees with. In these cases no seat is reserved.
     pub fn reserve(&mut self, now_ms: u64, reservation: Reservation, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
         let closed = || Refusal::new(ErrorCode::MatchClosed, "the match asks for no players");
         let (vacancy, until_ms) = (self.vacancy().ok_or_else(closed)?, now_ms + self.config.reserve_ms);
@@ -530,7 +534,7 @@ impl Room {
         self.life.end().map_or(Ok(()), |_| Err(closed()))
     }
 
-    /// An invited player does not join: the seat is free for others, and the match logic is signalled.
+    /// Cancels the reservation of an invited player who will not join, which frees the seat, and signals the match logic.
     fn withdraw_invitation(&mut self, now_ms: u64, player: PlayerId, reason: LeaveReason, out: &mut Vec<RoomEffect>) {
         self.apply(now_ms, Event::Unreserve { player }, out);
         self.run_follow_ups(now_ms, out);
@@ -555,8 +559,7 @@ impl Room {
         }
     }
 
-    /// Whether lists that show the match like this are up to date. Called after every batch of events, so it copies
-    /// nothing.
+    /// Whether `shown` is still the match's correct list entry. It is called after every batch of events, so it copies nothing.
     pub(crate) fn is_listed_as(&self, shown: Option<&ListedMatch>) -> bool {
         let part = self.game.part();
         let listed = self.life.is_running() && part.start().listed && !self.config.private;

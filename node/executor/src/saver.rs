@@ -1,6 +1,5 @@
-//! Writes saved states into the store, in groups, in the order in which they come. No match waits for it. A state that
-//! could not be written is followed by a newer one. Images are written by `images`, the ledgers of zones by `zones`,
-//! and the time between saves by `run_time`.
+//! Writes matches' saved states to the database, in batches and in order of arrival. No match waits for it. A failed write is not retried,
+//! since a newer state follows. `images` writes memory snapshots, `zones` the write logs of zones, and `run_time` the time between saves.
 
 mod images;
 mod run_time;
@@ -19,20 +18,20 @@ use tokio::sync::{Notify, mpsc, watch};
 use super::executor::{Executor, ImageToSave};
 use super::room::LogWrite;
 
-/// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
-/// saved again after a pause.
+/// The capacity of the queue of states to save. A match has only one save in progress. When the queue is full a state is refused, and the
+/// match is saved again after a delay.
 const WAITING_MAX: usize = 8_192;
 
-/// States in one transaction, and their bytes: on SQLite, other writers wait meanwhile.
+/// The most states written in one transaction. `GROUP_BYTES_MAX` limits their bytes. On SQLite, other writers wait meanwhile.
 const GROUP_LEN_MAX: usize = 256;
 const GROUP_BYTES_MAX: usize = 1 << 20;
 
-/// The queue to the store. Cheap to clone.
+/// A handle that queues matches' saves for writing to the database. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Saver {
     states: mpsc::Sender<Queued>,
     images: mpsc::Sender<ImageToSave>,
-    /// Bounded by the zones, each of which has one write at a time.
+    /// The queue of zones' writes. It needs no limit, since each zone has only one write at a time.
     zones: mpsc::UnboundedSender<zones::Queued>,
     progress: Arc<Progress>,
 }
@@ -41,16 +40,17 @@ pub struct Saver {
 struct Progress {
     waiting: AtomicUsize,
     settled: Notify,
-    /// The node stops, so images are written without pauses.
+    /// Set when the node is stopping, so that memory snapshots are written without the rate limit.
     is_hurried: watch::Sender<bool>,
-    /// The latest time until which a saved match has waited for a timer.
+    /// The latest Unix time at which a timer of a saved match is due. Until then, the node keeps recording in the database that it is
+    /// running.
     last_timer_unix_ms: AtomicU64,
 }
 
 #[derive(Debug)]
 struct Queued {
     save: Save,
-    /// Whether its match is told the result.
+    /// Whether the match is notified of the result of this save.
     is_awaited: bool,
 }
 
@@ -101,7 +101,7 @@ impl Saver {
         );
     }
 
-    /// Queues an image; false if too many wait.
+    /// Queues a snapshot of guest memory. Returns false if the queue is full.
     pub fn save_image(&self, image: ImageToSave) -> bool {
         self.queue(&self.images, image)
     }
@@ -114,12 +114,13 @@ impl Saver {
         }
     }
 
-    /// Keeps the store's idea of the matches' time current until a saved timer is due.
+    /// Keeps recording in the database that this node is running until `unix_ms`, when a saved timer is due. After a crash, match clocks
+    /// continue from that record.
     pub fn keep_time_until(&self, unix_ms: u64) {
         self.progress.last_timer_unix_ms.fetch_max(unix_ms, Ordering::Relaxed);
     }
 
-    /// Lifts the limit on the rate of images, for a node that stops.
+    /// Lifts the rate limit for writing memory snapshots, because the node is stopping.
     pub fn hurry(&self) {
         self.progress.is_hurried.send_replace(true);
     }
@@ -232,7 +233,8 @@ impl<F: Fn(MatchId)> Writer<F> {
         all
     }
 
-    /// Reports the result to the matches of a group: which of them were refused, or why nothing was written.
+    /// Reports a batch's result to its matches. `written` has the matches whose saves were refused, or the error for which nothing was
+    /// written.
     fn report(
         &self,
         group: impl IntoIterator<Item = (MatchId, u64)>,

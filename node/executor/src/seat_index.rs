@@ -10,23 +10,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_protocol::peer::seats::Hold;
 use rookery_protocol::{MatchId, PlayerId};
 
-/// A match that changes its owner runs again within this time.
+/// The time within which a match that changes its owner runs again. For this long after such a change, the seat index counts as incomplete.
 const SETTLED_AFTER_MS: u64 = 10_000;
 
-/// Recent seats are kept for at least one such period, in which a backup takes over, and at most two.
+/// The rotation period of the index's record of recent seats. An entry is kept for at least one period, enough for a backup to take over,
+/// and at most two.
 const PERIOD_MS: u64 = 15_000;
 
-/// Recent seats in one period: 4 MB.
+/// The most recent seats that are remembered per period, which takes 4 MB.
 const RECENT_MAX: usize = 65_536;
 
 type Pairs = BTreeSet<(PlayerId, MatchId)>;
 
 #[derive(Debug, Default)]
 pub(crate) struct SeatIndex {
-    /// In the order of the players.
+    /// For each match, the players who have a seat or may return to one, sorted by player id.
     by_match: BTreeMap<MatchId, Box<[(PlayerId, Hold)]>>,
     by_player: Pairs,
-    /// Of this period and the one before.
+    /// Recent seats that the database may not know of yet, for the current period and the one before.
     recent: [Pairs; 2],
     period: u64,
     /// When a match last changed its owner here, or the node began.
@@ -34,7 +35,8 @@ pub(crate) struct SeatIndex {
 }
 
 impl SeatIndex {
-    /// Replaces all holds of a match. Of a player's several, the first counts.
+    /// Replaces the list of players who have a seat in a match or may return to one. If a player is listed more than once, the first entry
+    /// counts.
     pub(crate) fn set(&mut self, match_id: MatchId, mut holds: Vec<(PlayerId, Hold)>) {
         holds.sort_by_key(|(player, _)| *player);
         holds.dedup_by_key(|(player, _)| *player);
@@ -49,7 +51,7 @@ impl SeatIndex {
         }
     }
 
-    /// A match is no longer on this node. If it still has players, it goes on elsewhere.
+    /// Removes a match that has left this node. If it still has players it continues elsewhere, so their seats are remembered as recent.
     pub(crate) fn remove(&mut self, now_ms: u64, match_id: MatchId) {
         let Some(holds) = self.by_match.get(&match_id) else {
             return;
@@ -74,7 +76,7 @@ impl SeatIndex {
         now_ms >= self.unsettled_ms + SETTLED_AFTER_MS
     }
 
-    /// The newest match first.
+    /// The matches in which a player has a seat or may return to one, newest first.
     pub(crate) fn holds(&self, player: PlayerId) -> impl Iterator<Item = (MatchId, Hold)> {
         matches_of(&self.by_player, player)
             .filter_map(move |id| Some((id, find(self.by_match.get(&id)?, player)?.clone())))

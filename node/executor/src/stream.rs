@@ -19,16 +19,17 @@ use rookery_runtime::matches::machine::Step;
 use rookery_state::Replica;
 use rookery_state::inputs::InputSchema;
 
-/// The most bytes of steps in one frame. A snapshot takes the place of more, so that the frame stays a message of the mesh.
+/// The most bytes of synced-state steps in one frame. Beyond that a snapshot is sent instead, so that the frame fits into a message between
+/// nodes.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// A seat in a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct StreamSeat {
     role: Role,
-    /// The join that brought it here, so that a repeated join is recognized.
+    /// The request id of the join that added the seat to this stream, so that a repeated join is recognized.
     req: u64,
-    /// When its client asked for the seat, in the room's time; none if it asked a previous owner.
+    /// When the seat's client asked for it, in the room's time. `None` if it asked a previous owner.
     asked_ms: Option<u64>,
     /// The last `seq` before the seat was added. A gateway that has no more than this does not know yet that the player
     /// is seated.
@@ -36,13 +37,13 @@ struct StreamSeat {
     /// Set when the player has left: the seat still gets its outputs up to this `seq`, until the gateway has confirmed
     /// them.
     left_at: Option<u64>,
-    /// The last applied input of a seat that was left. It is acknowledged again if the acknowledgement was lost.
+    /// The number of the last applied input of a seat whose player has left. It is acknowledged again if the acknowledgement was lost.
     left_n: u64,
-    /// The client was in the match before, and gets what it missed after this `seq` with the answer to its join.
+    /// Set if the client was in the match before. The answer to its join then includes the outputs that it missed after this `seq`.
     resumed_from: Option<u64>,
 }
 
-/// The owner's end of one stream.
+/// The owner's end of the output stream from one match to one gateway.
 #[derive(Debug)]
 pub struct Stream {
     gateway: NodeLife,
@@ -58,14 +59,14 @@ pub struct Stream {
     acks: Vec<(Seat, u64, u64)>,
     /// Results of single inputs, which must come before the acknowledgement that covers them.
     before_acks: Vec<Item>,
-    /// Paces for clients, which go with the next frame.
+    /// The input rates to advise to seats' clients, in thousandths. They are sent with the next frame.
     paces: Vec<(Seat, u16)>,
     head_due: bool,
     /// A frame is due even if it is empty, so that the gateway can compare `prev` with what it has.
     check_due: bool,
     /// The transport refused a frame: nothing is sent until it has room again.
     stalled: bool,
-    /// The seats have changed since the backup was told of them.
+    /// Whether the stream's seats have changed since they were last sent to the backup.
     is_changed: bool,
     /// The `seq` of the synced state that the gateway has after the waiting items; none if it may have missed a step.
     state_seq: Option<u64>,
@@ -73,7 +74,7 @@ pub struct Stream {
     step_bytes: usize,
 }
 
-/// What a message costs a gateway beside its bytes.
+/// The overhead counted for each message that a gateway sends, in addition to its bytes.
 const MESSAGE_WEIGHT: usize = 128;
 
 impl Stream {
@@ -127,8 +128,8 @@ impl Stream {
         }
     }
 
-    /// Continues the stream of a previous owner, from what the gateway has confirmed. What is missing comes from the
-    /// ring.
+    /// Continues the stream of a previous owner, from what the gateway has confirmed. Missing outputs are resent from the match's ring
+    /// buffer.
     pub fn handed(handed: HandedStream) -> Self {
         let seats = handed.seats.into_iter().map(|seat| {
             let HandedSeat {
@@ -160,8 +161,8 @@ impl Stream {
         }
     }
 
-    /// Continues the stream of a previous owner behind `last`, the highest `seq` in it. The first frame shows the gateway
-    /// whether it lacks any of that, and then it asks.
+    /// Continues a previous owner's stream from a replica, after `last`, the highest `seq` in it. The first frame shows the gateway whether
+    /// it has missed anything, and it then asks for that.
     pub fn copied(handed: HandedStream, last: u64) -> Self {
         Self {
             sent: last,
@@ -188,13 +189,13 @@ impl Stream {
         std::mem::take(&mut self.is_changed)
     }
 
-    /// Whether neither the gateway nor the backup has anything to hear of the stream.
+    /// Whether the stream has nothing to send to its gateway, and no change to send to the backup.
     pub fn is_quiet(&self, state: Option<&Replica>) -> bool {
         let lacks_state = state.is_some_and(|state| self.lacks(state));
         !self.has_frame() && !lacks_state && !self.is_changed
     }
 
-    /// The stream for the next owner.
+    /// Exports the stream's state for the match's next owner.
     pub fn hand_over(&self) -> HandedStream {
         let seats = self.seats.iter().map(|(seat, state)| HandedSeat {
             seat: *seat,
@@ -244,7 +245,7 @@ impl Stream {
             .is_some_and(|seat| seat.left_at.is_none() && seat.req == req)
     }
 
-    /// The join that added the seat, unless that came after this output.
+    /// The request id of the join that added the seat, unless the seat was added after the output `seq`.
     pub(crate) fn join_before(&self, seat: Seat, seq: u64) -> Option<u64> {
         self.seats
             .get(&seat)
@@ -309,7 +310,7 @@ impl Stream {
             .map(|(number, seat)| (*number, seat.left_n))
     }
 
-    /// The player has left the seat, but must still get its outputs up to `seq`. `last_n` is the last applied input.
+    /// Records that the player has left the seat, but must still get its outputs up to `seq`. `last_n` is their last applied input.
     pub(crate) fn mark_left(&mut self, seat: Seat, seq: u64, last_n: u64) {
         self.is_changed |= self.seats.contains_key(&seat);
         if seq <= self.confirmed || (!self.stalled && self.collected <= self.confirmed) {
@@ -351,7 +352,8 @@ impl Stream {
         }
     }
 
-    /// Puts a snapshot before all waiting items unless the gateway has this state after them. `snapshot` is shared by the match's streams.
+    /// Inserts a snapshot of the synced state before all queued items, unless those already bring the gateway up to `state`. `snapshot`
+    /// caches the encoded snapshot for all of the match's streams.
     pub(crate) fn complete_state(
         &mut self,
         state: &Replica,
@@ -375,7 +377,7 @@ impl Stream {
             && (!self.items.is_empty() || !self.acks.is_empty() || !self.before_acks.is_empty() || self.check_due)
     }
 
-    /// The match's head has changed, which the next frame says.
+    /// Makes the next frame carry the match's `MatchHead` (its module, codec and tick rate) again, because that has changed.
     pub(crate) fn renew_head(&mut self) {
         (self.head_due, self.check_due) = (true, true);
     }
@@ -406,7 +408,8 @@ impl Stream {
         }
     }
 
-    /// Adds all known failures of a seat, oldest first, unless the next frame has them: a gateway resends many inputs at once.
+    /// Adds all known input failures of a seat, oldest first, unless the next frame already has them. That check matters because a gateway
+    /// resends many inputs at once.
     pub(crate) fn repeat_failures(&mut self, items: impl Iterator<Item = Item>) {
         let mut items = items.peekable();
         if !self.stalled && items.peek().is_some_and(|oldest| !self.before_acks.contains(oldest)) {
@@ -423,8 +426,8 @@ impl Stream {
         }
     }
 
-    /// All results of the seat's inputs up to `n` are in outputs up to `seq`. Only the newest acknowledgement of each
-    /// seat is kept; it leads its frame.
+    /// Acknowledges a seat's inputs up to `n`, all of whose results are in outputs up to `seq`. Only the newest acknowledgement of each
+    /// seat is kept. It is sent before the frame's outputs.
     pub fn acknowledge(&mut self, seat: Seat, n: u64, seq: u64) {
         match self.acks.iter_mut().find(|(acked, ..)| *acked == seat) {
             Some(ack) => *ack = (seat, n, seq),
@@ -438,13 +441,13 @@ impl Stream {
         self.paces.push((seat, pace));
     }
 
-    /// The connection broke: the gateway must compare what it has with what was sent.
+    /// Forces a frame to be sent, so that the gateway can check for gaps, for example after its connection broke.
     pub fn check(&mut self) {
         self.state_seq = None;
         self.check_due = true;
     }
 
-    /// The gateway has received everything up to `seq`.
+    /// Records that the gateway has received everything up to `seq`.
     pub fn confirm(&mut self, seq: u64) {
         self.confirmed = self.confirmed.max(seq.min(self.sent));
         let confirmed = self.confirmed;
@@ -456,8 +459,8 @@ impl Stream {
         self.is_changed |= self.seats.len() < seats;
     }
 
-    /// What the gateway has confirmed; none without seats. After a break it asks for everything above this number, also if the outputs
-    /// since were for others: if they were dropped, its players would get a reset.
+    /// The highest `seq` that the gateway has confirmed, or `None` if the stream has no seats. After a broken connection the gateway asks
+    /// for everything above it, even outputs for other gateways. If the ring buffer had dropped those, its players would get a reset.
     pub fn received(&self) -> Option<u64> {
         (!self.seats.is_empty()).then_some(self.confirmed)
     }
@@ -472,8 +475,8 @@ impl Stream {
         self.seats.is_empty() && self.items.is_empty() && self.acks.is_empty() && !self.check_due
     }
 
-    /// Starts over after `last`. The waiting items are dropped, since the ring has them: the caller collects from the
-    /// ring next.
+    /// Restarts the stream after the output `last`. Queued items are dropped, since the match's ring buffer has them. The caller must
+    /// collect from that buffer next.
     pub fn rewind(&mut self, last: u64) {
         self.items.clear();
         self.state_seq = None;
@@ -485,12 +488,12 @@ impl Stream {
         self.check_due = true;
     }
 
-    /// From where the ring must serve a stream that was stalled.
+    /// The highest `seq` handed to the transport. A stalled stream is resent from here.
     pub fn sent(&self) -> u64 {
         self.sent
     }
 
-    /// What the gateway missed is not in the ring any more: the stream continues from `seq`.
+    /// Skips the stream ahead to `seq`, because the outputs that the gateway missed are no longer in the ring buffer.
     pub fn reset(&mut self, seq: u64) {
         self.collected = self.collected.max(seq);
     }
@@ -528,7 +531,8 @@ impl Stream {
         Some(frame)
     }
 
-    /// See [`DownFrame::served`]. A seat that was attached again has no join request.
+    /// Lists the stream's seats for [`DownFrame::served`]. A seat that was attached again on the gateway's report is recognized by having
+    /// no join request.
     fn served(&self) -> Box<[(Seat, u64)]> {
         let seats = self.seats.iter();
         seats
@@ -536,7 +540,7 @@ impl Stream {
             .collect()
     }
 
-    /// The transport had no room for the frame with this `prev`.
+    /// Marks the stream as stalled, because the transport was too full for the frame with this `prev`.
     pub fn refused(&mut self, prev: u64) {
         self.sent = prev;
         self.collected = prev;

@@ -1,16 +1,17 @@
-//! What long calls have cost, by module, and what follows from it.
+//! Throttles modules whose guest calls keep running long or failing, by tracking their cost per module.
 //!
-//! A long call holds up the matches beside it only until it gives way (see [`Executor`](super::executor::Executor)). That is not enough:
-//! whoever finds a message on which the match logic loops can send it to every match of the module again and again, and can create new
-//! matches for it. So the matches of a module share an account, with these rules:
+//! A long call blocks the other matches of its thread only until they are moved to a new one (see [`Executor`](super::executor::Executor)).
+//! That is not enough. Someone who finds a message on which the match logic loops can send it to every match of the module again and again,
+//! and can create new matches for it. So the matches of a module share a CPU budget, with these rules:
 //!
-//! - Their failing calls use a quarter of a processor, each counted with [`COUNTED_MAX`] at most. Half a second they may use ahead; then a
-//!   match whose call fails rests until the account is balanced, and no new match of the module is started before.
-//! - Ordinary threads give their long calls a hundredth of a processor, and 50 ms ahead. While they have had more, a match that makes
-//!   such a call goes to a slow thread, and new matches begin there. On a busy machine players feel that, so one long call is no reason.
-//! - Long starts have such a share of their own. Beyond it matches only start on a slow thread, and play on an ordinary one.
+//! - Their failing calls may use a quarter of a processor, with a burst of half a second. Each call counts [`COUNTED_MAX`] at most. Beyond
+//!   that, a match whose call fails is paused until the module is within its budget, and no new match of the module starts before then.
+//! - Their long calls may use a hundredth of a processor on ordinary threads, with a burst of 50 ms. Beyond that, a match that makes such a
+//!   call moves to a slow thread, and new matches start there. Players notice that on a busy machine, so a single long call does not
+//!   trigger it.
+//! - Long starts have a separate budget of the same size. Beyond it, matches start on a slow thread, and then play on an ordinary one.
 //!
-//! Invariant: matches of other modules never wait for it, and nobody rests longer than [`REST_MAX`].
+//! Invariant: matches of other modules never wait for this, and no pause is longer than [`REST_MAX`].
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,50 +20,53 @@ use std::time::Duration;
 
 use rookery_protocol::Digest;
 
-/// The longest time for which a match rests, or a new one waits.
+/// The longest time for which a match is throttled, or a new one waits to start.
 pub const REST_MAX: Duration = Duration::from_secs(5);
 
-/// The most that one call counts. What is beyond it was spent at a low priority, as honest logic may do too. If it counted, one match
-/// with a loop would keep all new ones of its module waiting, and would never have enough failures within a minute to end.
+/// The most CPU time that one failed call counts against its module. The excess ran at a low priority, as well-behaved logic may do too. If
+/// it counted, one looping match would keep all new matches of its module waiting, and would never have enough failures within a minute to
+/// end.
 const COUNTED_MAX: Duration = Duration::from_millis(25);
 
-/// The share of a processor that the failing calls of a module have: one of this many parts. After such a call a match must go on within
-/// 100 ms.
+/// A module's failing calls may use 1/`PARTS` of a processor. The value lets a match continue within 100 ms after such a call.
 const PARTS: u32 = 4;
 
-/// How far ahead of its share a module may be. In half a second of processor time, twenty calls can be cut off.
+/// The burst allowance for a module's failing calls, as the time that its budget takes to refill. It equals half a second of CPU time,
+/// enough for twenty aborted calls.
 const AHEAD_MAX: Duration = Duration::from_millis(500 * PARTS as u64);
 
-/// The same share on ordinary threads: 99 of 100 ticks of the other matches are on time.
+/// A module's long calls may use 1/`ORDINARY_PARTS` of a processor on ordinary threads, so that 99 of 100 ticks of other matches are on
+/// time.
 const ORDINARY_PARTS: u32 = 100;
 
-/// How far ahead of that share a module may be, unless one of its calls is cut off.
+/// The burst allowance for a module's long calls on ordinary threads, as the time that its budget takes to refill. An aborted call uses it
+/// up at once.
 const ORDINARY_AHEAD_MAX: Duration = Duration::from_millis(50 * ORDINARY_PARTS as u64);
 
 /// The longest time for which new matches of a module begin on the slow thread.
 const SUSPECTED_MAX: Duration = Duration::from_secs(60);
 
-/// The accounts, on the caller's clock. Balanced ones are removed with the next addition.
+/// The CPU budgets of modules for long and failing calls, on the caller's clock. Fully refilled ones are removed with the next addition.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle(HashMap<Digest, Account>);
 
 #[derive(Debug, Default)]
 struct Account {
-    /// When the module's share of the slow thread has made up for all that was used.
+    /// When the module's budget for failing calls will have refilled completely.
     balanced_at: Duration,
-    /// The same for its shares of ordinary threads, by [`Work`].
+    /// When the module's budgets for long calls on ordinary threads will have refilled completely, indexed by [`Work`].
     made_up_at: [Duration; 2],
 }
 
 /// The part of a match's life in which a call is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Work {
-    /// It is started or loaded, and nobody plays yet.
+    /// The match is being started or loaded, and nobody plays yet.
     Start,
     Play,
 }
 
-/// On which thread a call was cut off.
+/// The kind of thread on which a guest call was aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CutOn {
     Ordinary,
@@ -70,7 +74,7 @@ pub(crate) enum CutOn {
 }
 
 impl Throttle {
-    /// Adds a call that was cut off, and cost this much. Returns how long its match must rest.
+    /// Charges a module for an aborted call that took `cost`. Returns how long the match must be throttled.
     pub(crate) fn add(&mut self, module: Digest, cost: Duration, on: CutOn, now: Duration) -> Duration {
         let account = self.account(module, now);
         account.balanced_at =
@@ -83,12 +87,12 @@ impl Throttle {
         self.rest(module, now)
     }
 
-    /// Adds a call of a running match for which other matches have waited so long.
+    /// Charges a module for a call of a running match that delayed other matches by `waited`.
     pub(crate) fn held_up(&mut self, module: Digest, waited: Duration, now: Duration) {
         self.count(module, Work::Play, waited, now);
     }
 
-    /// Adds work for which other matches have waited so long.
+    /// Charges a module for work that delayed other matches by `waited`.
     pub(crate) fn count(&mut self, module: Digest, work: Work, waited: Duration, now: Duration) {
         let at = &mut self.account(module, now).made_up_at[work as usize];
         *at = ((*at).max(now) + made_up_after(waited)).min(now + ORDINARY_AHEAD_MAX + SUSPECTED_MAX);
@@ -100,7 +104,7 @@ impl Throttle {
         self.0.entry(module).or_default()
     }
 
-    /// For how much longer matches of the module rest whose calls are cut off now, and no new one may be started.
+    /// How much longer the module is throttled. For this time, a match whose call is aborted now must pause, and no new match may start.
     pub(crate) fn rest(&self, module: Digest, now: Duration) -> Duration {
         let account = self.0.get(&module);
         account.map_or(Duration::ZERO, |account| {
@@ -125,7 +129,7 @@ impl Throttle {
     }
 }
 
-/// The time in which a module's share of ordinary threads makes up for a call of this length.
+/// The time that a module's budget on ordinary threads takes to refill after a call of this length.
 pub(crate) fn made_up_after(call: Duration) -> Duration {
     SUSPECTED_MAX.min(call * ORDINARY_PARTS)
 }

@@ -1,8 +1,7 @@
 //! Tries another version of a module on a copy of a match, before the match itself gets it: `load`, then the ticks and
-//! timers that come next, then `save`. The copy gets no inputs and no answers, and all that it says or asks for is
-//! dropped.
+//! timers that come next, then `save`. The copy gets no inputs and no answers, and all its outputs and requests are dropped.
 //!
-//! Pure. A trial takes as long as its calls, so it runs beside the match and not on its thread.
+//! Pure. A trial takes as long as its calls, so it runs off the match's thread.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -18,22 +17,22 @@ use rookery_runtime::matches::machine::{Applied, Match, NotUpgraded, Saved};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
 
-/// A trial ends after this much match time, which takes in the timer of a usual turn, or after this many ticks and
-/// timers: ten seconds at 20 Hz.
+/// The most match time that a trial of a new module version simulates, enough for a typical turn timer. A trial also ends after
+/// `TRIAL_CALLS` ticks and timers, which is ten seconds at 20 Hz.
 const TRIAL_MS: u64 = 60_000;
 const TRIAL_CALLS: usize = 200;
 
-/// So many ticks and timers are tried however long they take.
+/// The number of ticks and timers that a trial of a new module version always runs, however long they take.
 const CALLS_MIN: usize = 3;
 
-/// The calls that follow from one event of a mod may take as long as so many calls that use up their time.
+/// The CPU limit for all calls that follow from one event of a mod's match, as a multiple of the limit for one call.
 const CHAIN_CALLS: u64 = 10;
 
 /// A match between two events, in the form that any version of its module can continue from.
 #[derive(Debug, Clone)]
 pub struct Portable {
     pub(crate) saved: Saved,
-    /// The host's part, encoded, without its ring.
+    /// The encoded host-side state (`HostPart`), without its ring buffer of outputs.
     pub(crate) part: Bytes,
 }
 
@@ -92,7 +91,8 @@ pub fn stays(reason: String) -> Refusal {
     .with("reason", reason)
 }
 
-/// Says so if this is too much CPU time for the calls that follow from one event, such as a `leave` for each kick. Only mods have that limit.
+/// Returns an error message if `cpu` exceeds the limit for all calls that follow from one event, such as a `leave` for each kick. Only mods
+/// have this limit.
 pub(crate) fn overrun(part: &HostPart, cpu: Duration) -> Option<String> {
     let start = part.start();
     let most = Duration::from_micros(CHAIN_CALLS * start.limits.call_cpu_us);

@@ -76,7 +76,8 @@ impl ClientAddresses {
     }
 }
 
-/// An operator's own proxies have private addresses. A public address with such a header is some client.
+/// Whether an address is private or loopback, as an operator's own proxies are. A public address that sends `X-Forwarded-For` is just a
+/// client.
 fn is_private_address(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => ip.is_private() || ip.is_loopback(),

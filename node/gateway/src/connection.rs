@@ -28,8 +28,8 @@ use super::outbox::{Close, Written};
 use super::settings::Settings;
 use super::shared_socket::LibrarySocket;
 
-/// Small enough for 100,000 idle sockets. A burst of frames is still read by half dozens, and a large frame has room as a whole once its
-/// header is there.
+/// The size of a socket's read buffer, small enough for 100,000 idle sockets. A burst is still read about six frames at a time, and the
+/// buffer grows for a large frame once its header has arrived.
 const READ_BUFFER_BYTES: usize = 1024;
 const WRITE_BUFFER_BYTES: usize = 4 * 1024;
 /// How long a client may take to receive the close frame and hang up.
@@ -47,7 +47,7 @@ pub(super) async fn socket(io: LibrarySocket, read: &Bytes, settings: &Settings)
 
 /// Serves one socket until it ends.
 ///
-/// No `async fn`, whose future would keep room for the arguments beside the connection.
+/// This is not an `async fn`, whose future would store the arguments in addition to the connection.
 pub(super) fn run<H: SessionHost>(
     socket: WebSocketStream<LibrarySocket>,
     host: Arc<H>,
@@ -99,7 +99,8 @@ async fn close_socket(mut socket: WebSocketStream<LibrarySocket>, ending: Ending
 }
 
 struct Connection<H: SessionHost> {
-    /// For reading and for control frames. Messages are written past it, by this task or a writer.
+    /// The WebSocket library's stream, used for reading and for control frames. Messages bypass it, and are written by this task or a
+    /// shared writer task.
     socket: WebSocketStream<LibrarySocket>,
     intake: Arc<SharedIntake<H>>,
     settings: Arc<Settings>,
@@ -109,7 +110,7 @@ struct Connection<H: SessionHost> {
     opened: Option<Bytes>,
     /// When the timer is due: at the deadline for `session.open`, later at the next heartbeat.
     wake_at: Instant,
-    /// A ping waits in the library.
+    /// Whether a ping is buffered in the WebSocket library and must be flushed.
     unflushed: bool,
     /// The socket accepted no more bytes in the last turn. The task is woken when it does.
     blocked: bool,
@@ -306,7 +307,7 @@ impl<H: SessionHost> Connection<H> {
         }
     }
 
-    /// While the socket is full: waits for it, unless the client is to be disconnected.
+    /// Checks whether the client should be disconnected, while the task waits for a full socket.
     fn poll_close(&self, cx: &mut Context<'_>) -> Option<Ending> {
         match self.info.outbox.poll_close(cx) {
             Poll::Ready(close) => Some(Ending::Close(close)),

@@ -1,29 +1,29 @@
-//! The metrics that the gateway moves. They are declared and exported elsewhere.
+//! The metrics that the gateway updates. They are declared and exported elsewhere.
 
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntGauge};
 
 /// The gateway's counters. Clones share their values, so the caller passes in those that it exports.
 #[derive(Debug, Clone)]
 pub struct Counters {
-    /// `rookery_client_messages_total{direction="in"}`
+    /// Messages received from clients: `rookery_client_messages_total{direction="in"}`.
     pub messages_in: IntCounter,
-    /// `rookery_client_messages_total{direction="out"}`
+    /// Messages sent to clients: `rookery_client_messages_total{direction="out"}`.
     pub messages_out: IntCounter,
-    /// `rookery_client_slow_closed_total`
+    /// Sockets closed because the client read too slowly: `rookery_client_slow_closed_total`.
     pub slow_closed: IntCounter,
-    /// `rookery_client_gathered_total`
+    /// Pauses between polls, made to batch clients' inputs: `rookery_client_gathered_total`.
     pub gathered: IntCounter,
-    /// `rookery_client_gather_pause_seconds`
+    /// The lengths of the pauses made to batch clients' inputs: `rookery_client_gather_pause_seconds`.
     pub gather_pauses: Histogram,
-    /// `rookery_rate_limited_total{class="inputs"}`
+    /// Match inputs refused by a rate limit: `rookery_rate_limited_total{class="inputs"}`.
     pub rate_limited_inputs: IntCounter,
-    /// `rookery_rate_limited_total{class="control"}`
+    /// Control requests refused by a rate limit: `rookery_rate_limited_total{class="control"}`.
     pub rate_limited_control: IntCounter,
-    /// `rookery_rate_limited_total{class="chat"}`
+    /// Chat lines refused by a rate limit: `rookery_rate_limited_total{class="chat"}`.
     pub rate_limited_chat: IntCounter,
-    /// `rookery_connections`
+    /// Open client sockets: `rookery_connections`.
     pub connections: IntGauge,
-    /// `rookery_connections_refused_total`
+    /// Connections closed at once because the connection limit was reached: `rookery_connections_refused_total`.
     pub connections_refused: IntCounter,
 }
 

@@ -1,5 +1,5 @@
-//! The listener for WebTransport. It offers each session that asks a ticket, and ties the connection that shows it to that session's socket
-//! (`link`). What a connection may do until then is in `admission`.
+//! The WebTransport listener. A session that asks for datagrams gets a ticket, and the QUIC connection that presents the ticket is attached
+//! to that session's WebSocket (`link`). `admission` limits connections that have not presented one yet.
 
 pub(crate) mod admission;
 mod certificates;
@@ -28,17 +28,18 @@ pub use self::counters::{Counters, Outcome};
 use self::link::task::{Running, Socket};
 use super::tls::CertificateResolver;
 
-/// How long a connection may take to show its ticket: three round trips, and some lost packets.
+/// How long a WebTransport connection may take to present its ticket: enough for three round trips and some lost packets.
 const TICKET_WITHIN: Duration = Duration::from_secs(5);
 
-/// The most that it may send meanwhile. A browser needs 5 KB.
+/// The most bytes that a connection may send before it presents its ticket. A browser needs 5 KB.
 const BYTES_BEFORE_TICKET_MAX: u64 = 64 << 10;
 const BYTES_CHECKED_EVERY: Duration = Duration::from_millis(100);
 
-/// A handshake signs while it holds the endpoint, and so delays all players' datagrams by some 0.2 ms. This leaves them the rest of the time.
+/// The minimum interval between two QUIC handshakes. A handshake computes a signature while it locks the endpoint, which delays all
+/// players' datagrams by about 0.2 ms. This interval leaves them the rest of the time.
 const HANDSHAKE_EVERY: Duration = Duration::from_millis(1);
 
-/// So many first packets wait for their handshake. Further ones are dropped, and their clients send them again.
+/// The most initial packets that may wait for their handshake. Further ones are dropped, and their clients resend them.
 const WAITING_MAX: usize = 1_024;
 
 /// A node's endpoint for the datagrams of players.
@@ -91,7 +92,7 @@ impl Listener {
         })
     }
 
-    /// Makes an offer to the session of this socket, whose client is at `peer`. None if too many are open.
+    /// Issues a WebTransport ticket to the session of this socket, whose client is at `peer`. `None` if too many tickets are outstanding.
     pub(super) fn offer(&self, socket: Weak<dyn Socket>, peer: IpAddr) -> Option<DatagramOffer> {
         let ticket: u128 = rand::random();
         (self.admission.lock()).issue(Instant::now().into_std(), ticket, peer, socket)?;
@@ -103,7 +104,7 @@ impl Listener {
         })
     }
 
-    /// Takes connections until `stop`. Each ends with its socket.
+    /// Accepts WebTransport connections until `stop`. Each ends when its session's WebSocket does.
     pub(super) async fn serve(self: Arc<Self>, tasks: TaskTracker, stop: CancellationToken) {
         let mut next_at = Instant::now();
         while let Some(Some(incoming)) = stop.run_until_cancelled(self.endpoint.accept()).await {
@@ -180,7 +181,7 @@ impl Listener {
     }
 }
 
-/// The place of a connection that has shown no ticket yet.
+/// The admission slot of a connection that has not presented a ticket yet. Dropping it frees the slot.
 struct Pending {
     listener: Arc<Listener>,
     peer: IpAddr,

@@ -1,8 +1,8 @@
-//! Reads requests in the poller's task while the socket's own task sleeps. To wake that task, and to pass through the WebSocket library and
-//! its buffer, costs more than all that a session does with an input.
+//! A fast path that reads requests in the poller's task while the socket's own task sleeps. Waking that task, and passing through the
+//! WebSocket library and its buffer, costs more than everything that a session does with an input.
 //!
-//! Only the common case is handled here: whole, well-formed requests of an open session. From the first byte that is anything else,
-//! everything goes to the socket's task, which gives reading back between two messages. So what a client does wrong is judged there.
+//! Only the common case is handled here: whole, well-formed requests of an open session. From the first byte that is anything else, reading
+//! passes to the socket's task, which hands it back between two messages. So all client errors are handled there.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -25,7 +25,8 @@ use super::poller::{DirectReader, Found};
 use super::shared_socket::SharedSocket;
 use super::stream::Received;
 
-/// An intake. Whoever reads its socket or its datagrams holds the lock meanwhile, so requests keep their order.
+/// A connection's receiving side (`Intake`), shared by the tasks that read for it. Whoever reads its socket or its datagrams holds the lock
+/// meanwhile, so requests keep their order.
 pub(super) struct SharedIntake<H: SessionHost> {
     intake: Mutex<Intake<H>>,
     socket: Arc<SharedSocket>,
@@ -46,7 +47,7 @@ impl<H: SessionHost> SharedIntake<H> {
         self.intake.lock()
     }
 
-    /// Returns none unless all that has arrived is handled.
+    /// Reads and handles the requests that have arrived on the socket. Returns `None` if anything is left for the socket's own task.
     fn read_all(&self, now: Instant, buffer: &mut [u8]) -> Option<Found> {
         let mut intake = self.intake.try_lock().filter(|intake| intake.is_read_directly)?;
         let mut found = Found::Other;

@@ -1,7 +1,7 @@
-//! The TLS state of one WebSocket after its handshake. It never waits and belongs to no task, so whoever reads or writes the socket can
+//! The TLS state of one WebSocket after its handshake. It never blocks and belongs to no task, so whoever reads or writes the socket can
 //! use it. Certificates are in [`super::tls`].
 //!
-//! Invariant: every record that is made is handed on at once, so what waits for a slow client waits in one place.
+//! Invariant: every TLS record is passed on as soon as it is made, so data for a slow client is buffered in only one place.
 
 use std::io::{self, Read, Write};
 
@@ -16,7 +16,8 @@ pub(super) struct Encryption(Mutex<State>);
 #[derive(Debug)]
 struct State {
     connection: ServerConnection,
-    /// Why nothing more can be read. The poller may find it, and the socket's task must hear of it.
+    /// The TLS error after which nothing more can be read. It is stored because the poller may hit it, and the socket's task must see it
+    /// too.
     failure: Option<rustls::Error>,
 }
 
@@ -74,7 +75,7 @@ fn hand_on(connection: &mut ServerConnection, records: &mut impl Write) -> io::R
     Ok(())
 }
 
-/// The socket as the library reads it.
+/// Adapts the socket to `Read` for the TLS library.
 struct Source<'a> {
     stream: &'a ClientStream,
     /// Whether the last read left the socket empty.

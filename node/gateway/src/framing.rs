@@ -12,11 +12,11 @@ use rookery_protocol::client::Encoding;
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
 
-/// With the longest length, and a mask.
+/// The size of the longest WebSocket frame header: with a 64-bit length and a mask.
 const HEADER_BYTES_MAX: usize = 14;
 
-/// The message at the beginning of these bytes, unmasked, and what follows it. None unless it is there whole, in one frame of the
-/// kind that `kind` names for it.
+/// Parses the message at the start of `bytes`, and returns it unmasked, with the remaining bytes. `None` unless it is complete in a single
+/// frame, of the type that `kind` returns for it.
 pub(super) fn whole_message(bytes: &[u8], len_max: usize, kind: impl FnOnce(&[u8]) -> Data) -> Option<(Bytes, &[u8])> {
     let mut cursor = Cursor::new(bytes);
     let (header, len) = FrameHeader::parse(&mut cursor).ok()??;
@@ -33,7 +33,7 @@ pub(super) fn whole_message(bytes: &[u8], len_max: usize, kind: impl FnOnce(&[u8
     (header.opcode == OpCode::Data(kind(&message))).then(|| (message.into(), rest))
 }
 
-/// The kind of frame for a message: that of its encoding, but binary for synced state.
+/// The WebSocket frame type (text or binary) for a message. It follows the encoding, except that synced state is always binary.
 pub(super) fn kind_of(encoding: Encoding, message: &[u8]) -> Data {
     match encoding {
         Encoding::Json if !is_state(message) => Data::Text,
@@ -46,16 +46,16 @@ pub(super) fn is_state(message: &[u8]) -> bool {
     message.first() == Some(&rookery_state::wire::MARK)
 }
 
-/// Follows the frames in a stream of bytes.
+/// Tracks the WebSocket frame boundaries in a stream of bytes.
 #[derive(Debug, Default)]
 pub(super) struct Framing {
-    /// The beginning of a header, and its length.
+    /// A partly received frame header. `header_len` is its length so far.
     header: [u8; HEADER_BYTES_MAX],
     header_len: usize,
     payload_left: u64,
     /// The last data frame was not the last of its message.
     is_fragmented: bool,
-    /// After a close frame, or a header that is none.
+    /// Whether a close frame or an invalid header was seen.
     has_ended: bool,
 }
 
@@ -64,7 +64,7 @@ impl Framing {
         self.header_len == 0 && self.payload_left == 0 && !self.is_fragmented && !self.has_ended
     }
 
-    /// Takes the next bytes.
+    /// Advances over the next bytes of the stream.
     pub(super) fn pass(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.has_ended {
             let passed = match self.payload_left.min(bytes.len() as u64) {

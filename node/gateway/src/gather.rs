@@ -1,12 +1,12 @@
-//! Decides how long sockets are left alone between two polls: interrupt moderation, as network cards do it.
+//! Decides how long to pause between two polls of the client sockets, like a network card's interrupt moderation.
 //!
-//! With hundreds of players a thread is woken thousands of times a second, each time with cold caches and for one input. To take all that
-//! came within some milliseconds is cheaper, and outputs for one client share a packet. It costs an input about one pause, so the pause
-//! grows only while the processors are full, and shrinks when they have time again. There is none for few players, and none for clients
-//! that send their next input as soon as they have an answer.
+//! With hundreds of players, a thread is woken thousands of times a second, each time with cold caches and for one input. Handling
+//! everything that arrived within a few milliseconds together is cheaper, and outputs for one client then share a packet. This delays an
+//! input by about one pause, so the pause grows only while the CPUs are saturated, and shrinks when they have spare time again. There is no
+//! pause with few players, or for clients that send their next input as soon as they have an answer.
 //!
 //! Paced inputs wait for their tick anyway, and those for one group of matches arrive close together. While a poller gets hardly anything
-//! else, it reads such a stream once a millisecond, whatever the load.
+//! else, it reads such a burst once a millisecond, whatever the load.
 //!
 //! Invariant: a shorter pause that proved too short is not tried again until the load has fallen or [`REMEMBERED_FOR`] has passed.
 //!
@@ -16,47 +16,49 @@
 
 use std::time::Duration;
 
-/// What happened in one such time decides about the next.
+/// The measurement window. The traffic and load in one window determine the polling pause for the next.
 const WINDOW: Duration = Duration::from_millis(250);
 
-/// The resolution of the runtime's timers.
+/// The unit by which the polling pause grows and shrinks: the resolution of the runtime's timers.
 const STEP: Duration = Duration::from_millis(1);
 
-/// A crowd has so many different sockets with an event in a window.
+/// The minimum number of distinct sockets with an event in one window for polls to be batched.
 const SOCKETS_MIN: u64 = 200;
 
-/// With fewer events a second, a pause has hardly any to put together.
+/// The minimum number of events per second for polls to be batched. With fewer, a pause would combine hardly any.
 const EVENTS_PER_S_MIN: u64 = 2_000;
 
-/// Sockets with more events a second, on average, are not paced by a game.
+/// The highest average number of events per socket and second at which polls are batched. Faster clients are not paced by a game.
 const EVENTS_PER_SOCKET_AND_S_MAX: u64 = 70;
 
-/// From this load on the pause grows. Loads are in percent of all processors.
+/// The CPU load from which the polling pause grows, in percent of all processors.
 const FULL: u32 = 95;
 
-/// It takes so many full windows in a row for the first step, so that a burst of work delays no input.
+/// How many consecutive windows of full CPU load it takes before the polling pause grows, so that a burst of work delays no input.
 const FULL_WINDOWS_MIN: u32 = 2;
 
-/// Below this load a shorter pause is tried.
+/// The CPU load, in percent, below which a shorter polling pause is tried.
 const RELAXED: u32 = 85;
 
-/// Below this load the pause is halved, whatever was tried before. No pause at all costs a third more than one of 4 ms.
+/// The CPU load, in percent, below which the polling pause is halved, regardless of earlier failed tries. Polling without a pause costs a
+/// third more than with one of 4 ms.
 const SPARE: u32 = 65;
 
-/// After a shorter pause has failed, the load must be this much lower than before that try.
+/// After a shorter polling pause has failed, the CPU load must be this many percentage points lower than before that try for another one.
 const MARGIN: u32 = 5;
 
-/// How long a try of a shorter pause counts.
+/// How long an attempt to shorten the polling pause is remembered.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30);
 
-/// Steps are read at intervals if they were this share of the last window's events, in percent. The rest are pings and chat.
+/// The share of the last window's events, in percent, that must be paced inputs for those to be read at intervals. The rest allows for
+/// pings and chat.
 const STEPS_MIN: u64 = 95;
 
-/// The window in which a socket last had an event.
+/// The number of the measurement window in which a socket last had an event.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct LastSeen(Option<u32>);
 
-/// The pause of one poller.
+/// Computes one poller's pause between polls, from its traffic and the CPU load.
 #[derive(Debug, Default)]
 pub(super) struct Gather {
     pause_max: Duration,
@@ -66,9 +68,9 @@ pub(super) struct Gather {
     full_windows: u32,
     /// The last shortening of the pause, unless it has grown since.
     tried: Option<Shortening>,
-    /// The last shortening that had to be taken back.
+    /// The last shortening of the pause that had to be reverted.
     failed: Option<Shortening>,
-    /// Whether the last window had hardly anything but steps, and when the last one was read.
+    /// Whether the last window had hardly anything but paced inputs. `stepped_at` is when the last such input was read.
     has_only_steps: bool,
     stepped_at: Duration,
 }
@@ -84,7 +86,7 @@ struct Window {
 
 #[derive(Debug, Clone, Copy)]
 struct Shortening {
-    /// When it was made, or taken back.
+    /// When the pause was shortened, or when that was reverted.
     at: Duration,
     load_before: u32,
 }
@@ -103,8 +105,8 @@ impl Gather {
         window.sockets += u64::from(socket.0.replace(window.number) != Some(window.number));
     }
 
-    /// Counts a poll with so many `events`, of which so many brought only paced inputs. Returns whether more of those are likely to come
-    /// within a millisecond, and may wait for it.
+    /// Records a poll with `events` events, of which `steps` brought only paced inputs. Returns whether more of those are likely within a
+    /// millisecond, so that the poller may sleep until then.
     pub(super) fn note_steps(&mut self, now: Duration, events: usize, steps: usize) -> bool {
         if steps == 0 {
             return false;
@@ -114,8 +116,8 @@ impl Gather {
         self.has_only_steps && !self.pause_max.is_zero() && steps == events && (follows || steps > 1)
     }
 
-    /// Returns the time from this poll to the next; zero means at the next event. `load` is asked at the end of a window, for the load
-    /// since it was last asked.
+    /// Returns the time from this poll to the next. Zero means polling at the next event. `load` is called at the end of a window, and
+    /// returns the CPU load since its last call.
     pub(super) fn pause(&mut self, now: Duration, load: impl FnOnce() -> u32) -> Duration {
         if now >= self.window.began + WINDOW {
             self.adjust(now, load());
@@ -157,7 +159,8 @@ impl Gather {
         }
     }
 
-    /// Whether a pause would save something. A crowd ends at half of what begins one, so that one at the edge does not come and go.
+    /// Whether there is enough traffic for a polling pause to save work. Once pausing, the thresholds are relaxed by a factor of two
+    /// (hysteresis), so that traffic at the limit does not toggle it.
     fn is_crowd(&self, now: Duration) -> bool {
         let Window { sockets, events, .. } = self.window;
         let events_per_s = events * 1_000 / (now - self.window.began).as_millis() as u64;

@@ -48,7 +48,7 @@ pub struct Accepted {
     pub encoding: Encoding,
     /// The subprotocol for the answer. None if the client offered none.
     pub protocol: Option<&'static str>,
-    /// `Sec-WebSocket-Accept`.
+    /// The value of the `Sec-WebSocket-Accept` response header.
     pub accept_key: String,
 }
 

@@ -1,4 +1,4 @@
-//! What the gateway knows of sessions: who opens them, and how one is told of its socket.
+//! The traits through which the gateway opens sessions, and passes them their socket's requests and events.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -36,19 +36,20 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// Handles a request that is within the rate limits. `session.open` and `session.ping` never arrive here.
     fn request(self: &Arc<Self>, id: Option<i64>, request: Request);
 
-    /// An input for this match (named as the client names it) was refused for its rate, and the client has been told.
-    /// Its number is not used up. The session must send `match.resend` after `retry_ms`, and drop higher numbers of
-    /// that seat until then.
+    /// Reports that an input for this match (named as the client names it) was refused by a rate limit. The client has been told, and the
+    /// input's number is not consumed. The session must send `match.resend` after `retry_ms`, and drop that seat's higher numbers until
+    /// then.
     fn input_refused(self: &Arc<Self>, match_id: String, n: Option<u64>, retry_ms: u64);
 
-    /// Draws from the rate that all sessions of the player have together. Returns how many requests of this class the connection may take
-    /// before it asks again, at least one.
+    /// Takes tokens from the rate limit that all sessions of the player share. Returns how many requests of this class the connection may
+    /// take before it asks again, at least one.
     ///
     /// # Errors
     /// The milliseconds until it may take one.
     fn draw(&self, class: Class) -> Result<u32, u64>;
 
-    /// A frame was refused for a rate. Returns for how long the socket is not read, if the player ignores refusals.
+    /// Reports that a frame was refused by a rate limit. If the player keeps ignoring such refusals, returns how long to stop reading the
+    /// socket.
     fn frame_refused(&self) -> Option<Duration>;
 
     /// Whether the client has asked for synced state, and so may send its frames.
@@ -57,10 +58,10 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// Expands a frame with a packed input; none if the session has left its channel.
     ///
     /// # Errors
-    /// The frame is damaged. It is so again if it is given again.
+    /// The frame is damaged. Passing the same frame again gives the same error.
     fn unpack(&self, channel: u64, frame: &[u8]) -> Result<Option<StateFrame>, Damaged>;
 
-    /// Handles a frame of synced state. Its confirmation counts also if its input was refused for its rate.
+    /// Handles a client's frame of synced state. Its confirmation of received frames counts even if its input was refused by a rate limit.
     fn state_frame(self: &Arc<Self>, frame: StateFrame);
 
     /// Whether the last frame of synced state was for a match with paced inputs, where it waits for a tick.
@@ -85,7 +86,7 @@ pub struct StateFrame {
     /// How many frames the client has received on this channel.
     pub received: u64,
     pub input: Option<FrameInput>,
-    /// The frame had a numbered input that was refused for its rate, and may come again after so many milliseconds.
+    /// Set if the frame had a numbered input that was refused by a rate limit: the milliseconds after which it may be resent.
     pub retry_ms: Option<u64>,
 }
 
@@ -108,7 +109,7 @@ impl StateFrame {
 /// An input in a frame of synced state.
 #[derive(Debug, Clone)]
 pub struct FrameInput {
-    /// 0 if it has no number.
+    /// The input's sequence number, or 0 if it is unnumbered.
     pub n: u64,
     /// The match time that the client was showing.
     pub seen_ms: Option<u64>,

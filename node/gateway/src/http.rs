@@ -48,18 +48,19 @@ use super::writers::Writers;
 const HEADER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for a request with its body and answer. Does not apply to sockets.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// The time limit for the routes of releases and of modders, which upload and compile. They refuse a stranger before they read a body.
+/// The time limit for the routes for game releases and for modders, which upload and compile. They refuse an unauthorized caller before
+/// they read a body.
 const UPLOADS_WITHIN: Duration = Duration::from_secs(300);
-/// Accepting fails when there are no more file descriptors. Without a pause it would be retried in a busy loop.
+/// The retry delay after accepting a connection has failed, as it does when file descriptors run out. It prevents a busy loop.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// How long HTTP requests in progress may take when the server stops.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
-/// With more connections than this, new ones may keep less in the kernel.
+/// With more open connections than this, each new one gets a limit on the unsent bytes that the kernel buffers for it.
 const CROWD: usize = 100;
 /// How long a browser may cache the answer to a preflight.
 const PREFLIGHT_SECONDS: &str = "600";
 
-/// The extension of a request that has left its client over TLS.
+/// A request extension which marks that the client sent the request over TLS.
 #[derive(Debug, Clone, Copy)]
 pub struct Encrypted;
 
@@ -168,7 +169,7 @@ struct Server<H> {
     writers: Writers,
     tasks: TaskTracker,
     stop: CancellationToken,
-    /// What is left of `connections_max`.
+    /// Permits for new connections: the unused part of `connections_max`.
     free_connections: Arc<Semaphore>,
     connections_max: usize,
 }
@@ -238,7 +239,7 @@ impl<H: SessionHost> Server<H> {
         }
     }
 
-    /// Whether new clients will soon be turned away.
+    /// Whether the node is close to its connection limit: less than a quarter is free.
     fn is_crowded(&self) -> bool {
         self.free_connections.available_permits() < self.connections_max / 4
     }

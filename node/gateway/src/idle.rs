@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// The time limit for the head of the first request. Also the limit for idle connections while the node is nearly full.
 const FIRST_WITHIN: Duration = Duration::from_secs(10);
-/// Longer than load balancers keep an idle connection: nginx and AWS 60 s, Google 600 s.
+/// How long an idle HTTP connection is kept open for its next request. It is longer than load balancers keep one: nginx and AWS 60 s,
+/// Google 600 s.
 const NEXT_WITHIN: Duration = Duration::from_secs(620);
 
 /// Whether a connection is idle, and since when. The connection's service sets it, and its task waits for the timeout.
@@ -110,7 +111,7 @@ mod tests {
         assert_eq!(began.elapsed().as_secs(), 50);
     }
 
-    /// How many seconds a connection lives whose requests take this long each.
+    /// How many seconds a connection stays open if its requests take the given numbers of seconds.
     async fn lives(requests: &[u64], is_crowded: bool) -> u64 {
         let idle = Arc::new(IdleTimer::default());
         let began = Instant::now();

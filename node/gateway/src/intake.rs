@@ -1,5 +1,5 @@
-//! What becomes of a client's messages, whoever has read them. This enforces the rate limits, answers what needs no session (pings,
-//! malformed frames, requests before `session.open`), and gives the rest to the session.
+//! Handles a client's incoming messages, whichever task has read them. It enforces the rate limits, answers what needs no session (pings,
+//! malformed frames, requests before `session.open`), and passes the rest to the session.
 
 mod sequenced;
 
@@ -35,26 +35,26 @@ pub(super) struct Intake<H: SessionHost> {
     pub(super) info: SocketInfo,
     pub(super) session: Option<Arc<H::Session>>,
     pub(super) received_at: Instant,
-    /// The socket's task sleeps, and has left reading to the poller (`direct_read`).
+    /// Whether the socket's task sleeps and has left reading to the poller (`direct_read`).
     pub(super) is_read_directly: bool,
-    /// Nothing is read until then, because the player ignores refusals.
+    /// Until when the socket is not read, because the player keeps ignoring rate-limit refusals.
     pub(super) paused_until: Option<Instant>,
-    /// What puts the frames in order, once the client has datagrams too.
+    /// The client's datagram link, if it has one. It puts frames from the WebSocket and from datagrams in order.
     pub(super) link: Option<Arc<Link>>,
-    /// The inputs that were drawn from the player's rate and have not come yet.
+    /// The number of input tokens that were taken in advance from the player's shared rate limit, and are not used yet.
     inputs_drawn: u32,
     limits: Limits,
 }
 
-/// The rates that a request counts for.
+/// The rate limits that a request counts against.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rates {
     Connection,
-    /// Also those of all the player's connections together.
+    /// The connection's limits, and also those that all of the player's connections share.
     Player,
 }
 
-/// How a turn ended.
+/// The result of one round of reading and writing in a socket's task.
 pub(super) enum Turn {
     /// There is nothing to do until the task is woken.
     Idle,
@@ -138,7 +138,8 @@ impl<H: SessionHost> Intake<H> {
         is_state(message) && self.session.as_ref().is_some_and(|session| session.has_state())
     }
 
-    /// Gives a frame of synced state to the session. Confirmations have no rate limit: a client whose last one was refused would get no more state.
+    /// Passes a frame of synced state to the session. Its confirmation of received frames is not rate-limited, because a client whose last
+    /// confirmation was refused would get no more state.
     pub(super) fn state_frame(&mut self, bytes: &Bytes) -> Result<(), Damaged> {
         // A packed input is read before it may be refused, because the next one builds on it.
         let frame = match packed_channel(bytes).zip(self.session.as_ref()) {
@@ -293,9 +294,9 @@ impl<H: SessionHost> Intake<H> {
         Ok(())
     }
 
-    /// Refuses a request for its rate. With a request number it is answered every time, otherwise at most once a
-    /// second. A refused chat line is always reported, because clients do not resend it by themselves as they do with
-    /// inputs. Returns the milliseconds after which it may come again.
+    /// Refuses a request that exceeds a rate limit. The client is told every time if the request has a number, otherwise at most once a
+    /// second. A refused chat line is always reported, because clients do not resend it by themselves as they do with inputs. Returns the
+    /// milliseconds after which it may come again.
     #[cold]
     fn refuse_for_rate(&mut self, id: Option<i64>, class: Class, refused: Refused, by: Rates) -> u64 {
         let (counter, what) = match class {

@@ -1,7 +1,6 @@
-//! The listener for clients: HTTP, the upgrade to a WebSocket, and one small task for each socket. The task turns
-//! frames into requests, and the frames of an outbox into writes. It knows nothing of matches and players: requests go
-//! to a session, behind the traits [`SessionHost`] and [`SessionHandle`]. A socket may have [`datagrams`] beside it, which
-//! its session does not notice.
+//! The listener for clients: HTTP, the upgrade to a WebSocket, and one small task for each socket. The task turns frames into requests, and
+//! the frames of an outbox into writes. It knows nothing of matches and players: requests go to a session, behind the traits
+//! [`SessionHost`] and [`SessionHandle`]. A client may use [`datagrams`] in addition to its socket, which is transparent to its session.
 
 pub mod affinity;
 mod client_address;

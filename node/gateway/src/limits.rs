@@ -1,19 +1,19 @@
-//! The rate limits of one connection: one for match inputs, one for chat lines, one for all other requests, and a limit
-//! for malformed frames. Pure: the caller gives the time. The limits start anew with each connection. A player's
-//! connections also have rates together, which their sessions know. Account calls have limits of their own, by address.
+//! The rate limits of one connection: one for match inputs, one for chat lines, one for all other requests, and a limit for malformed
+//! frames. Pure: the caller gives the time. The limits start anew with each connection. A player's connections also share rate limits,
+//! which their sessions keep. Account calls have limits of their own, by address.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// A rate in the long run, and how many may come at once after a pause.
+/// A rate limit: the sustained rate, and the burst that is allowed after a pause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
     pub per_second: u32,
     pub burst: u32,
 }
 
-/// The limit that a request counts for.
+/// The class of a request, which selects the rate limit that it counts against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Class {
     Inputs,
@@ -26,8 +26,8 @@ pub enum Class {
 pub struct Refused {
     /// After this many milliseconds the request would be accepted, if no other comes before.
     pub retry_ms: u64,
-    /// Whether the client has not been told about this class in the last second. Refusals without a request number are
-    /// pushed only then.
+    /// Whether to notify the client, because it has had no refusal notice for this class in the last second. Requests without a number get
+    /// a refusal only then.
     pub notice: bool,
 }
 
@@ -65,7 +65,7 @@ impl Limits {
         }
     }
 
-    /// Refuses a request that is within these limits, but beyond those of its player.
+    /// Builds the refusal for a request that is within this connection's limits, but exceeds those that its player's connections share.
     pub(crate) fn refuse(&mut self, class: Class, now: Instant, retry_ms: u64) -> Refused {
         let bucket = match class {
             Class::Inputs => &mut self.inputs,

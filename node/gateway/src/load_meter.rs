@@ -1,4 +1,4 @@
-//! Measures how full the node's processors are, for `gather`.
+//! Measures the node's CPU load, from which `gather` sets the pause between socket polls.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! The queue of frames for one socket. Any thread may push, under a short lock. While the connection's task sleeps a
-//! writer (`writers`) writes the frames.
+//! The queue of frames for one socket. Any thread may push, under a short lock. While the connection's task sleeps, a shared writer task
+//! (`writers`) writes the frames.
 //!
 //! Frames leave in order, with one exception: a newer value of a published key replaces one that is still in the queue,
 //! and goes to the end. So a value never overtakes a frame that was pushed before it, and a slow client skips outdated
@@ -7,7 +7,7 @@
 //! the limit for values, and a client that just joined is not slow. Beyond a limit the socket is closed: no frame is
 //! dropped silently.
 //!
-//! With a link, frames leave the queue in the same order, and the link chooses between datagrams and the socket.
+//! With a datagram link, frames leave the queue in the same order, and the link chooses between datagrams and the socket.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -28,19 +28,19 @@ use super::shared_socket::{Room, SharedSocket};
 use super::write_queue::WriteQueue;
 use rookery_runtime::matches::ring;
 
-/// About how much is written with one system call. What the socket does not accept of it no longer counts as queued.
+/// About how many bytes are written with one system call. Bytes of a write that the socket does not accept no longer count as queued.
 const WRITE_BYTES: usize = 8 * 1024;
 
-/// With so many frames or bytes of synced state in the queue, matches send the client no more until they are written.
+/// With this many frames of synced state in the queue, or `STATE_BYTES_MAX` bytes, matches send the client no more until they are written.
 const STATE_FRAMES_MAX: usize = 64;
 const STATE_BYTES_MAX: usize = 256 << 10;
 
 thread_local! {
-    /// Where the frames of one write are put together.
+    /// A per-thread buffer in which the frames of one write are assembled.
     static MESSAGES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// The most that may wait for one socket.
+/// The limits on what may be queued for one socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OutboxLimits {
     pub frames: usize,
@@ -51,10 +51,9 @@ pub struct OutboxLimits {
 }
 
 impl Default for OutboxLimits {
-    /// Values have room for the full view of several matches (1,024 keys and 1 MiB each, a third more in base64).
-    /// Reliable frames have room for twice what a match's ring of recent outputs holds. After a broken connection
-    /// between nodes all missed outputs arrive at once, and with room for 1,024 frames clients were closed that were
-    /// not slow.
+    /// The default limits. Published values have room for the full view of several matches (1,024 keys and 1 MiB each, a third more in
+    /// base64). Reliable frames have room for twice a match's ring buffer of outputs. After a broken connection between nodes all missed
+    /// outputs arrive at once, and a limit of 1,024 frames would disconnect clients that are not slow.
     fn default() -> Self {
         Self {
             frames: 2 * ring::OUTPUTS_MAX,
@@ -144,24 +143,24 @@ struct State {
     bytes: usize,
     keyed_frames: usize,
     keyed_bytes: usize,
-    /// The frames of synced state in the queue, and their bytes, which do not count among `bytes`.
+    /// The number of synced-state frames in the queue. Their size is in `state_bytes`, and does not count towards `bytes`.
     state_frames: usize,
     state_bytes: usize,
     close: Option<Close>,
     /// The socket is gone: frames are dropped.
     is_disconnected: bool,
     waker: Option<Waker>,
-    /// Whether a new frame is to be written by somebody else than the task, or wakes it. While the socket is full only a
-    /// close does.
+    /// Whether the socket's task is idle, so that a new frame must be scheduled with a writer task, or wake it. While the socket is full
+    /// this is false, and only a close wakes the task.
     wants_frames: bool,
     /// How to write without waking the task; none until there is a socket.
     direct: Option<Direct>,
-    /// It is in the queue of its writer.
+    /// Whether this outbox is already in its writer task's queue.
     is_scheduled: bool,
     link: Option<OwnedLink>,
 }
 
-/// Ends the link's connection when the socket is gone.
+/// A datagram link that is closed when dropped, so that its QUIC connection ends with the WebSocket.
 #[derive(Debug)]
 struct OwnedLink(Arc<Link>);
 
@@ -171,7 +170,7 @@ impl Drop for OwnedLink {
     }
 }
 
-/// How others than the socket's task write to it.
+/// What other tasks need to write to a socket without waking its own task.
 #[derive(Debug)]
 struct Direct {
     socket: Arc<SharedSocket>,
@@ -186,14 +185,14 @@ struct Waiting {
     key: Option<(MatchId, Arc<str>)>,
 }
 
-/// How far the queue was written.
+/// The result of writing an outbox's queue to its socket.
 #[derive(Debug)]
 pub(super) enum Written {
-    /// All of it. The next message is written without the task.
+    /// The whole queue was written. The next message will be written without waking the socket's task.
     All,
     /// The socket is full: the task must wait until it has room.
     Full,
-    /// All of it, and the socket is to be closed.
+    /// The whole queue was written, and the socket should now be closed.
     Close(Close),
 }
 
@@ -207,7 +206,7 @@ impl Outbox {
         }
     }
 
-    /// From now on a writer writes the messages while the socket's task sleeps.
+    /// Connects the outbox to its socket and to a shared writer task, which writes its messages while the socket's own task sleeps.
     pub(super) fn write_directly(
         self: &Arc<Self>,
         socket: &Arc<SharedSocket>,
@@ -222,7 +221,7 @@ impl Outbox {
         });
     }
 
-    /// From now on frames leave through this link. Returns false if the socket is closed.
+    /// Sends frames through this datagram link from now on. Returns false if the socket is closed or already has a link.
     pub(super) fn attach(&self, link: &Arc<Link>) -> bool {
         let mut state = self.lock();
         let is_free = !state.is_closed() && state.link.is_none();
@@ -296,7 +295,7 @@ impl Outbox {
         then(state);
     }
 
-    /// Queues a frame of synced state, which is reliable, but has the limit of published values. Returns [`Outbox::is_backed_up`].
+    /// Queues a frame of synced state, which is reliable, but has the byte limit of published values. Returns [`Outbox::is_backed_up`].
     pub fn push_state(&self, frame: Bytes) -> bool {
         let mut state = self.lock();
         if state.is_closed() {
@@ -377,14 +376,14 @@ impl Outbox {
         Ok(Written::All)
     }
 
-    /// The same for a writer, while the task sleeps. The task is woken if it has to wait for the socket.
+    /// Writes the queue from a shared writer task, while the socket's own task sleeps. Wakes that task if it has to wait for the socket.
     pub(super) fn write_for_task(&self) {
         let mut state = self.lock();
         state.is_scheduled = false;
         self.write_in_place_of_task(state);
     }
 
-    /// The same for the link, which has something to send by itself.
+    /// Writes the queue unless the socket's own task is awake. Called by the datagram link when it has something of its own to send.
     pub(super) fn write_unless_awake(&self) {
         self.write_in_place_of_task(self.lock());
     }
@@ -396,7 +395,7 @@ impl Outbox {
         }
     }
 
-    /// For a task whose socket is full. Ready when the client is to be disconnected; frames do not wake the task.
+    /// Polls for a request to close the socket, for a task whose socket is full. New frames do not wake the task meanwhile.
     pub(super) fn poll_close(&self, cx: &mut Context<'_>) -> Poll<Close> {
         let mut state = self.lock();
         match state.close {
@@ -432,7 +431,7 @@ impl Outbox {
         };
     }
 
-    /// Frees the memory that a burst needed. For idle moments.
+    /// Frees the queue memory that a burst needed. Call it when the connection is idle.
     pub(super) fn shrink(&self) {
         self.lock().queue.shrink_to_fit();
     }
@@ -456,7 +455,7 @@ impl Outbox {
     }
 }
 
-/// Has a new frame, or the end, written if the task sleeps.
+/// If the socket's task sleeps, arranges for a new frame or the close to be written: by a writer task, or by waking it.
 fn wake(mut state: MutexGuard<'_, State>) {
     if !state.wants_frames {
         return;
@@ -476,7 +475,7 @@ fn wake(mut state: MutexGuard<'_, State>) {
     wake_task(state);
 }
 
-/// The lock is released first, because the task takes it at once.
+/// Wakes the socket's task. The lock is released first, because the task takes it at once.
 fn wake_task(mut state: MutexGuard<'_, State>) {
     state.wants_frames = false;
     let waker = state.waker.take();

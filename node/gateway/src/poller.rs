@@ -1,6 +1,6 @@
-//! Has clients' sockets read, or wakes their tasks. The sockets are not registered with the runtime, but in sets of their own, so that under
-//! load they can be polled at intervals (`gather`) while traffic between nodes is still handled at once. That is one of Linux's fast paths:
-//! without them there are no pollers, and each socket is the runtime's (`stream`).
+//! Polls clients' sockets, and reads them directly or wakes their tasks. The sockets are registered in separate poll sets instead of with
+//! the tokio runtime. So under load they can be polled at intervals (`gather`), while traffic between nodes is still handled at once. This
+//! is one of the Linux fast paths. Without those there are no pollers, and the runtime watches each socket (`stream`).
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,13 +19,14 @@ use super::counters::Counters;
 use super::gather::{Gather, LastSeen};
 use super::load_meter::load_meter;
 
-/// Sockets that are served before other tasks run. Their tasks fit into the queue of a thread (256), whose overflow waits behind newer ones.
+/// How many sockets a poller serves before it yields to other tasks. The tasks that it wakes then fit into a tokio thread's local queue
+/// (256), whose overflow would wait behind newer tasks.
 const EVENTS_PER_TURN: usize = 192;
 
-/// The pause after an error of the system, which is then asked again.
+/// The retry delay after polling has failed with an OS error.
 const RETRY_AFTER: Duration = Duration::from_millis(1);
 
-/// What a [`DirectReader`] reads at once: dozens of inputs.
+/// How many bytes a [`DirectReader`] reads at once: enough for dozens of inputs.
 const READ_BYTES: usize = 4 << 10;
 
 /// The kind of messages that a [`DirectReader`] found in one read of a socket.
@@ -38,10 +39,11 @@ pub(super) enum Found {
 
 /// Reads a socket in the poller's task.
 pub(super) trait DirectReader: Send + Sync {
-    /// Takes the event that there is something to read. What it does not read it leaves to [`Registration::wake_reader`].
+    /// Handles a readable event by reading the socket. Anything that it leaves unread it passes to the socket's task with
+    /// [`Registration::wake_reader`].
     fn read(&self, now: Instant, buffer: &mut [u8]) -> Found;
 
-    /// Asks for the memory that the next read needs.
+    /// Prefetches the memory that the next read needs into the CPU cache.
     fn prefetch(&self);
 }
 
@@ -58,19 +60,20 @@ struct SocketSet {
     slots: Mutex<Slots>,
 }
 
-/// By token. A late event for a slot that is used again makes a task look in vain, and no more.
+/// The readiness state of a poller's sockets, indexed by token. A late event for a reused slot only causes a spurious wake-up.
 #[derive(Debug, Default)]
 struct Slots {
     sockets: Vec<Option<Arc<Mutex<Readiness>>>>,
     free: Vec<usize>,
 }
 
-/// Events come once for each change, so each is kept until a task takes it.
+/// One socket's pending readiness events and wakers. Events are edge-triggered, so each is kept until a task takes it.
 #[derive(Debug, Default)]
 struct Readiness {
     is_readable: bool,
     is_writable: bool,
-    /// The end may lie behind the bytes of a read, and no further event would tell.
+    /// Whether the peer has closed its side, or the socket has failed. This is remembered because the end of the stream may follow the
+    /// bytes of a read, and no further event would report it.
     has_ended: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -78,14 +81,14 @@ struct Readiness {
     last_seen: LastSeen,
 }
 
-/// Who has something to do after a poll. They are called when no lock is held.
+/// The tasks to wake and the direct readers to call after a poll. This is done when no lock is held.
 #[derive(Default)]
 struct Due {
     tasks: Vec<Waker>,
     readers: Vec<Arc<dyn DirectReader>>,
 }
 
-/// A socket's place in a set.
+/// A socket's registration with a poller. Dropping it frees the slot.
 #[derive(Debug)]
 pub(super) struct Registration {
     set: Arc<SocketSet>,
@@ -94,12 +97,12 @@ pub(super) struct Registration {
 }
 
 impl Pollers {
-    /// With a `pause_max` of zero every event is handled at once, whatever the load.
+    /// Starts the pollers. With a `pause_max` of zero, every event is handled at once, whatever the load.
     pub(super) fn start(pause_max: Duration, counters: &Counters) -> io::Result<Self> {
         Self::with_load(pause_max, counters, load_meter())
     }
 
-    /// Starts pollers that each ask a clone of `load` how full the processors are.
+    /// Starts the pollers, each of which gets the CPU load from its own clone of `load`.
     pub(super) fn with_load(
         pause_max: Duration,
         counters: &Counters,
@@ -121,7 +124,7 @@ impl Pollers {
         })
     }
 
-    /// No pollers, as without the fast paths.
+    /// An empty set of pollers, as on a platform without the Linux fast paths.
     #[cfg(test)]
     pub(super) fn none() -> Self {
         Self {
@@ -135,7 +138,8 @@ impl Pollers {
         self.sets.is_empty()
     }
 
-    /// The system forgets a socket when it is closed.
+    /// Registers a socket with one of the pollers. It needs no deregistration, since the OS removes a socket from the poll set when it is
+    /// closed.
     pub(super) fn register(&self, socket: &mut mio::net::TcpStream) -> io::Result<Registration> {
         let set = Arc::clone(&self.sets[self.next.fetch_add(1, Ordering::Relaxed) % self.sets.len()]);
         let readiness = Arc::default();
@@ -222,8 +226,8 @@ impl SocketSet {
 }
 
 impl Due {
-    /// With thousands of sockets the state of each has left the caches. That of the next ones arrives during a system call. Returns
-    /// how many had only steps.
+    /// Calls the direct reader of each readable socket, and returns how many found only paced inputs. With thousands of sockets their state
+    /// is not in the CPU cache, so that of the next ones is prefetched during each system call.
     fn read(&mut self, now: Instant, buffer: &mut [u8]) -> usize {
         let (mut readers, mut steps) = (self.readers.drain(..), 0);
         while let Some(reader) = readers.next() {
@@ -248,12 +252,12 @@ async fn next_event(alarm: &mut Option<SetAlarm>, set: &Arc<Registry>) -> io::Re
 }
 
 impl Registration {
-    /// From now on this reader gets the events that there is something to read.
+    /// Sends the socket's readable events to `reader` from now on, instead of to its task.
     pub(super) fn read_directly(&self, reader: Weak<dyn DirectReader>) {
         self.readiness.lock().direct = Some(reader);
     }
 
-    /// Gives such an event to the socket's task.
+    /// Passes a readable event on to the socket's task.
     pub(super) fn wake_reader(&self) {
         let mut readiness = self.readiness.lock();
         readiness.is_readable = true;
@@ -262,19 +266,19 @@ impl Registration {
         reader.into_iter().for_each(Waker::wake);
     }
 
-    /// Takes the event that there is something to read, before the read.
+    /// Consumes the socket's readable event, or registers the waker. Call it before reading.
     pub(super) fn poll_readable(&self, cx: &Context<'_>) -> Poll<()> {
         let readiness = &mut *self.readiness.lock();
         take(&mut readiness.is_readable, &mut readiness.reader, cx)
     }
 
-    /// After a read that did not block: whether the next one may find something without a new event.
+    /// Records, after a read that did not block, whether the next read may find data without a new event.
     pub(super) fn note_read(&self, may_have_more: bool) {
         let mut readiness = self.readiness.lock();
         readiness.is_readable |= may_have_more || readiness.has_ended;
     }
 
-    /// Takes the event that there is room, before the write.
+    /// Consumes the socket's writable event, or registers the waker. Call it before writing.
     pub(super) fn poll_writable(&self, cx: &Context<'_>) -> Poll<()> {
         let readiness = &mut *self.readiness.lock();
         take(&mut readiness.is_writable, &mut readiness.writer, cx)

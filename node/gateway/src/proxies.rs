@@ -14,9 +14,9 @@ pub(super) const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwar
 /// The proxies in front of this node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Proxies {
-    /// `listen.trusted_proxies`.
+    /// The networks of the trusted proxies (`listen.trusted_proxies`).
     pub trusted: Vec<IpNet>,
-    /// Whether their connections begin with a header of the PROXY protocol (`listen.proxy_protocol`).
+    /// Whether connections from trusted proxies begin with a PROXY protocol header (`listen.proxy_protocol`).
     pub proxy_protocol: bool,
 }
 
@@ -32,8 +32,8 @@ impl Proxies {
         self.proxy_protocol && self.is_trusted(peer.ip())
     }
 
-    /// Whether a request has left its client over TLS. The `X-Forwarded-Proto` of a trusted proxy decides, and without that the
-    /// connection to this node.
+    /// Whether the client sent a request over TLS. A trusted proxy's `X-Forwarded-Proto` decides. Without that header, the connection to
+    /// this node does (`has_tls`).
     pub(crate) fn is_encrypted(&self, peer: SocketAddr, headers: &HeaderMap, has_tls: bool) -> bool {
         let lines = headers.get_all("x-forwarded-proto").into_iter();
         let mut hops = lines

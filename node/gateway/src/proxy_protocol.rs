@@ -13,9 +13,10 @@ use tokio::net::TcpStream;
 
 /// The longest line of version 1, with its line end.
 const LINE_LEN_MAX: usize = 107;
-/// The part of version 2 before the addresses.
+/// The length of the fixed part of a version 2 header, before the addresses.
 const FIXED_LEN: usize = 16;
-/// The addresses of version 2 and what proxies append to them, such as TLS names and certificates. More is refused.
+/// The most bytes after the fixed part of a version 2 header: the addresses, and what proxies append to them, such as TLS names and
+/// certificates. A longer header is refused.
 const REST_LEN_MAX: usize = 4 * 1024;
 
 /// Why a connection has no valid header.
@@ -78,7 +79,7 @@ async fn read_binary(stream: &mut TcpStream, header: &mut Vec<u8>) -> Result<(),
     Ok(())
 }
 
-/// Peeks at the bytes before it reads them, so that nothing after the line is consumed.
+/// Reads the rest of a version 1 header line. It peeks at the bytes first, so that nothing after the line is consumed.
 async fn read_line(stream: &mut TcpStream, header: &mut Vec<u8>) -> Result<(), ProxyError> {
     let mut come = [0; LINE_LEN_MAX];
     while !header.ends_with(b"\n") {

@@ -1,6 +1,6 @@
 //! The plain HTTP listener beside one with TLS: it redirects to HTTPS, and answers the HTTP-01 challenges of ACME. It serves nothing else.
 //!
-//! Invariant: a new connection is always served, so that idle ones cannot keep an authority out.
+//! Invariant: a new connection is always served, so that idle ones cannot lock out a certificate authority.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -21,7 +21,7 @@ use super::client_address::ClientAddresses;
 use super::datagrams::admission::network_of;
 use super::proxies::Proxies;
 
-/// With one more, the address that has the most loses its oldest.
+/// The most open connections. When one more arrives, the oldest connection of the address that has the most is closed.
 const CONNECTIONS_MAX: usize = 64;
 /// The time limit for a connection, which carries one request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -30,7 +30,7 @@ const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
-/// Returns the answer to the challenge with this token.
+/// A callback that returns the answer to the ACME HTTP-01 challenge with a given token, if there is one.
 pub type Proofs = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// What the plain HTTP listener answers.

@@ -15,8 +15,8 @@ use tracing::{info, warn};
 
 use super::tls::{CertificateResolver, Pair};
 
-/// Both files are small, so they are read each time. That notices every way to replace them: overwritten, renamed, or
-/// behind a symbolic link as in Kubernetes. The mesh reads its own files as often.
+/// How often the certificate and key files are checked. Both are small, so they are read in full each time. That detects every way of
+/// replacing them: overwriting, renaming, or changing a symbolic link as Kubernetes does. The mesh reads its own files as often.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub const EXPIRED: &str = "the players' certificate has expired: browsers refuse this node";
@@ -27,9 +27,9 @@ pub struct Renewal {
     /// The contents that were applied or rejected last.
     applied: FileContents,
     resolver: Arc<CertificateResolver>,
-    /// `rookery_tls_certificate_expiry_timestamp_seconds`
+    /// The gauge for the certificate's expiry time: `rookery_tls_certificate_expiry_timestamp_seconds`.
     expiry: IntGauge,
-    /// `rookery_tls_certificate_lifetime_seconds`
+    /// The gauge for the certificate's total period of validity: `rookery_tls_certificate_lifetime_seconds`.
     lifetime: Option<IntGauge>,
 }
 
@@ -44,7 +44,7 @@ pub struct Files {
 type FileContents = Result<(Vec<u8>, Vec<u8>), String>;
 
 impl Files {
-    /// What the files hold now.
+    /// Reads and parses the certificate and key that the files currently hold.
     pub fn pair(&self) -> anyhow::Result<Pair> {
         let (cert, key) = self.read().map_err(anyhow::Error::msg)?;
         Ok(Pair::read(&cert, &key)?)

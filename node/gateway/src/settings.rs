@@ -25,20 +25,20 @@ pub struct Settings {
     pub frame_bytes_max: usize,
     /// The rate of match inputs for each connection (`limits.inputs`).
     pub inputs: Rate,
-    /// The rate of its other requests (`limits.control`).
+    /// The rate limit for each connection's requests other than match inputs and chat (`limits.control`).
     pub control: Rate,
-    /// The rate of its chat lines (`limits.chat`).
+    /// The rate limit for each connection's chat lines (`limits.chat`).
     pub chat: Rate,
     /// How often a connection is pinged. It is closed after two of these intervals without a frame.
     pub heartbeat: Duration,
     /// How long a new socket may take to send `session.open`.
     pub open_within: Duration,
-    /// The longest pause between two polls of the sockets, for a node whose processors are full (`listen.gather`).
+    /// The longest pause between two polls of the sockets, which batches inputs while the node's CPUs are saturated (`listen.gather`).
     pub gather: Duration,
     pub outbox: OutboxLimits,
     /// The most open connections, HTTP ones included. Further ones are closed at once.
     pub connections_max: usize,
-    /// To serve over TLS. See [`super::tls::server_config`].
+    /// The TLS configuration, or `None` to serve without TLS. See [`super::tls::server_config`].
     pub tls: Option<Arc<rustls::ServerConfig>>,
     pub counters: Counters,
     /// The cookie for load balancers (`listen.affinity_cookie`), if it is enabled.

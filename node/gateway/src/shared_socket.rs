@@ -1,8 +1,8 @@
-//! The socket of a WebSocket, with or without TLS. It is shared: the socket's task has the WebSocket library, and messages can be read
-//! (`direct_read`) and written (`writers`) from elsewhere without waking that task.
+//! The TCP stream under a WebSocket, with or without TLS. It is shared: the socket's task uses it through the WebSocket library, and other
+//! tasks can read (`direct_read`) and write (`writers`) messages without waking that task.
 //!
-//! Invariant: frames are never mixed. What the socket has accepted in part is finished before anything else is written,
-//! and what was read for the library reaches it before anything else is read.
+//! Invariant: frames are never interleaved. A partly written frame is finished before anything else is written, and bytes that were read on
+//! the library's behalf reach it before anything else is read.
 
 use std::io::{self, Write};
 use std::pin::Pin;
@@ -19,7 +19,8 @@ use super::stream::{ClientStream, Received};
 
 /// A stream on which HTTP is served.
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
-    /// Takes the stream for a WebSocket. `read` has the bytes that the library gets besides.
+    /// Converts the stream into the socket for a WebSocket. `read` has the bytes already read from it, which the WebSocket library gets
+    /// separately.
     fn into_socket(self, read: &[u8]) -> LibrarySocket;
 }
 
@@ -45,7 +46,7 @@ pub(super) struct LibrarySocket {
     pub(super) shared: Arc<SharedSocket>,
 }
 
-/// The stream, and what is half done on it.
+/// A client's stream, with its TLS state and its partly written and partly read data.
 #[derive(Debug)]
 pub(super) struct SharedSocket {
     pub(super) stream: ClientStream,
@@ -55,15 +56,15 @@ pub(super) struct SharedSocket {
     unread: Mutex<Unread>,
 }
 
-/// What the WebSocket library has read, and has yet to.
+/// The state of reading for the WebSocket library: its position within frames, and the bytes that it has yet to read.
 #[derive(Debug, Default)]
 struct Unread {
     framing: Framing,
-    /// Taken from the socket by the poller.
+    /// Bytes that the poller has taken from the socket, and that the WebSocket library has yet to read.
     left: Vec<u8>,
 }
 
-/// How far a write came.
+/// Whether a write was complete, or filled the socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
     /// All is written.
@@ -94,7 +95,7 @@ impl LibrarySocket {
 }
 
 impl SharedSocket {
-    /// Whether the library has got whole messages only, and all that was read for it.
+    /// Whether the WebSocket library is at a message boundary, and no bytes are buffered for it.
     pub(super) fn is_between_messages(&self) -> bool {
         let unread = self.unread.lock();
         unread.left.is_empty() && unread.framing.is_between_messages()
@@ -108,7 +109,7 @@ impl SharedSocket {
         }
     }
 
-    /// Keeps bytes that were read from the socket for the library.
+    /// Buffers bytes that were already read from the socket, so that the WebSocket library reads them next.
     pub(super) fn put_back(&self, bytes: &[u8]) {
         self.unread.lock().left.extend_from_slice(bytes);
     }
@@ -124,7 +125,7 @@ impl SharedSocket {
         })
     }
 
-    /// Writes what was kept.
+    /// Writes the buffered bytes that the socket did not accept earlier.
     ///
     /// # Errors
     /// The connection is broken.
@@ -142,7 +143,7 @@ impl SharedSocket {
         Ok(Room::Left)
     }
 
-    /// Ready when what was kept is written. The task is woken when the socket has room.
+    /// Ready when all buffered bytes are written. The task is woken when the socket has room.
     pub(super) fn poll_finish(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.finish()? == Room::Full {
             ready!(self.stream.poll_writable(cx))?;
@@ -201,7 +202,7 @@ impl AsyncRead for LibrarySocket {
 }
 
 impl AsyncWrite for LibrarySocket {
-    /// Takes all frames or none, so that no message comes between the parts of one.
+    /// Accepts all of `frames` or nothing, so that no other message can come between the parts of a frame.
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, frames: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.shared.poll_finish(cx))?;
         Poll::Ready(self.shared.write(frames).map(|_| frames.len()))
@@ -229,7 +230,7 @@ mod tests {
     use super::super::stream::tests::pair;
     use super::*;
 
-    /// A small frame of text, as a server writes it: its kind, and one byte that fills it.
+    /// Builds a small unmasked server frame, with `kind` as its first byte and `len` copies of `fill` as its payload.
     fn frame(kind: u8, fill: u8, len: usize) -> Vec<u8> {
         let mut frame = vec![kind, len as u8];
         frame.resize(2 + len, fill);

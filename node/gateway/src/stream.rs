@@ -1,4 +1,4 @@
-//! A client's TCP connection, which a `poller` watches, or else the runtime. One task waits for it; any may write.
+//! A client's TCP connection, watched by a `poller` or else by the tokio runtime. One task waits on it, and any task may write to it.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -16,21 +16,22 @@ pub(super) enum ClientStream {
         socket: mio::net::TcpStream,
         registration: Registration,
     },
-    /// Only its task reads it. The runtime keeps an event until a read or a write has said `WouldBlock`.
+    /// A connection that the tokio runtime watches. Only its own task reads it. The runtime keeps a readiness event until a read or write
+    /// returns `WouldBlock`.
     OfRuntime(tokio::net::TcpStream),
 }
 
 /// The outcome of a read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Received {
-    /// Zero at the end of the stream.
+    /// The number of bytes read. Zero at the end of the stream.
     pub(super) len: usize,
     /// Whether another read would find nothing before the next event.
     pub(super) has_all: bool,
 }
 
 impl ClientStream {
-    /// Takes a connection from the runtime, if there are pollers.
+    /// Wraps an accepted connection, and moves it from the tokio runtime to a poller if there are any.
     pub(super) fn new(stream: tokio::net::TcpStream, pollers: &Pollers) -> io::Result<Self> {
         if pollers.is_empty() {
             return Ok(Self::OfRuntime(stream));
@@ -40,7 +41,7 @@ impl ClientStream {
         Ok(Self::Polled { socket, registration })
     }
 
-    /// Its place with its poller.
+    /// The connection's registration with its poller. `None` if the tokio runtime watches it.
     pub(super) fn registration(&self) -> Option<&Registration> {
         match self {
             Self::Polled { registration, .. } => Some(registration),
@@ -95,7 +96,7 @@ impl ClientStream {
         }
     }
 
-    /// How many bytes the socket accepts now.
+    /// Writes without blocking, and returns how many bytes the socket accepted. Zero if it is full.
     pub(super) fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         let written = match self {
             Self::Polled { socket, .. } => (&*socket).write(bytes),
@@ -123,8 +124,9 @@ impl ClientStream {
     }
 }
 
-/// Linux keeps up to 4 MiB for a client that does not read. For a thousand such clients, filling that made others wait 140 ms. What is on
-/// its way does not count, so this limits no speed. Without the option the outbox still ends it.
+/// Limits the unsent bytes that the kernel buffers for a connection. By default Linux keeps up to 4 MiB for a client that does not read,
+/// and filling that for a thousand such clients delayed others by 140 ms. Bytes in flight do not count, so this does not limit throughput.
+/// Where the socket option is missing, the outbox's limit still closes such a connection.
 pub(super) fn limit_unsent(stream: &tokio::net::TcpStream) {
     rookery_platform::net::limit_unsent(stream, 64 << 10);
 }
@@ -164,7 +166,7 @@ pub(super) mod tests {
     use super::super::counters::Counters;
     use super::*;
 
-    /// A client, and its connection with little room for writing.
+    /// Creates a test client and the server's end of its connection, which has a small send buffer.
     pub(in super::super) async fn pair(pollers: &Pollers) -> (TcpStream, ClientStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();

@@ -1,4 +1,4 @@
-//! The gateway over real sockets, with a session that only records what it is called with.
+//! Tests of the gateway over real sockets, with a mock session that only records its calls.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -37,13 +37,13 @@ mod encrypted;
 /// Longer than anything here takes, so that a lost wake-up fails a test and does not hang it.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A request with this number is reported as [`SessionEvent::Read`].
+/// A special request id. The mock session reports such a request as [`SessionEvent::Read`], which shows which task read it.
 const WHO_READS: i64 = -77;
 
-/// The session panics at a request with this number.
+/// A special request id that makes the mock session panic.
 const PANICS: i64 = -78;
 
-/// A call of a session.
+/// A call that the gateway made to the mock session.
 #[derive(Debug, PartialEq)]
 enum SessionEvent {
     Request(Option<i64>, Request),
@@ -67,7 +67,7 @@ struct Host {
 
 struct Session {
     events: mpsc::UnboundedSender<SessionEvent>,
-    /// That of its socket.
+    /// The id of the task that serves this session's socket.
     task: tokio::task::Id,
 }
 
@@ -282,7 +282,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Client<IO> {
             .map(|message| message.unwrap())
     }
 
-    /// The next message of the protocol.
+    /// Receives and decodes the next protocol message.
     async fn receive(&mut self) -> Tree {
         loop {
             match self.next().await.expect("the socket is open") {

@@ -22,7 +22,7 @@ impl<T> Default for WriteQueue<T> {
 }
 
 impl<T> WriteQueue<T> {
-    /// Has the messages of a socket written.
+    /// Queues an outbox, so that the writer task writes its messages to its socket.
     pub(super) fn add(&self, outbox: Arc<T>) {
         let mut outboxes = self.outboxes.lock();
         outboxes.push(outbox);

@@ -1,5 +1,5 @@
-//! Writes to sockets whose tasks sleep: one task writes the messages of many sockets. To wake each socket's own task for
-//! each message costs a good part of what sending it does.
+//! Shared writer tasks, each of which writes the messages of many sockets while their own tasks sleep. Waking each socket's task for each
+//! message would cost a large fraction of what sending it does.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tokio_util::task::TaskTracker;
 use super::outbox::Outbox;
 use super::write_queue::WriteQueue;
 
-/// Sockets written to before other tasks run.
+/// How many sockets a writer writes to before it yields to other tasks.
 const SOCKETS_PER_TURN: usize = 64;
 
 /// The queues of all writers. A socket always has the same one.

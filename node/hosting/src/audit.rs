@@ -1,5 +1,5 @@
-//! Compares the matches of this node with their rows every few seconds, and settles what disagrees. Nobody else would find a match
-//! whose row names a living owner that does not have it. This is the driver of `rookery_ownership::audit`.
+//! Compares this node's matches with their database rows every few seconds, and resolves any mismatch. Nothing else would detect a match
+//! whose row names a live owner that does not have it. This is the driver of `rookery_ownership::audit`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ impl Matches {
         }
     }
 
-    /// Whether this node runs a match, writes its end, or has its copy.
+    /// Whether this node runs a match, is writing its end, or has its replica.
     pub fn has(&self, match_id: MatchId) -> bool {
         self.replicator.has_copy(match_id)
             || self.under_way.contains(match_id)
@@ -77,7 +77,8 @@ impl Matches {
         Ok(row.is_some_and(|row| row.life == *life && row.silent_ms < stopped_ms))
     }
 
-    /// The match continues on its backup, or from its saved state, or it is lost.
+    /// Resolves a match whose row names this node as the owner, but which is not here. It continues on its backup or from its saved state,
+    /// or is marked as lost.
     async fn settle_missing(self: &Arc<Self>, match_id: MatchId, epoch: u64) -> Result<(), StoreError> {
         let (store, metrics) = (self.context.store(), self.context.metrics());
         let row = store.read_match(match_id).await?;

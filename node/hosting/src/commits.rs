@@ -1,4 +1,5 @@
-//! The commits of matches, between an effect and the store: those of a running match, and those that go with its end.
+//! Parses, checks and counts matches' commits on their way from an effect to the database: those of a running match, and those written with
+//! its end.
 
 use rookery_base::metrics::{CommitOutcome, Metrics};
 use rookery_boxed::boxed;
@@ -13,7 +14,8 @@ use rookery_store::{Commit, Committed, Rejection, SocialLimits, Store, StoreErro
 
 use crate::logs::Logs;
 
-/// Reads a match's request `commit`, which it has made at this Unix time. The effect's id stands for the key if the request has none.
+/// Parses a match's `commit` request, which it made at the Unix time `at_ms`. If the request has no idempotency key, the effect's id is
+/// used.
 ///
 /// # Errors
 /// `invalid`.
@@ -33,7 +35,7 @@ pub fn read(
 /// Whether a commit was applied before under one of its keys, so that the store would only return the first answer.
 ///
 /// # Errors
-/// The store's.
+/// The database's error.
 #[boxed]
 pub async fn is_repeat(store: &Store, commit: &Commit) -> Result<bool, StoreError> {
     for (namespace, key) in Vec::from_iter(commit.key_names()) {
@@ -44,13 +46,14 @@ pub async fn is_repeat(store: &Store, commit: &Commit) -> Result<bool, StoreErro
     Ok(false)
 }
 
-/// Asks whether a mod may do something, until the store has answered. A write that `was_applied` is let through in spite of a refusal:
-/// its match repeats it after a take-over or a restore, and must get the first answer. Returns whether a commit must then go to the
-/// store without its operations, since its key may be swept meanwhile. One that only a quota has refused keeps them: it is permitted, and
-/// a failover may lose the first.
+/// Checks with `ask` whether a mod may make a write, retrying until the database has answered. A write that `was_applied` before is let
+/// through despite a refusal, because its match repeats it after a take-over or a restore, and must get the first answer.
+///
+/// Returns whether such a commit must go to the database without its operations, since its idempotency key may be swept meanwhile. A commit
+/// that only a quota refused keeps them: it is permitted, and a database failover may lose the first attempt.
 ///
 /// # Errors
-/// What the mod is told.
+/// The rejection that the mod gets.
 pub async fn until_decided<F, G>(
     ask: impl Fn() -> F + Send + Sync,
     was_applied: impl Fn() -> G + Send + Sync,
@@ -95,7 +98,7 @@ pub fn count(metrics: &Metrics, committed: &Committed) {
     });
 }
 
-/// Counts the outcome of a match's commit, and logs a refusal or a reused key: the match may not wait for the answer, or be over.
+/// Counts the outcome of a match's commit, and logs a refusal or a reused key, since the match may not wait for the answer or may be over.
 pub fn note(metrics: &Metrics, logs: &Logs, match_id: MatchId, committed: &Committed) {
     count(metrics, committed);
     let is_of_game = !is_marked(match_id);

@@ -48,7 +48,7 @@ pub struct CreateRequest {
     pub private: bool,
     pub name: Option<String>,
     pub quick_key: Option<String>,
-    /// The hash of its password.
+    /// The hash of the match's password, if it has one.
     pub password: Option<String>,
 }
 
@@ -152,7 +152,7 @@ impl Matches {
         }
     }
 
-    /// Adds to the refusal of a match what its failed call has thrown, if the match's log has that.
+    /// Adds the error of the match's failed call to a refusal, as `cause`, if the match's log has it.
     async fn with_cause(&self, match_id: MatchId, refusal: Refusal) -> Refusal {
         let log = logs::read(&self.peers, self.context.store(), match_id, 0).await;
         match log
@@ -193,7 +193,8 @@ impl Matches {
         }
     }
 
-    /// A mod's match has the mod's limits. It begins here if it can, since another node may have to compile it.
+    /// Adapts a new match's row for a mod: applies the mod's limits, and prefers this node as the owner, since another may have to compile
+    /// the mod.
     fn row_of_mod(&self, of: &Mod, row: NewRow) -> NewRow {
         of.note_written(mods::RECORD_BYTES + row.params.len() as u64);
         let (local, mut candidates) = (self.context.local(), self.candidates());
@@ -211,7 +212,7 @@ impl Matches {
         }
     }
 
-    /// The row of a match that the matchmaker has formed.
+    /// Builds the database row for a match that the matchmaker has formed.
     pub fn formed_row(&self, published: &Published, invited: &[Invitee]) -> NewRow {
         NewRow {
             invited: serde_json::to_string(invited).expect("names and numbers"),
@@ -220,7 +221,8 @@ impl Matches {
         }
     }
 
-    /// Notes in a new row the region of its first owner. Rebalancing brings the match back there, wherever it has had to go.
+    /// Records the first owner's region in a new match's row, as its home region. Rebalancing later moves the match back there if it had to
+    /// leave.
     pub fn with_home(&self, mut row: NewRow) -> NewRow {
         if let Some(region) = self.member.region_of(&row.owner.name) {
             row.limits = start_record::homed_limits_text(&row.limits, &region);
@@ -278,7 +280,7 @@ impl Matches {
         }
     }
 
-    /// Has a match started whose row was just written: by its owner, or by this node if the owner does not answer.
+    /// Starts a match whose row was just written: on its chosen owner, or on this node if that owner does not answer.
     ///
     /// # Errors
     /// `match.refused`, `module.invalid`, `unavailable`: the row says `failed`, or the match is still to be started.
@@ -368,7 +370,7 @@ impl Matches {
         }
     }
 
-    /// Whether any node takes a new match.
+    /// Checks that at least one node has capacity for a new match.
     ///
     /// # Errors
     /// `unavailable`, with what to do about it.
@@ -381,7 +383,8 @@ impl Matches {
         Err(Refusal::new(ErrorCode::Unavailable, message))
     }
 
-    /// This node, if it is far from the database and less than half loaded. On another one the creator would wait three round trips longer.
+    /// Chooses this node for a new match if it has a high latency to the database and is less than half loaded. On another node, the
+    /// creator would wait three round trips longer.
     fn place_here(&self) -> Option<NodeLife> {
         let local = is_far(self.context.store().distance()).then(|| self.context.local())?;
         let own = self
@@ -390,26 +393,26 @@ impl Matches {
         (own.has_room && own.pressure == 0).then_some(own.node)
     }
 
-    /// The less loaded of two random ready nodes, of this node's region if one there has room.
+    /// Chooses a node for a new match: the less loaded of two random ready nodes, from this node's region if one there has capacity.
     pub(crate) fn place(&self) -> NodeLife {
         self.place_in(self.member.region().as_slice())
     }
 
-    /// The less loaded of two random ready nodes of the first of these regions that has one with room, or else of the whole cluster.
-    /// This node if it knows no other.
+    /// Chooses a node for a new match: the less loaded of two random ready nodes. They come from the first of `regions` that has capacity,
+    /// or else from the whole cluster. Returns this node if it knows no other.
     pub fn place_in(&self, regions: &[&str]) -> NodeLife {
         let near = regions.iter().find_map(|region| self.place_within(region, |_| true));
         near.or_else(|| choose(&self.candidates()))
             .unwrap_or_else(|| self.context.local().clone())
     }
 
-    /// The less loaded of two random ready nodes other than this one.
+    /// Chooses the less loaded of two random ready nodes other than `node`.
     pub(crate) fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
         self.place_among(|name| name != node)
     }
 
-    /// Where a match of this module goes that leaves a node: to the same region if that has room, and there to its backup, or else to a
-    /// node that has compiled the module.
+    /// Chooses the destination for a match that leaves the node `from`. It prefers the same region if that has capacity, and within it the
+    /// match's backup, then a node that has compiled the module.
     pub(super) fn place_moving(&self, from: &NodeName, backup: Option<NodeName>, module: &Digest) -> Option<NodeName> {
         let is_warm = |name: &NodeName| {
             self.member

@@ -15,7 +15,7 @@ const GATES: [&str; 8] = ["signIn", "name", "chat", "ticket", "join", "enter", "
 
 const NAME_LEN_MAX: usize = 64;
 
-/// Every node follows every schedule.
+/// The most schedules that one module may declare. It is limited because every node tracks every schedule.
 const SCHEDULES_MAX: usize = 64;
 
 /// The declarations of a module.
@@ -29,7 +29,7 @@ pub struct Declared {
     pub leaderboards: BTreeMap<String, serde_json::Value>,
 
     pub schedules: BTreeMap<String, Schedule>,
-    /// [`Manifest::has_match`] reads it.
+    /// Unused here, and only accepted when parsing. [`Manifest::has_match`] reads this key.
     #[serde(rename = "match")]
     _has_match: Option<bool>,
 }
@@ -56,7 +56,8 @@ impl Kind {
 }
 
 impl Declared {
-    /// The declarations of a published module. One without a backend may have anything under their key, and then declares nothing.
+    /// Reads the backend declarations of a published module. If they cannot be parsed it declares nothing, since a module without a backend
+    /// may have anything under that manifest key.
     pub fn of(manifest: &Manifest) -> Self {
         Self::read(manifest).unwrap_or_default()
     }

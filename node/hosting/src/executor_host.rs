@@ -41,17 +41,17 @@ use super::recordings::{self, Recordings};
 use super::records::Records;
 use super::replication::Replicator;
 
-/// Ends of matches that wait for the database. There is at most one for each match that is live here at the same time,
+/// The capacity of the queue of match ends that wait to be written to the database. Each match that is live on this node adds at most one,
 /// so the queue never fills up.
 const ENDS_MAX: usize = 1 << 20;
 
-/// Ends written at the same time. The store groups them.
+/// The most match ends that are written concurrently. The store batches them.
 const ENDS_AT_ONCE: usize = 256;
 
-/// Recordings of failed matches that wait to be written. If many matches fail at once, the first recordings are enough.
+/// The most recordings of failed matches that wait to be written. If many matches fail at once, the first recordings are enough.
 const KEPT_MAX: usize = 16;
 
-/// Matches that wait to fall asleep. One that finds no room here says so again.
+/// The capacity of the queue of matches that are ready to sleep. A match that finds it full asks again later.
 const DROWSY_MAX: usize = 4_096;
 
 /// The end of a match, to be written into its row.
@@ -60,9 +60,9 @@ struct End {
     match_id: MatchId,
     epoch: u64,
     match_end: MatchEnd,
-    /// Its last state, if the first attempt to write that has failed.
+    /// The match's final state, if the first attempt to write it has failed.
     save: Option<Save>,
-    /// Its last commits, which share the transaction.
+    /// The match's last commits, which are written in the same transaction as its end.
     commits: Vec<EffectOf>,
 }
 
@@ -81,7 +81,7 @@ pub struct ExecutorHostParts {
     pub replicator: Arc<Replicator>,
 }
 
-/// The node as the executor threads see it.
+/// Implements the callbacks through which the executor threads reach the rest of the node.
 pub struct ExecutorHost {
     parts: ExecutorHostParts,
     effects: mpsc::UnboundedSender<EffectOf>,
@@ -94,10 +94,11 @@ pub struct ExecutorHost {
 
 /// The requests of matches to the services, in order.
 pub struct Requests {
-    /// Bounded by the outboxes of the matches: an effect stays in its outbox until it is answered, and a match whose outbox is
-    /// full is answered `busy`. A bound for the whole node would refuse one match for the others' sake, or refuse a repeat.
+    /// The effects that matches want performed. The channel is unbounded, but the matches' outboxes limit it: an effect stays in its outbox
+    /// until it is answered, and a match with a full outbox gets `busy`. A node-wide limit would refuse one match because of others, or
+    /// refuse a repeated effect.
     pub effects: mpsc::UnboundedReceiver<EffectOf>,
-    /// Matches that wait to be rolled back. Each comes once for an upgrade.
+    /// Matches that wait to be rolled back. Each is queued once per upgrade.
     pub rollbacks: mpsc::UnboundedReceiver<MatchId>,
     /// Matches that may fall asleep.
     pub drowsy: mpsc::Receiver<MatchId>,
@@ -436,7 +437,8 @@ async fn write_ends(
     }
 }
 
-/// Returns why players cannot count on the last commits, if so.
+/// Writes a match's end to the database, with its final state, its players and its last commits. Returns why players cannot rely on those
+/// commits, if they cannot.
 async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: End) -> Option<LastCommits> {
     let End {
         match_id,

@@ -1,6 +1,6 @@
-//! Has the store forget the effects that nobody can repeat any more. The rooms say which those are.
+//! Deletes the database's deduplication records of effects that can no longer be repeated. The rooms report which those are.
 //!
-//! Nothing waits for this. A request that fails is dropped, since the match's next one includes it.
+//! Nothing waits for this. A request that fails is dropped, since the match's next one covers it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use rookery_cluster::context::NodeContext;
 use rookery_protocol::MatchId;
 use rookery_store::EffectId;
 
-/// How often the requests of all matches are carried out together.
+/// How often the queued clean-up requests of all matches are run, as one batch.
 const FORGET_EVERY: Duration = Duration::from_secs(1);
 
-/// Rows that one statement deletes. On SQLite other writers wait meanwhile.
+/// The most effect records that one statement deletes. On SQLite, other writers wait meanwhile.
 const ROWS_AT_ONCE: u32 = 4_096;
 
-/// Matches in one statement.
+/// The most matches whose old effect records one statement deletes.
 const MATCHES_AT_ONCE: usize = 512;
 
-/// The requests that wait: one at most for each match.
+/// The queued requests to delete old effect records, at most one per match.
 #[derive(Default)]
 pub(super) struct Forgetting {
     waiting: Mutex<BTreeMap<MatchId, EffectId>>,
@@ -34,7 +34,7 @@ impl Forgetting {
         forgetting
     }
 
-    /// Has the match's effects before this one forgotten.
+    /// Queues the deletion of a match's effect records before `before`.
     pub(super) fn push(&self, before: EffectId) {
         self.waiting.lock().insert(before.match_id, before);
     }

@@ -1,5 +1,6 @@
-//! Hosts this node's matches: creates them, runs them on threads of their own, saves and replicates them, moves them between nodes, and takes over those of
-//! dead nodes. `owner` runs a match and decides who receives its output; the other files decide on which node that happens.
+//! Hosts this node's matches: creates them, runs them on threads of their own, saves and replicates them, moves them between nodes, and
+//! takes over those of dead nodes. `rookery_executor` runs a match and decides who receives its output. This crate decides on which node
+//! that happens.
 //!
 //! It knows no sessions: they call it.
 

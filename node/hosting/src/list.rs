@@ -24,13 +24,13 @@ use super::matches::Matches;
 /// The most matches in one list.
 pub const LIST_MAX: u32 = 500;
 
-/// The number of matches if the request names none.
+/// The length of a match list if the request gives no limit.
 const LIST_LEN: u32 = 100;
 
 /// Matches, and the cursor for the next page.
 type Page = (Vec<ListedMatch>, Option<String>);
 
-/// The pages that watchers share. A cell is empty while its page is being gathered.
+/// The cache of list pages that polling clients share. A cell is empty while its page is being gathered.
 pub(super) type SharedPages = Mutex<SharedAnswers<ListQuery, Arc<OnceCell<Page>>>>;
 
 #[boxed]
@@ -49,7 +49,7 @@ impl Matches {
         Ok(self.page(&query_of(module, label, limit, cursor)?).await)
     }
 
-    /// Like [`Matches::page`]. All who ask for the same within a period get one answer.
+    /// Like [`Matches::page`], but cached: all callers with the same query within one period share one answer.
     pub async fn shared_page(&self, query: ListQuery) -> Page {
         let query_bytes = query.module.as_ref().map_or(0, String::len) + label_bytes(&query.label);
         let (cell, number) = {

@@ -20,7 +20,7 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// The owner of a live match, as its row has it.
+    /// The owner of a live match, according to its database row.
     pub fn of(row: &MatchRow) -> Self {
         Self {
             node: row.configuration.owner.clone(),
@@ -33,9 +33,9 @@ impl Owner {
 /// The result of a look-up.
 #[derive(Debug)]
 pub enum Located {
-    /// This node or the directory knows its owner.
+    /// This node or the directory knows the match's owner.
     Known(Owner),
-    /// The store's row: the match is live, or it is over.
+    /// The match's row from the database. The match may be live or over.
     Stored(Box<MatchRow>),
     /// There is no such match, or nothing is kept of it any more.
     Nowhere,
@@ -43,10 +43,11 @@ pub enum Located {
 
 #[boxed]
 impl Matches {
-    /// Finds a match as [`Matches::look_up`] does, and wakes it if it sleeps. The row of a sleeper comes back only if that has failed.
+    /// Finds a match as [`Matches::look_up`] does, and wakes it if it sleeps. The row of a sleeping match is returned only if waking it
+    /// failed.
     ///
     /// # Errors
-    /// As there.
+    /// The database's error, if neither this node nor the directory knows the owner.
     pub async fn locate(
         self: &std::sync::Arc<Self>,
         match_id: MatchId,

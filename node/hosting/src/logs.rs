@@ -1,8 +1,8 @@
-//! The logs of matches, for their authors. Lines wait here for some seconds, and are then written to the store, those of many matches
-//! together. Whoever reads a log asks all nodes for what waits, and then the store.
+//! Buffers matches' log lines for their authors, and writes them to the database after some seconds, batched over many matches. A reader of
+//! a log asks all nodes for their buffered lines, and then the database.
 //!
-//! Invariant: a line leaves this node's memory only when the store has it, or when it is among the oldest of too many. What waits is lost
-//! with the node. The lines of a mod go to its modder's log instead.
+//! Invariant: a line leaves this node's memory only when the database has it, or when the buffer is full and it is among the oldest.
+//! Buffered lines are lost with the node. A mod's lines go to its modder's log instead.
 
 mod trouble;
 mod trouble_counts;
@@ -28,39 +28,41 @@ use self::trouble_counts::TroubleCounts;
 pub use self::trouble_counts::merged;
 use crate::modules::unavailable;
 
-/// How long the first of a match's lines waits for more, and how often that is looked at.
+/// How long a match's oldest buffered log line waits for more before they are written. `LOOK_EVERY` is how often that is checked.
 const WRITE_AFTER: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The lines of all matches that wait. Beyond this, as in a long outage of the store, each match keeps no more than it has.
+/// The size limit for the buffered log lines of all matches. Beyond it, as in a long database outage, a match's new lines displace its
+/// oldest ones.
 const WAITING_BYTES_MAX: usize = 32 << 20;
 
-/// What one statement writes.
+/// About how many bytes of log lines one database statement writes.
 const WRITTEN_BYTES_MAX: usize = 512 << 10;
 
-/// How long a reader waits for a node. The lines of one that does not answer come with the store's.
+/// How long a log reader waits for another node's buffered lines. If a node does not answer, its lines appear once they are in the
+/// database.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
-/// Lines that are not written yet.
+/// The log lines that are not written to the database yet.
 #[derive(Debug, Default)]
 struct Waiting {
     by_match: BTreeMap<MatchId, Lines>,
     bytes: usize,
     last_us: u64,
-    /// The visitors for whom matches are logging at this moment.
+    /// For each match, the visitor (a spectator or a refused player) to whom its log lines are currently attributed.
     visitors: BTreeMap<MatchId, PlayerId>,
     trouble_counts: TroubleCounts,
 }
 
 #[derive(Debug, Default)]
 struct Lines {
-    /// Each with its visitor.
+    /// The buffered lines, each with the visitor (a spectator or a refused player) to whom it is attributed, if any.
     lines: VecDeque<(LogLine, Option<PlayerId>)>,
     bytes: usize,
 }
 
 impl Lines {
-    /// A row for each visitor, and one for all other lines.
+    /// Groups a match's lines into database rows: one for each visitor (a spectator or a refused player), and one for all other lines.
     fn rows(&self, match_id: MatchId) -> Vec<LogRow> {
         let mut rows: BTreeMap<_, Vec<LogLine>> = BTreeMap::new();
         for (line, visitor) in &self.lines {
@@ -90,7 +92,8 @@ impl Waiting {
         self.drop_oldest(match_id, |_, own, all| own > bytes_max || all > WAITING_BYTES_MAX);
     }
 
-    /// Drops lines of a match while `is_dropped` says so, of the oldest, the size of the match's lines, and that of all.
+    /// Drops a match's oldest buffered lines while `is_dropped` returns true. It is passed the oldest line, the size of this match's lines,
+    /// and the size of all lines.
     fn drop_oldest(&mut self, match_id: MatchId, is_dropped: impl Fn(&LogLine, usize, usize) -> bool) {
         let Some(own) = self.by_match.get_mut(&match_id) else {
             return;
@@ -112,7 +115,7 @@ impl Waiting {
         lines.filter(|line| line.at_us > after_us).cloned().collect()
     }
 
-    /// The lines of some matches that have one from before this time, or have failed for good.
+    /// Collects the next batch of lines to write: from matches that have a line from before `before_us`, or have failed permanently.
     fn due(&self, before_us: u64) -> Vec<LogRow> {
         let is_due = |Lines { lines, .. }: &Lines| {
             let last = lines.iter().rfind(|(line, _)| line.trouble.is_none());
@@ -136,7 +139,7 @@ fn is_cause(line: &LogLine, failure: &MatchFailure) -> bool {
     line.failure.is_none() && line.level == "error" && first.is_some_and(|first| failure.message.starts_with(first))
 }
 
-/// The lines of this node's matches on their way to the store.
+/// Buffers the log lines of this node's matches, and writes them to the database.
 pub struct Logs {
     context: Arc<NodeContext>,
     waiting: Mutex<Waiting>,
@@ -160,7 +163,7 @@ impl Logs {
         logs
     }
 
-    /// Makes a match's next lines those of a spectator or a refused player, or nobody's again.
+    /// Attributes a match's next log lines to a spectator or a refused player. `None` ends the attribution.
     pub(crate) fn set_visitor(&self, match_id: MatchId, visitor: Option<PlayerId>) {
         let visitors = &mut self.waiting.lock().visitors;
         match visitor {
@@ -169,7 +172,7 @@ impl Logs {
         };
     }
 
-    /// A match has logged a line.
+    /// Adds a line that a match has logged.
     pub fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
         let level = match level {
             LogLevel::Debug => "debug",
@@ -180,7 +183,7 @@ impl Logs {
         self.add(match_id, level, text, None);
     }
 
-    /// A call of a match has failed.
+    /// Adds a failed guest call to the match's log.
     pub fn failure(&self, match_id: MatchId, failure: &MatchFailure) {
         let text = format!("{} failed, {}: {}", failure.call, failure.kind, failure.message);
         self.add(match_id, "error", text, Some(Box::new(failure.clone())));
@@ -204,12 +207,12 @@ impl Logs {
         self.context.config().matches.log.bytes()
     }
 
-    /// The lines of a match that wait here and were written after this time.
+    /// A match's log lines that are still buffered on this node, and were logged after `after_us`.
     pub fn waiting(&self, match_id: MatchId, after_us: u64) -> Vec<LogLine> {
         self.waiting.lock().of(match_id, after_us)
     }
 
-    /// Writes the lines of a match that is over. If the store does not take them they wait as others do.
+    /// Writes the buffered log lines of a match that is over. If the write fails, they stay buffered and are retried like any others.
     pub async fn write_of(&self, match_id: MatchId) {
         self.close_trouble_counts(match_id);
         let rows = self
@@ -254,10 +257,11 @@ impl Logs {
     }
 }
 
-/// The lines of a match after this time, in order, wherever it runs or ran, and the nodes that did not say which they have.
+/// Reads a match's log lines after `after_us`, in order, wherever the match runs or ran. Also returns the names of the nodes that did not
+/// answer.
 ///
 /// # Errors
-/// `unavailable` without the store.
+/// `unavailable` if the database cannot be read.
 #[boxed]
 pub async fn read(
     peers: &Peers,

@@ -1,5 +1,5 @@
-//! Finds the matches that a stop loses against their settings. It compares what the node still has with the matches' rows, however the
-//! stop has ended. `rule` judges one match.
+//! Finds the matches that are lost when this node stops, although their settings should have preserved them. It compares what the node
+//! still holds with the matches' database rows, however the stop has ended. `rule` decides for one match.
 //!
 //! Invariant: a match that the node still holds counts as lost unless its row, its save or its backup shows that it is safe.
 
@@ -24,18 +24,18 @@ use self::rule::{Case, Held, Loss, Row};
 use crate::matches::Matches;
 use crate::moving::ready_life;
 
-/// The matches that are named for each kind of loss. The whole text must fit into a fact of gossip.
+/// How many match ids the report of a node's stop names for each kind of loss. The whole text must fit into one gossiped fact.
 const NAMED_MAX: usize = 5;
 
-/// Every match is named in the log, up to this many.
+/// The most lost matches that are named individually in the node's log.
 const LOGGED_MAX: usize = 1_000;
 
 const READ_AT_ONCE: usize = 1_024;
 
-/// How long the threads of the matches may take to say which are not saved.
+/// How long the executor threads may take to report which matches have unsaved events.
 const THREADS_WITHIN: Duration = Duration::from_secs(1);
 
-/// The matches that a stop loses, or whose last events it loses.
+/// The matches that are lost when this node stops, or whose last events are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Losses {
     matches: BTreeMap<Loss, Vec<MatchId>>,
@@ -73,7 +73,7 @@ impl fmt::Display for Losses {
     }
 }
 
-/// Collects what a stop does to matches, and finds its losses once.
+/// Tracks what happens to matches while the node stops, and determines once which of them are lost.
 pub struct Tally {
     matches: Arc<Matches>,
     notes: Mutex<Notes>,
@@ -82,9 +82,9 @@ pub struct Tally {
 
 #[derive(Debug, Clone, Default)]
 struct Notes {
-    /// The matches that the stop has ended although they should have been parked.
+    /// The matches that were ended by the node's stop although they should have been parked.
     given_up: BTreeSet<MatchId>,
-    /// The stop has done all that it could.
+    /// Whether the node's stop has run to completion, instead of being cut short.
     is_finished: bool,
 }
 
@@ -106,7 +106,8 @@ impl Tally {
         self.notes.lock().is_finished = true;
     }
 
-    /// Seals the node, and returns what is lost if it ends now. The store has `within` to answer. Later calls return the same.
+    /// Ends the node's lease permanently, and returns what is lost if the node exits now. The database has `within` to answer. Later calls
+    /// return the same result.
     pub async fn losses(&self, within: Duration) -> Option<&Losses> {
         self.found.get_or_init(|| self.find(within)).await.as_ref()
     }
@@ -147,7 +148,8 @@ impl Tally {
         (!lost.is_empty()).then_some(Losses { matches: lost, cause })
     }
 
-    /// What this node has of each match, in the order in which a match passes through these states.
+    /// Collects the state of each match on this node. The states are read in the order in which a match passes through them, so that none
+    /// is missed.
     async fn held(&self, notes: &Notes) -> BTreeMap<MatchId, Held> {
         let (matches, executor) = (&*self.matches, &self.matches.executor);
         let unsaved = timeout(THREADS_WITHIN, executor.unsaved()).await.ok();
@@ -169,7 +171,7 @@ impl Tally {
         held
     }
 
-    /// The rows of these matches, and of all others that name this node as their owner.
+    /// Reads the database rows of the `held` matches, and of all others that name this node as their owner.
     async fn rows(&self, held: &BTreeMap<MatchId, Held>) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
         let (store, mut rows) = (self.matches.context.store(), BTreeMap::new());
         let named = store.running_on(self.matches.context.local()).await?;
@@ -197,7 +199,7 @@ impl Tally {
         }
     }
 
-    /// Whether this node is the backup of a match whose owner does not answer, or has started again.
+    /// Whether this node is the backup of a match whose owner does not answer, or has restarted.
     fn has_only_copy(&self, row: &MatchRow) -> bool {
         let life = &row.configuration.owner;
         let owner = self.matches.member.find(&life.name);

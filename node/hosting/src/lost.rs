@@ -1,4 +1,4 @@
-//! Matches that were lost with their node, and matches that this node does not own any more.
+//! Marks the matches of a dead node as lost, and drops matches that this node no longer owns.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,33 +15,34 @@ use super::matches::Matches;
 /// step of the failure detector, and a grouped write.
 const VERDICT_WITHIN: Duration = Duration::from_secs(5);
 
-/// How often a node that takes another one for dead checks whether the store may bear that out.
+/// How often a node that considers another one dead checks whether the database can confirm that.
 const STOPPED_POLL: Duration = Duration::from_millis(250);
 
-/// The mesh reports that a life is gone just before its list of members shows that. For this long the list does not count as a sign of life.
+/// How long after the mesh reports a node as gone its member list may still show it. For this long, being in the list does not count as
+/// evidence that the node is alive.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 
-/// Matches checked before the listings are read again.
+/// How many matches are checked for ownership before the list of this node's matches is read again.
 const CHECKED_AT_ONCE: usize = 256;
 
-/// Rows that get a new owner in one statement.
+/// The most matches whose rows get a new owner in one statement.
 const REASSIGNED_AT_ONCE: u32 = 256;
 
 #[boxed]
 impl Matches {
-    /// Marks the matches of an earlier life of this node as lost.
+    /// Marks the matches of this node's previous run (generation) as lost.
     ///
     /// # Errors
-    /// The store's.
+    /// The database's error.
     pub async fn lose_earlier_life(self: &Arc<Self>) -> Result<(), StoreError> {
         let NodeLife { name, generation } = self.context.local();
         self.lose_matches_of(name, generation - 1).await
     }
 
-    /// Marks the running matches of a life that is known to be over as lost, and takes over those that it had not started.
+    /// Marks as lost the running matches of a node generation that is known to have ended, and takes over those that it had not started.
     ///
     /// # Errors
-    /// The store's.
+    /// The database's error.
     pub async fn lose_matches_of(self: &Arc<Self>, node: &NodeName, generation: u64) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         self.note_lost(node, generation, &store.lose_matches_of(node, generation).await?);
@@ -53,8 +54,8 @@ impl Matches {
         Ok(())
     }
 
-    /// Does what [`Matches::lose_matches_of`] does for a life that this node does not hear any more, as soon as the store shows that it has
-    /// stopped renewing its row. Returns then, or when it is heard again. `on_error` is called while the store does not answer.
+    /// Like [`Matches::lose_matches_of`] for a node that has become unreachable, but only once the database shows that it has stopped
+    /// renewing its lease. Returns then, or when the node is reachable again. `on_error` is called while the database does not answer.
     pub async fn write_off(self: &Arc<Self>, life: &NodeLife, mut on_error: impl FnMut(&StoreError)) {
         let (store, stopped_ms) = (self.context.store(), self.context.config().timing().stopped_after_ms());
         let mut again = backoff::STORE;
@@ -91,7 +92,7 @@ impl Matches {
         }
     }
 
-    /// Returns whether there may be more.
+    /// Starts the matches that were reassigned to this node. Returns whether the batch was full, so that there may be more.
     fn start_reassigned(self: &Arc<Self>, rows: Vec<MatchRow>) -> bool {
         let is_full = rows.len() == REASSIGNED_AT_ONCE as usize;
         for row in rows {
@@ -100,8 +101,8 @@ impl Matches {
         is_full
     }
 
-    /// Drops the matches that are not ours any more according to the store: this node was suspended, and the others
-    /// took it for dead. There are two passes, since the verdict of the others may still be on its way into the store.
+    /// Drops the matches that this node no longer owns according to the database, after it was suspended and the others declared it dead.
+    /// It checks twice, since their verdict may not have reached the database yet.
     pub async fn drop_lost(self: Arc<Self>) {
         for wait in [Duration::ZERO, VERDICT_WITHIN] {
             tokio::time::sleep(wait).await;
@@ -123,14 +124,15 @@ impl Matches {
         }
     }
 
-    /// Another node has announced that it owns the match under this epoch.
+    /// Handles another node's announcement that it owns the match under `epoch`, by dropping any older instance here.
     pub fn owned_elsewhere(&self, match_id: MatchId, epoch: u64) {
         if self.executor.held_epoch_of(match_id).is_some_and(|ours| ours < epoch) {
             self.executor.drop_match(match_id, epoch - 1);
         }
     }
 
-    /// The store refused a state of this match: another node may own it.
+    /// Checks in the background whether this node still owns a match, and drops it if not. Called for example when the database has refused
+    /// a save.
     pub fn check_ownership(self: &Arc<Self>, match_id: MatchId) {
         let matches = Arc::clone(self);
         self.context.spawn(async move {
@@ -179,7 +181,7 @@ impl Matches {
 /// Why the row of a match does not name this node.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
-    /// This node has moved or ended the match, or is doing so, and finds out there who owns it.
+    /// This node has moved or ended the match, or is doing so. That operation finds out who owns it.
     OwnChange,
     /// This node has parked the match or put it to sleep.
     Stowed,
@@ -190,7 +192,8 @@ fn is_ours(row: &MatchRow, local: &NodeLife, epoch: u64) -> bool {
     row.status.is_live() && row.configuration.epoch >= epoch && row.configuration.owner == *local
 }
 
-/// Judges a row that is not ours. The match had this `epoch` here before the row was read, and this `footing` afterwards.
+/// Decides why a match's row does not name this node. `epoch` is the match's epoch here before the row was read, and `footing` is its state
+/// here afterwards.
 fn judge(row: Option<&MatchRow>, local: &NodeLife, epoch: u64, footing: Option<Footing>) -> Verdict {
     let Some(footing) = footing.filter(|footing| footing.epoch == epoch) else {
         return Verdict::OwnChange;

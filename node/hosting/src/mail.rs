@@ -27,16 +27,16 @@ use crate::locate::{Located, Owner};
 use crate::matches::Matches;
 use crate::searches::Searches;
 
-/// Matches whose owner is cached. When there are more, all are dropped and looked up again.
+/// The most matches whose owner is cached for routing mail. The cache is cleared when it is full.
 const ROUTES_MAX: usize = 65_536;
 
-/// Matches that are looked up at the same time. A message whose target is not looked up is resent a second later.
+/// The most target matches that are looked up at the same time. A message whose target could not be looked up is resent a second later.
 const SEARCHES_MAX: usize = 1_024;
 
-/// The pause after which a zone on demand is tried again, while the store or its node does not answer.
+/// The retry delay for creating an on-demand zone, while the database or the zone's node does not answer.
 const SUMMON_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-/// After so many tries with a store that answers, the traveller returns.
+/// How often creating an on-demand zone is tried while the database is up, before the transfer fails and its player returns.
 const SUMMON_TRIES: u32 = 10;
 
 /// Whether a message wakes a target that sleeps.
@@ -57,13 +57,14 @@ pub struct MailRouter {
     matches: Arc<Matches>,
     /// The last known owners of matches.
     routes: Mutex<HashMap<MatchId, Owner>>,
-    /// The modules of the matches on other nodes to which mods have written.
+    /// A cache of the module names of matches on other nodes to which mods have sent mail.
     mods_of_targets: Mutex<HashMap<MatchId, String>>,
     /// Look-ups in progress, and which matches wait for them.
     searches: Mutex<Searches>,
-    /// The same for mail that may be lost, which wakes nobody. Its pauses must not hold up other mail.
+    /// The look-ups in progress for lossy mail, which does not wake a sleeping target. They are separate so that their backoff does not
+    /// delay other mail.
     lossy_searches: Mutex<Searches>,
-    /// Matches call from executor threads, which do not belong to the async runtime.
+    /// A handle for spawning tasks. It is needed because matches call from executor threads, which are outside the async runtime.
     runtime: tokio::runtime::Handle,
 }
 
@@ -99,7 +100,7 @@ impl MailRouter {
         self.matches.context.check_service(Service::Mail).is_ok()
     }
 
-    /// Finds the match with this name, for a match that writes to it. The store is asked until it answers.
+    /// Resolves a match name for a match that sends mail to it. The database query is retried until it is answered.
     pub fn find(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         if !self.is_served() {
@@ -138,7 +139,7 @@ impl MailRouter {
         });
     }
 
-    /// Finds the zone that a transfer names, and makes it if it is one on demand.
+    /// Finds the zone that a transfer names, and creates it if it is an on-demand zone.
     pub fn summon(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         if matches.context.mods().of_match(sender).is_some() {
@@ -248,12 +249,12 @@ impl MailRouter {
         }
     }
 
-    /// A connection broke, or a full queue has room again: all matches resend the mail without a receipt.
+    /// Makes all matches resend their mail that has no receipt. Called when a connection broke, or a full queue has space again.
     pub fn again(&self) {
         self.matches.executor.resend_all_mail();
     }
 
-    /// This life of a node is over: its matches are elsewhere, or lost.
+    /// Drops the cached routes to a node whose process has ended. Its matches are elsewhere by now, or lost.
     pub fn node_gone(&self, node: &NodeLife) {
         self.routes()
             .retain(|_, owner| owner.node.name != node.name || owner.node.generation > node.generation);
@@ -295,7 +296,7 @@ impl MailRouter {
         Ok(stored.and_then(|bytes| peer::decode(&bytes).ok()))
     }
 
-    /// Answers senders for a zone that is over, as it would have.
+    /// Sends an ended zone's stored final receipts to `senders`, on the zone's behalf.
     fn hand_out(&self, zone: &MatchRow, receipts: Vec<Receipt>, senders: impl IntoIterator<Item = MatchId>) {
         for sender in senders {
             let none = || Receipt {

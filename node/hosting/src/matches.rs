@@ -1,7 +1,7 @@
 //! The matches of this node: everything that is needed to run them, and to find those of other nodes.
 //!
 //! The operations on matches are methods of [`Matches`] in the files beside this one: `create`, `start`, `locate`,
-//! `list`, `lost`. When the events of a match are applied is decided in `owner`. Sessions are not known here: they
+//! `list`, `lost`. `rookery_executor` decides when the events of a match are applied. Sessions are not known here: they
 //! learn about matches through their links.
 
 use std::collections::{BTreeSet, HashSet};
@@ -33,11 +33,11 @@ use super::replication::Replicator;
 use super::shedding::Pinned;
 use super::under_way::UnderWay;
 
-/// Matches that this node has lost to others and whose players were not told yet. To tell the players the match is
-/// looked up, so the bound is that of the look-ups.
+/// The capacity of the queue of matches that this node has lost to others, and whose players are not told yet. Telling them needs a look-up
+/// of the match, so this equals the limit on look-ups.
 const LOST_MAX: usize = 65_536;
 
-/// The parts of [`Matches`].
+/// The components from which [`Matches`] is built.
 pub struct MatchesParts {
     pub context: Arc<NodeContext>,
     pub member: Arc<LocalMember>,
@@ -72,22 +72,22 @@ pub struct Matches {
     pub(super) under_way: UnderWay,
     /// The zones of this node whose journals could not be replayed at the last try, with their epochs.
     pub(super) unrestorable: parking_lot::Mutex<std::collections::BTreeMap<rookery_protocol::MatchId, u64>>,
-    /// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
+    /// The names of the on-demand zones that this node is creating. They count towards their pattern's limit before the database has them.
     pub(super) summoning: parking_lot::Mutex<std::collections::BTreeSet<String>>,
     pub(super) pinned: Pinned,
     /// Parked matches for which somebody waits.
     pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
     /// Parked matches that this node could not resume.
     pub(super) unresumed: super::stuck::Stuck,
-    /// Matches that it has taken over, and could not restore.
+    /// Matches that this node has taken over, but could not restore.
     pub(super) unrestored: super::stuck::Stuck,
     pub(super) waking: super::parking::Waking,
     pub(super) shared_pages: SharedPages,
     pub(super) catalog: super::mods::Catalog,
     pub(super) turns: super::promotion::Turns,
-    /// Trials and rollbacks that play a copy at the same time.
+    /// Limits how many upgrade trials and rollbacks run on a copy of a match at the same time.
     pub(super) trials: tokio::sync::Semaphore,
-    /// The same for all mods, one at a time.
+    /// Limits upgrade trials and rollbacks of mods to one at a time, across all mods.
     pub(super) mod_trials: Arc<tokio::sync::Mutex<()>>,
     /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
     pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
@@ -95,8 +95,8 @@ pub struct Matches {
 }
 
 impl Matches {
-    /// Also returns a queue of matches that turned out to belong to other nodes: the caller must tell the players who
-    /// are in them through this node.
+    /// Creates the node's `Matches`. Also returns a queue of matches that turned out to belong to other nodes. The caller must notify the
+    /// players who are connected to them through this node.
     pub fn new(parts: MatchesParts) -> (Arc<Self>, mpsc::Receiver<MatchId>) {
         let MatchesParts {
             context,
@@ -158,7 +158,7 @@ impl Matches {
         &self.modules
     }
 
-    /// The copies of matches, here and elsewhere.
+    /// The replicator, which manages the replicas of matches on this node and on others.
     pub fn replicator(&self) -> &Arc<Replicator> {
         &self.replicator
     }
@@ -168,17 +168,17 @@ impl Matches {
         self.executor.count(|listing| listing.lacks_backup)
     }
 
-    /// How many matches this node takes.
+    /// This node's capacity for matches.
     pub fn capacity(&self) -> &Capacity {
         &self.capacity
     }
 
-    /// Ends the lease for good: matches under it send nothing more, and no copy is taken over.
+    /// Ends the node's lease permanently: matches under it send nothing more, and this node takes over no match that it backs up.
     pub fn seal(&self) {
         self.fence.seal();
     }
 
-    /// What the other ready nodes together lack to take over this node's matches that have backups, if anything.
+    /// Names the resource that the other ready nodes together lack to take over this node's replicated matches. `None` if they have enough.
     pub fn others_lack(&self) -> Option<&'static str> {
         let members = self.context.cluster().members().borrow().clone();
         let others = members

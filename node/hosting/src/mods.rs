@@ -27,16 +27,17 @@ use crate::start_record;
 /// The longest time for which a mod's match stays without players.
 pub(crate) const EMPTY_MS_MAX: u64 = 60_000;
 
-/// The live matches of mods that one player may have created, so that nobody takes all places of a modder.
+/// The most live mod matches that one player may have created, so that nobody uses up a modder's whole match quota.
 pub(crate) const CREATED_PER_PLAYER: u32 = 8;
 
-/// A larger outcome reaches the players, and is left out of the match's record.
+/// The largest outcome of a mod's match that is stored in the match's record. A larger one still reaches the players.
 pub(crate) const OUTCOME_BYTES_MAX: usize = 16 << 10;
 
-/// What the record of a match is taken to add to the database beside its parameters and its outcome.
+/// The estimated bytes that a match's record adds to the database, apart from its parameters and its outcome.
 pub(crate) const RECORD_BYTES: u64 = 512;
 
-/// How long a new match waits for its modder's CPU time and operations. Its last commit is charged, and cannot wait.
+/// How long a mod's new match waits for its modder's CPU and operations quotas to recover. The operations are awaited here because the
+/// match's last commit is charged too, and cannot wait.
 const START_WITHIN: Duration = Duration::from_secs(3);
 
 const ASK_WITHIN: Duration = Duration::from_secs(1);
@@ -62,7 +63,7 @@ pub fn limits(config: &Config, of: &Mod) -> Limits {
 
 #[boxed]
 impl Matches {
-    /// Gives a mod's match its place on this node.
+    /// Admits a mod's match to this node under its modder's quotas, and returns the handle that holds its share.
     pub(crate) async fn lodge(&self, of: &Mod, match_id: MatchId, is_new: bool) -> Result<Tenancy, Refusal> {
         if is_new {
             let paced = of.pace(&[Quota::Cpu, Quota::Operations], START_WITHIN).await;
@@ -123,7 +124,8 @@ impl Matches {
         report
     }
 
-    /// What each node that answers knows of a modder: their log after this time, or without one all else. Also names the other nodes.
+    /// Gathers each node's report on a modder: their log after `after_us`, or everything else if that is `None`. Also returns the names of
+    /// the nodes that did not answer.
     pub async fn modder_reports(&self, name: &str, after_us: Option<u64>) -> (Vec<ModderReport>, Vec<String>) {
         let request = PeerRequest::Modder {
             name: name.to_owned(),

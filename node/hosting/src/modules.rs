@@ -1,9 +1,9 @@
-//! Published modules on this node: which digest a name refers to, and the compiled components. A component is fetched
+//! Resolves the names of published modules to digests, and caches their compiled components on this node. A component is fetched
 //! from the store and compiled once: ahead of its use (`precompile`, `task`), or by its first use.
 //!
-//! Which version a match runs is not decided here: a match is pinned to its digest. The newest digest of a name is
-//! cached for [`HEAD_TTL`], and dropped at once when any node announces a publication. Until it is compiled here, the version
-//! before serves (`current`). The code of mods is kept apart (`mod_code`).
+//! Which version a match runs is not decided here: a match is pinned to its digest. The newest digest of a name is cached for [`HEAD_TTL`],
+//! and dropped at once when any node announces a publication. Until it is compiled here, the previous version is used (`current`). The code
+//! of mods is kept apart (`mod_code`).
 //!
 //! Invariant: a compiled component has the digest that was asked for, and, where keys are configured, a signature by
 //! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
@@ -60,10 +60,10 @@ const HEAD_TTL: Duration = Duration::from_secs(2);
 /// second.
 const REFUSED_TTL: Duration = Duration::from_secs(5);
 
-/// Names in the cache, and refusals. Beyond this, the cache is emptied.
+/// The most entries in the cache of module names, and in the cache of refusals. A full cache is cleared.
 const HEADS_MAX: usize = 4_096;
 
-/// Compiled components in memory. Beyond this, all are dropped that are not being compiled.
+/// The most compiled components in memory. When this is reached, all are dropped except those being compiled.
 const COMPILED_MAX: usize = 256;
 
 /// The nice value of a thread that compiles beside running matches while no player waits for it. It gets a quarter of a contested processor.
@@ -83,7 +83,7 @@ pub struct Published {
 #[derive(Debug, Clone)]
 pub struct Publication {
     pub component: Bytes,
-    /// In base64, as in the request.
+    /// The component's signature in base64, as in the request.
     pub signature: Option<String>,
 }
 
@@ -91,7 +91,7 @@ pub struct Publication {
 pub struct Checked {
     pub module: Module,
     pub new: NewModule,
-    /// Its leaderboards.
+    /// The leaderboards that the module declares.
     pub declared: Definitions,
 }
 
@@ -99,8 +99,8 @@ pub struct Checked {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Purpose {
     NewMatch,
-    /// A match that began when its module was allowed to run. It continues with what this node compiled then, signed or
-    /// not.
+    /// The module is needed for a match that started when it was allowed to run. That match continues with what this node compiled then,
+    /// signed or not.
     RunningMatch,
 }
 
@@ -110,7 +110,7 @@ pub struct Rules {
     pub keys: Keys,
     pub bytes_max: u64,
     pub limits: ModuleLimits,
-    /// The total size of components that are compiled ahead of their use.
+    /// The limit on the total size of the components that are compiled ahead of their use.
     pub ahead_bytes_max: u64,
     /// The namespaces of the modules whose namespace is not their name.
     pub namespaces: HashMap<String, String>,
@@ -118,7 +118,7 @@ pub struct Rules {
 
 type Cell = Arc<OnceCell<Module>>;
 
-/// Why a component may not run for this purpose, and since when that is known.
+/// A cache of refusals: for a component and a purpose, why it may not run, and when that was found.
 type Refused = HashMap<(Digest, Purpose), (ModuleFault, Refusal, Instant)>;
 
 /// The node's modules. Cheap to clone.
@@ -134,7 +134,7 @@ struct Inner {
     metrics: Arc<Metrics>,
     compiled: Mutex<HashMap<Digest, Cell>>,
     heads: Mutex<HashMap<String, (Published, Instant)>>,
-    /// How often entries of `heads` were dropped. A row that was read before that is not cached.
+    /// How often entries of the name cache `heads` were invalidated. A row whose read overlapped an invalidation is not cached.
     forgotten: AtomicU64,
     serving: Mutex<Serving>,
     refused: Mutex<Refused>,
@@ -154,7 +154,7 @@ enum Unusable {
     },
     /// The stored data is inconsistent: it was tampered with, or corrupted.
     Damaged(&'static str),
-    /// It is a version of the mod with this name.
+    /// The digest belongs to the mod with this name, which must be loaded as a mod.
     Mod(String),
 }
 
@@ -198,7 +198,7 @@ impl Modules {
         self.inner.mod_code.get().ok_or_else(absent)
     }
 
-    /// The mod of a name that the store has; none for a module of the game.
+    /// Looks up the stored mod with this name. `None` for one of the game's own modules.
     async fn stored_mod(&self, name: &str) -> Result<Option<Mod>, Refusal> {
         if !is_mod(name) {
             return Ok(None);
@@ -272,10 +272,10 @@ impl Modules {
         loaded.map_err(|(_, refusal)| refusal)
     }
 
-    /// As [`Modules::load`], for a caller who has the module's name. A mod then is not read twice.
+    /// Like [`Modules::load`], for a caller that has the module's name. That avoids reading a mod from the database twice.
     ///
     /// # Errors
-    /// As there, or `rate_limited` for a mod whose modder has no compile time left.
+    /// Those of `load`, or `rate_limited` for a mod whose modder has no compile time left.
     pub async fn load_of(&self, name: &str, digest: Digest, purpose: Purpose) -> Result<Module, Refusal> {
         match self.stored_mod(name).await? {
             Some(of) => self.mod_code()?.load(&of, digest).await,
@@ -611,7 +611,7 @@ impl Modules {
             .map_err(|error| unavailable(&error))
     }
 
-    /// A module of this name was published or removed, on any node: its cache entries are dropped.
+    /// Drops the cache entries for a module name, after a version of it was published or removed on any node.
     pub fn forget(&self, name: &str) {
         self.inner.forgotten.fetch_add(1, Ordering::AcqRel);
         // Entries for `name@digest` too: a signature may have been added, or the version removed.
@@ -713,10 +713,10 @@ pub(crate) async fn hash(component: Bytes) -> Result<Hashed, Refusal> {
     blocking(move || Hashed::new(component)).await
 }
 
-/// The error that a client gets when the store fails: `unavailable`, or `internal` if a retry would fail too.
+/// Converts a database error into the error that a client gets: `unavailable`, or `internal` if a retry would fail too.
 ///
-/// It is `unavailable` also when the player's share has refused the statement, because callers take other codes for lasting. Whoever
-/// answers the client names that cause, with `share::explain`.
+/// It is also `unavailable` when the player's quota has refused the statement, because callers treat other codes as permanent. The code
+/// that answers the client adds that cause, with `share::explain`.
 pub fn unavailable(error: &StoreError) -> Refusal {
     if error.is_lasting() {
         tracing::error!(

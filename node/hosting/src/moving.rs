@@ -50,7 +50,8 @@ const MOVE_WITHIN: Duration = Duration::from_secs(40);
 
 #[boxed]
 impl Matches {
-    /// Releases a match that has come from another node with the streams of these gateways, and announces it.
+    /// Opens a match that has moved here from another node, and announces its new owner. `gateways` are the nodes whose streams came with
+    /// it.
     pub(super) async fn open_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
         self.context.store().hold(row);
         self.executor.open(row.id);
@@ -258,13 +259,13 @@ pub(super) async fn prepare_on(
     )
 }
 
-/// How the transfer of a match ended.
+/// The result of sending a frozen match to its next owner.
 enum Outcome {
-    /// The next owner has it.
+    /// The next owner has taken the match.
     Taken,
-    /// The next owner does not have it, and will not take it.
+    /// The next owner does not have the match, and will not take it.
     Refused(Refusal),
-    /// The next owner may have it.
+    /// It is unknown whether the next owner has taken the match.
     Unknown(Refusal),
 }
 
@@ -311,8 +312,8 @@ async fn send(matches: &Arc<Matches>, match_id: MatchId, next: &NodeLife, frozen
     Outcome::Refused(Refusal::new(ErrorCode::Internal, "the match has no pieces"))
 }
 
-/// Finds out who owns a match after the next owner did not answer: by a swap to this node, under an epoch that makes
-/// the other's swap fail.
+/// Settles who owns a match after its next owner did not answer. It does a compare-and-swap of the row to this node, under a new epoch that
+/// makes the other node's swap fail.
 pub(super) async fn settle(matches: &Arc<Matches>, match_id: MatchId, from: Configuration) {
     let to = Configuration {
         epoch: from.epoch + 1,
@@ -477,7 +478,7 @@ fn expect_done(answer: PeerAnswer) -> Result<(), Refusal> {
     }
 }
 
-/// The current life of a node, if the node takes matches.
+/// The name and current generation of a node, if it is ready to take matches.
 pub(super) fn ready_life(matches: &Matches, name: &NodeName) -> Result<NodeLife, Refusal> {
     match matches.member.find(name) {
         None => Err(Refusal::new(

@@ -1,4 +1,4 @@
-//! Reports matches that are over and whose ends are not written, whatever they wait for. Their prizes are not paid yet.
+//! Reports matches that are over but whose end is not yet written to the database, whatever the reason. Their prizes are not paid yet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,12 +11,13 @@ use crate::matches::Matches;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// An end takes about a second on the farthest node. This leaves time for one attempt to fail.
+/// How long a match's end may stay unwritten before it is reported. Writing it takes about a second on the node farthest from the database,
+/// so this leaves time for one attempt to fail.
 const OVERDUE_AFTER: Duration = Duration::from_secs(5);
 
 const WARN_EVERY: Duration = Duration::from_secs(30);
 
-/// Keeps the metric, which `rookery status` shows too, and warns in the log. Runs until the node stops.
+/// Updates the metric of overdue match ends, which `rookery status` also shows, and logs warnings about them. Runs until the node stops.
 #[boxed]
 pub async fn report(matches: Arc<Matches>) {
     let (mut since, mut warned_at) = (BTreeMap::new(), None::<Instant>);

@@ -1,12 +1,14 @@
-//! Parking: a node that stops writes the matches that it still has into the store, and any node resumes them. It is a move whose copy waits
-//! in the database, so a match keeps its incarnation, its sequence numbers and its seats. Its clock stands still meanwhile.
+//! Stores matches in the database so that any node can continue them, either because their node stops (parking) or because they are idle
+//! (sleep).
 //!
-//! `stop` parks, `resume` resumes, `queue` decides who resumes what first, and `image` is what is stored. Invariant: parking and resuming
-//! are one compare-and-swap each. Between them no node runs the match, and after the second its image is void.
+//! Parking is a move whose snapshot waits in the database, so a match keeps its incarnation, its sequence numbers and its seats. Its clock
+//! is paused meanwhile. `stop` parks, `resume` resumes, `queue` decides which node resumes what first, and `image` is the stored form.
+//! Invariant: parking and resuming are one compare-and-swap each. Between them no node runs the match, and after the second its stored
+//! image is invalid.
 //!
-//! A match that nobody needs is given up and claimed in the same way, while its clock goes on: `sleep` puts it to sleep, `wake` wakes it,
-//! `alarms` does so for its timers, `pending_upgrade` sees to its upgrade, `packed` is what is stored, and `seats` reads it.
-//! docs/internals/sleep.md has that design.
+//! An idle match is given up and claimed in the same way, but its clock keeps running. `sleep` puts it to sleep, `wake` wakes it, `alarms`
+//! wakes it for its timers, `pending_upgrade` retries its upgrade, `packed` is the stored form, and `seats` reads seats from that. See
+//! docs/internals/sleep.md.
 
 mod alarms;
 mod image;

@@ -1,10 +1,10 @@
-//! Making a match of its copy, once its row names this node as the owner: after the death of the previous one, or a move.
+//! Promotes a backup copy to a running match once the match's row names this node as the owner, after the previous owner's death or a move.
 //!
-//! The match keeps its incarnation, and the replay gives its outputs the numbers that they had, so players get neither a gap nor a repeat.
-//! Its clock has run on meanwhile. The match logic is not told: its memory is as it was.
+//! The match keeps its incarnation, and the replay gives its outputs their original numbers, so players see neither a gap nor a repeat. Its
+//! clock has kept running meanwhile. The match logic is not notified: its memory is unchanged.
 //!
-//! Invariant: a good copy is never given up. While it waits for its turn the match counts as under way, and if this node has no room to run
-//! it, it is kept or handed on (`handing_on`).
+//! Invariant: a usable copy is never discarded. While it is queued, the match counts as in progress. If this node has no room to run it, it
+//! is kept or passed to another node (`handing_on`).
 
 mod handing_on;
 
@@ -35,26 +35,27 @@ use super::replication::{CopyImage, Promotion};
 use super::under_way::Mark;
 use super::upgrading::pin_until_known;
 
-/// Copies of one statement that are on their way to their threads at the same time.
+/// How many backup copies are rebuilt concurrently, out of those taken over by one database statement.
 const REBUILT_AT_ONCE: usize = 32;
 
-/// A row that was read longer ago is confirmed before the match sends. This node may have been suspended for longer than its lease.
+/// If a promoted match's row was read longer ago than this, it is read again before the match may send. This node may have been suspended
+/// for longer than its lease.
 const ROW_HOLDS_MS: u64 = 2_000;
 
-/// How long a match that is rebuilt waits for the others of its statement. Once it runs it gets seconds of inputs at once, and behind
-/// those of a hundred matches the next ones took seconds. Less than [`ROW_HOLDS_MS`].
+/// How long a rebuilt match waits for the others that the same database statement took over. A match that starts gets seconds of inputs at
+/// once, and behind a hundred such matches the next rebuilds would take seconds. Less than [`ROW_HOLDS_MS`].
 const WAIT_FOR_OTHERS: Duration = Duration::from_millis(1_800);
 
-/// Rows that are confirmed at the same time. Thousands would keep everything else from the store.
+/// How many rows of promoted matches are rechecked concurrently. Thousands at once would crowd out all other database work.
 const CONFIRMED_AT_ONCE: usize = 4;
 
-/// Copies that are handed on at the same time. Other nodes state their room once a second.
+/// How many backup copies are passed on to other nodes concurrently. Those nodes announce their free capacity only once a second.
 const HANDED_ON_AT_ONCE: usize = 8;
 
-/// Bounds what all take-overs of a node do at the same time.
+/// Semaphores that limit the concurrent work of all take-overs on a node.
 #[derive(Debug)]
 pub(crate) struct Turns {
-    /// One for each processor. More replays would starve the tasks that renew the lease and answer probes.
+    /// Limits concurrent replays to one per processor. More would starve the tasks that renew the lease and answer probes.
     pub(super) replay: Semaphore,
     confirm: Semaphore,
     hand_on: Semaphore,
@@ -70,13 +71,13 @@ impl Default for Turns {
     }
 }
 
-/// Why a copy has not become a match.
+/// Why a backup copy could not be rebuilt into a match.
 enum NotRebuilt {
     NoRoom,
     Unusable(Refusal),
 }
 
-/// A match that is rebuilt and sends nothing yet.
+/// A match that has been rebuilt on its executor thread, but may not send outputs yet.
 struct OnThread {
     digest: Digest,
     gateways: Vec<NodeLife>,
@@ -86,7 +87,7 @@ struct OnThread {
 }
 
 impl Matches {
-    /// Continues these matches, in their order.
+    /// Starts running these matches from their backup copies, in the given order.
     pub fn promote(self: &Arc<Self>, promotions: Vec<Promotion>) {
         let of_dead = promotions.iter().filter(|promotion| promotion.cause.is_none()).count();
         if of_dead > 0 {
@@ -153,7 +154,7 @@ impl Matches {
         }
     }
 
-    /// Puts the match on its thread. The promotion keeps its copy unless that succeeds.
+    /// Rebuilds a match from its backup copy and hands it to its executor thread. On failure, `promotion` still holds the copy.
     async fn rebuild_copy(&self, promotion: &mut Promotion) -> Result<OnThread, NotRebuilt> {
         let modules = self.modules_of(promotion).await.map_err(NotRebuilt::Unusable)?;
         let image = promotion
@@ -253,8 +254,8 @@ impl Matches {
         }
     }
 
-    /// Whether the row still has this epoch. If the previous owner died in the middle of an upgrade, the copy has the version that players
-    /// have seen, and the row gets that.
+    /// Checks that the match's row in the database still has the epoch of `row`. If the previous owner died in the middle of an upgrade, it
+    /// also updates the row to `digest`, the copy's version, which players have seen.
     async fn confirm(&self, row: &MatchRow, digest: Digest) -> bool {
         let (id, epoch) = (row.id, row.configuration.epoch);
         let _turn = self.turns.confirm.acquire().await;
@@ -275,7 +276,7 @@ impl Matches {
         matches!(current, Ok(Some(current)) if current.status == MatchStatus::Running && current.configuration.epoch == epoch)
     }
 
-    /// Every version of the module that the match ran since its snapshot.
+    /// Loads every version of the module that the match has run since its snapshot.
     async fn modules_of(&self, promotion: &Promotion) -> Result<BTreeMap<Digest, Module>, Refusal> {
         let Promotion { copy, module, .. } = promotion;
         let later = copy
@@ -296,7 +297,8 @@ impl Matches {
         Ok(modules)
     }
 
-    /// A saved match continues from its last save, as a new incarnation. Any other is lost.
+    /// Handles a match whose backup copy is unusable. A match with saves continues from its last save, as a new incarnation. Any other is
+    /// marked as lost.
     pub(super) async fn give_up_copy(self: &Arc<Self>, row: &MatchRow) {
         let (store, id, epoch) = (self.context.store(), row.id, row.configuration.epoch);
         let written = if row.is_saved() {

@@ -1,9 +1,10 @@
-//! Recordings of matches: of live ones when an operator asks, and of those that failed or were lost. These are kept in
-//! the store, or on this node's disk if the store does not take them.
-//! The format is in `matches::recording`. Matches that are recorded whole are written by `recorder`, and put together by `reading`.
+//! Stores and serves recordings of matches: of live ones when an operator asks, and of those that failed or were lost. The latter are kept
+//! in the database, or on this node's disk if the database does not accept them.
 //!
-//! Invariants: the number and size of the recordings on disk are bounded, and the oldest are deleted first. A recording
-//! that nobody fetches is dropped.
+//! The format is in `matches::recording`. Recordings of whole matches are written by `recorder`, and assembled by `reading`.
+//!
+//! Invariants: the number and size of the recordings on disk are bounded, and the oldest are deleted first. A recording that nobody fetches
+//! is dropped.
 
 mod backlog;
 pub mod notes;
@@ -31,25 +32,26 @@ use self::whole::RecordingFile;
 use crate::matches::Matches;
 use crate::modules::unavailable;
 
-/// The size of one piece of a recording. The pieces share a connection with gossip.
+/// The size of the pieces in which a recording is sent to another node. They share a connection with gossip.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// Recordings that wait to be fetched, and how long they are kept after the last request.
+/// The maximum number of recordings that wait to be fetched. Each is kept for `KEPT_FOR` after its last request.
 const WAITING_MAX: usize = 4;
 const KEPT_FOR: Duration = Duration::from_secs(30);
 
 /// The maximum size of a recording without its component: a guest's memory is bounded, and compressed.
 const BYTES_MAX: u64 = 256 << 20;
 
-/// Recordings of failed matches on disk, and their total size.
+/// The maximum number of recordings of failed matches on disk. `KEPT_BYTES_MAX` bounds their total size.
 const KEPT_MAX: usize = 32;
 const KEPT_BYTES_MAX: u64 = 256 << 20;
 
-/// The largest recording in the store, and all of them together. A module that fails in every match must not fill the database.
+/// The maximum size of one failed match's recording in the database; `STORED_TOTAL_BYTES_MAX` bounds their total. A module that fails in
+/// every match must not fill the database.
 const STORED_BYTES_MAX: usize = 64 << 20;
 const STORED_TOTAL_BYTES_MAX: u64 = 1 << 30;
 
-/// How long one request of a fetch may take.
+/// The timeout of each request while fetching a recording from another node.
 const ASK_WITHIN: Duration = Duration::from_secs(10);
 
 /// The recordings of this node.
@@ -77,7 +79,7 @@ impl Recordings {
         self.dir.join(format!("{match_id}.recording"))
     }
 
-    /// Keeps a recording until it is fetched. Returns the ticket for that.
+    /// Holds a recording in memory until it is fetched. Returns the ticket with which to fetch it.
     fn offer(&self, file: Bytes) -> Result<u64, Refusal> {
         let mut waiting = self.waiting.lock();
         waiting.by_ticket.retain(|_, (_, since)| since.elapsed() < KEPT_FOR);
@@ -93,7 +95,8 @@ impl Recordings {
         Ok(ticket)
     }
 
-    /// One piece of a recording; none if it is not there. The recording is dropped with the last piece.
+    /// Returns one piece of the recording held under `ticket`, or `None` if there is no such piece. Fetching the last piece drops the
+    /// recording.
     pub fn piece(&self, ticket: u64, piece: u32) -> Option<Bytes> {
         let mut waiting = self.waiting.lock();
         let (file, since) = waiting.by_ticket.get_mut(&ticket)?;
@@ -134,7 +137,7 @@ impl Recordings {
     }
 }
 
-/// Keeps the recording of a match that failed for good, or was lost.
+/// Stores the recording of a match that failed permanently or was lost: in the database, or else on this node's disk.
 pub(super) async fn keep(store: &Store, recordings: &Arc<Recordings>, match_id: MatchId, taken: MatchCapture) {
     let recordings = Arc::clone(recordings);
     let written = async {
@@ -161,7 +164,8 @@ pub(super) async fn keep(store: &Store, recordings: &Arc<Recordings>, match_id: 
     }
 }
 
-/// Offers the recording of a match that is or was on this node, to this node or another that serves an operator.
+/// Prepares the recording of a match that is or was on this node, and answers with a ticket to fetch it. The requester is the node that
+/// serves an operator, which may be this one.
 #[boxed]
 pub async fn offer(matches: &Matches, recordings: &Recordings, match_id: MatchId) -> PeerAnswer {
     match recording_here(matches, recordings, match_id).await {
@@ -220,7 +224,7 @@ pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> 
     file.map_err(|_| lost())
 }
 
-/// Fetches the last base of a match and the records since, from the store or from the node that has or had the match.
+/// Fetches a match's latest snapshot and the records since, from the database or from the node that runs or last ran the match.
 async fn last_moments(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> {
     let kept = match row.status.is_live() {
         true => None,
@@ -242,7 +246,8 @@ fn unreadable(error: &dyn std::error::Error) -> Refusal {
     Refusal::new(ErrorCode::Internal, message).with("reason", error.to_string())
 }
 
-/// Refuses the recording of a match whose record an erasure has emptied. Nodes may still have a copy, in memory or on disk.
+/// Refuses access to a match's recording if the erasure of a player has emptied the match's record. Nodes may still have a copy, in memory
+/// or on disk.
 ///
 /// # Errors
 /// `match.not_found`, `unavailable`.

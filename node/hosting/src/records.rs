@@ -1,8 +1,8 @@
-//! Who played which match, for the match's record in the store. Players are queued when they are seated, and written in
+//! Writes to the database who played in which match, for the match's record. Players are queued when they are seated, and written in
 //! groups within seconds. The last ones are written before the end of the match, so that the record of a match that is
 //! over is complete.
 //!
-//! Only the end of a match waits for this. If the store is away for so long that the queue is full, further players are
+//! Only the end of a match waits for this. If the database is down for so long that the queue is full, further players are
 //! dropped and counted.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,13 +21,13 @@ use tokio::sync::Semaphore;
 /// interval.
 const NOTE_EVERY: Duration = Duration::from_secs(2);
 
-/// Players in the queue. At 1,000 joins a second that bridges a minute without the store.
+/// The maximum number of players in the queue. At 1,000 joins a second it bridges a database outage of one minute.
 const WAITING_MAX: usize = 65_536;
 
-/// How many are written at once.
+/// About how many players are written to the database in one batch.
 const NOTED_AT_ONCE: usize = 500;
 
-/// Players who are not written yet.
+/// Seated players who are not yet written to their matches' records.
 #[derive(Debug, Default)]
 struct Waiting {
     by_match: BTreeMap<MatchId, BTreeSet<PlayerId>>,
@@ -35,7 +35,7 @@ struct Waiting {
 }
 
 impl Waiting {
-    /// False if the queue is full.
+    /// Queues a player of a match. Returns `false` if the queue is full.
     fn add(&mut self, match_id: MatchId, player: PlayerId) -> bool {
         if self.count >= WAITING_MAX {
             return false;
@@ -63,7 +63,7 @@ impl Waiting {
     }
 }
 
-/// The queue of players to be written.
+/// Queues who played in which match, and writes that to the database in batches.
 pub struct Records {
     context: Arc<NodeContext>,
     waiting: Mutex<Waiting>,
@@ -94,17 +94,17 @@ impl Records {
         records
     }
 
-    /// A player was seated in a match of this node.
+    /// Queues a player who was seated in a match of this node. If the queue is full, the player is dropped and counted in a metric.
     pub fn seated(&self, match_id: MatchId, player: PlayerId) {
         if !self.waiting().add(match_id, player) {
             self.context.metrics().records_dropped.inc();
         }
     }
 
-    /// Writes the players of this match, and others with them. The caller writes the match's end next.
+    /// Writes the players of this match, together with a batch of other queued players. The caller writes the match's end next.
     ///
     /// # Errors
-    /// The store's. The players stay queued.
+    /// Any error of the database. The players stay queued.
     pub(crate) async fn write_players_of(&self, match_id: MatchId) -> Result<(), StoreError> {
         let _turn = self.turn.acquire().await;
         let mut players = self.waiting().take(match_id);
@@ -117,7 +117,7 @@ impl Records {
     /// Writes the whole queue.
     ///
     /// # Errors
-    /// The store's. What was not written stays queued.
+    /// Any error of the database. What was not written stays queued.
     pub async fn write_all(&self) -> Result<(), StoreError> {
         loop {
             let _turn = self.turn.acquire().await;

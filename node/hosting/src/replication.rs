@@ -1,11 +1,12 @@
-//! Copies of matches on other nodes: backups, and the copy by which a match moves while it plays. The protocol and its proof are in the
-//! crate `rookery_ownership`. This is its driver.
+//! Replicates matches to other nodes, both for backups and to move a match while it runs. The protocol and its proof are in the crate
+//! `rookery_ownership`; this module does the IO.
 //!
-//! An owner's machine lives with its room (`executor::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
-//! are in `copies`. `choice` says where backups go, `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
+//! An owner's state machine lives with its room (`executor::primary`), and reaches other nodes through [`Replicator`]. The state machines
+//! of this node's backup copies are in `copies`. `choice` decides where backups go, `rows` queries the database for owners and backups,
+//! `transfer` carries large messages, and `hosting::promotion` turns a copy into a running match.
 //!
-//! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node
-//! that states no formats in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
+//! A match is created without a backup, and gets its first one like every later one: snapshot, acknowledgement, compare-and-swap. A node
+//! that gossips no replication formats gets no copies. Matches move to and from it by their saved state (`moving`).
 
 mod ahead;
 mod choice;
@@ -55,19 +56,22 @@ use super::modules::{Modules, Purpose};
 /// The fact in gossip by which a node offers itself as a backup. Its value is not read.
 const TAKES_COPIES: &str = "copy";
 
-/// A message above this size goes in pieces, where it does not hold up the acknowledgements of other matches.
+/// A replication message above this size is sent in pieces on a separate channel, so that it does not hold up the acknowledgements of other
+/// matches.
 const SMALL_BYTES_MAX: usize = 2 << 20;
 
-/// How often the machines of copies are woken.
+/// How often the state machines of backup copies are woken to run their timers.
 const WAKE_EVERY: Duration = Duration::from_millis(100);
 
-/// Answers that wait for a copy which is being handed on. Its machine asks again for what is dropped.
+/// The capacity of the input queue of a copy that is being passed to another node. Its state machine repeats a request whose answer is
+/// dropped.
 const ANSWERS_MAX: usize = 64;
 
-/// How often copies are compared with the rows: nobody tells a backup that it is none any more.
+/// How often backup copies are compared with their matches' rows in the database. A node is not notified when it stops being a match's
+/// backup.
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 
-/// What a [`Replicator`] uses.
+/// The dependencies of a [`Replicator`].
 pub struct ReplicatorParts {
     pub context: Arc<NodeContext>,
     pub member: Arc<LocalMember>,
@@ -77,20 +81,20 @@ pub struct ReplicatorParts {
     pub capacity: Capacity,
 }
 
-/// This node as a backup, and the way of its owners to theirs.
+/// Holds this node's backup copies of other nodes' matches, and connects its own matches to their backups.
 pub struct Replicator {
     parts: ReplicatorParts,
     this: Weak<Self>,
-    /// The threads of matches have no runtime of their own.
+    /// The tokio runtime, for spawning tasks from match threads, which have none of their own.
     runtime: Handle,
     copies: Mutex<Copies>,
-    /// The first copy has arrived.
+    /// Notified when the node goes from holding no backup copies to holding one.
     first_copy: Notify,
     rows: RowQueue,
     transfers: Transfers,
     arriving: Mutex<Reassembly>,
     zone: Option<String>,
-    /// Matches that this node owns and keeps as copies for lack of room, and the way to their machines.
+    /// The matches that this node owns but has no room to run, each with the input channel of its owner's state machine.
     unstarted: Mutex<HashMap<MatchId, mpsc::Sender<OwnerInput>>>,
 }
 
@@ -110,7 +114,8 @@ impl Replicator {
         })
     }
 
-    /// Starts its tasks, and offers this node as a backup. `promote` gets the matches that this node has come to own, the busiest first.
+    /// Starts the replication tasks, and offers this node as a backup. `promote` gets the matches that this node has come to own, the
+    /// busiest first.
     pub fn start(self: &Arc<Self>, promote: impl Fn(Vec<Promotion>) + Send + Sync + 'static) {
         if !self.is_on() {
             return;
@@ -129,7 +134,7 @@ impl Replicator {
         self.parts.context.check_service(Service::Backups).is_ok()
     }
 
-    /// Whether matches of this node can be copied to that one.
+    /// Whether matches of this node can be replicated to `node`.
     pub(crate) fn can_copy_to(&self, node: &NodeName) -> bool {
         self.is_on() && self.parts.member.find(node).is_some_and(|member| takes_copies(&member))
     }
@@ -144,14 +149,16 @@ impl Replicator {
         self.unstarted.lock().len()
     }
 
-    /// The copies that are to become matches here: they have asked the store for that, or wait for room.
+    /// The matches that this node is taking over from its backup copies: those that it is claiming in the database, and those that wait for
+    /// room.
     pub(crate) fn claiming(&self) -> Vec<MatchId> {
         let mut ids = self.rows.claims();
         ids.extend(self.unstarted.lock().keys());
         ids
     }
 
-    /// How many copies have asked the store to become matches here. None begins to ask after the fence is sealed.
+    /// Counts the backup copies whose claim to take over their match is still unanswered by the database. No new claim starts after the
+    /// fence is sealed, when the node stops.
     pub(crate) fn check_claims(&self) -> usize {
         let _no_step_runs = self.copies.lock();
         self.rows.check_claims()
@@ -171,7 +178,7 @@ impl Replicator {
         self.copies.lock().contains(match_id)
     }
 
-    /// Tells the backup of a match that its owner does not have to take over.
+    /// Tells the backup of a match to take it over, because this node is named as its owner but does not have it.
     pub(crate) fn yield_missing(&self, backup: &NodeLife, match_id: MatchId, epoch: u64) {
         let body = ReplicationBody::Yield {
             last: 0,
@@ -181,14 +188,15 @@ impl Replicator {
         self.send(backup, Replication { match_id, epoch, body });
     }
 
-    /// Has the answers and rows for the owner of this match go to the caller, until [`Replicator::end_awaiting_room`].
+    /// Returns a channel that receives the backups' answers and the database rows meant for this match's owner, until
+    /// [`Replicator::end_awaiting_room`]. Used while the node has no room to run the match.
     pub(crate) fn await_room(&self, match_id: MatchId) -> mpsc::Receiver<OwnerInput> {
         let (sender, inputs) = mpsc::channel(ANSWERS_MAX);
         self.unstarted.lock().insert(match_id, sender);
         inputs
     }
 
-    /// The receiver of [`Replicator::await_room`] was dropped.
+    /// Unregisters a match after the receiver from [`Replicator::await_room`] has been dropped.
     pub(crate) fn end_awaiting_room(&self, match_id: MatchId) {
         let mut unstarted = self.unstarted.lock();
         if unstarted.get(&match_id).is_some_and(mpsc::Sender::is_closed) {
@@ -203,7 +211,7 @@ impl Replicator {
         self.parts.executor.ownership(match_id, input);
     }
 
-    /// Handles a message of an owner or a backup. Returns whether it could be decoded.
+    /// Handles a replication message from an owner or a backup. Returns whether it could be decoded.
     pub fn message(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
         let Ok(Replication { match_id, epoch, body }) = Replication::from_wire(bytes) else {
             return false;
@@ -274,12 +282,12 @@ impl Replicator {
         whole.is_none_or(|whole| self.message(from, &whole))
     }
 
-    /// What was sent to this node may not have arrived.
+    /// Tells all matches that the connection to `node` was lost, so that messages sent to it may not have arrived.
     pub fn link_lost(&self, node: NodeLife) {
         self.parts.executor.ownership_of_all(OwnerInput::Reconnected(node));
     }
 
-    /// This life of a node is over: its matches are taken over, and it is replaced as a backup.
+    /// Handles the end of another node's process: its matches are taken over, and it is replaced as a backup.
     pub fn node_gone(self: &Arc<Self>, life: NodeLife) {
         self.arriving.lock().forget(&life);
         let replicator = Arc::clone(self);
@@ -291,7 +299,7 @@ impl Replicator {
         });
     }
 
-    /// Steps copies, and performs what comes of it.
+    /// Runs `step` on this node's backup copies, and performs the resulting effects.
     fn with_copies<T>(&self, step: impl FnOnce(&mut Copies) -> T) -> T {
         let mut copies = self.copies.lock();
         copies.set_time(boot_ms(), self.parts.fence.holds(), self.parts.fence.is_sealed());
@@ -337,7 +345,7 @@ impl Replicator {
         }
     }
 
-    /// Swaps and reads rows for owners and backups, until the node stops.
+    /// Runs the compare-and-swaps and reads of match rows that owners and backups request, until the node stops.
     async fn ask_rows(self: Arc<Self>, promote: impl Fn(Vec<Promotion>)) {
         loop {
             let (asked_ms, answers) = self.rows.next(self.parts.context.store()).await;
@@ -359,7 +367,7 @@ impl Replicator {
         }
     }
 
-    /// Wakes the copies, checks owners that have fallen quiet, and has a backup replaced that drains, until the node stops.
+    /// Runs the timers of backup copies, probes owners that have gone quiet, and replaces backups on draining nodes, until the node stops.
     async fn watch_members(self: Arc<Self>) {
         let ReplicatorParts { context, executor, .. } = &self.parts;
         let (mut draining, mut schedule, mut probes) = (BTreeSet::new(), probe::Schedule::default(), JoinSet::new());
@@ -486,7 +494,7 @@ impl PrimaryIo for Replicator {
     }
 }
 
-/// False for a node that takes no part in replication, and for one whose facts have not arrived.
+/// Whether a member accepts backup copies. `false` if it takes no part in replication, or its gossip facts have not arrived yet.
 fn takes_copies(member: &Member) -> bool {
     member.facts.contains_key(TAKES_COPIES)
 }

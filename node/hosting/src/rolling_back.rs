@@ -1,7 +1,7 @@
-//! Takes a match back to the old version of its module when the new one keeps failing. The match's room asks for that
-//! (`executor::room::upgrade_watch`), and rests meanwhile: its inputs wait. `executor::rollback` finds the state.
+//! Rolls a match back to the old version of its module when the new one keeps failing. The match's room requests that
+//! (`executor::room::upgrade_watch`) and pauses meanwhile, queueing its inputs. `executor::rollback` computes the state to return to.
 //!
-//! Invariant: the match either runs the old version again or is told why it stays, unless it has left this node.
+//! Invariant: the match either runs the old version again or is told why it keeps the new one, unless it has left this node.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,14 +20,14 @@ use crate::modules::Purpose;
 use crate::moving::prepare_on;
 use crate::upgrading::switch;
 
-/// How long the old version may take for the events since the upgrade.
+/// How long the old version may take to replay the events since the upgrade.
 const REPLAY_FOR: Duration = Duration::from_secs(5);
 
-/// How long the match waits for the store and for its backup to confirm that they have the old version. Both had it a
-/// minute ago, so it is rolled back without an answer too.
+/// How long the match waits for the database and for its backup to confirm that they have the old version. Both had it a
+/// minute ago, so the rollback goes ahead even without an answer.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(2);
 
-/// The pause before the next try, for a match that is being moved or gets another backup.
+/// The pause before a rollback is retried, for a match that is being moved or is getting another backup.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// Rolls back the matches that ask for it, until the node stops.

@@ -1,4 +1,5 @@
-//! Which matches of this node are not being saved, are saved only as images, or have something that waits, for `rookery status`.
+//! Reports this node's unhealthy matches for `rookery status`: those that are not being saved, are saved only as memory snapshots, or have
+//! delayed mail, transfers or leaves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,11 +9,11 @@ use rookery_protocol::peer::AffectedMatches;
 
 use crate::matches::Matches;
 
-/// Modules that a node names in its summary, those with the most matches first. The metrics count all.
+/// The maximum number of modules that a node lists in its summary, those with the most matches first. The metrics count all of them.
 const MODULES_MAX: usize = 16;
 
 impl Matches {
-    /// The parked matches that this node could not resume. Every node tries all that stay parked for some seconds.
+    /// The parked matches that this node could not resume. Every node tries to resume a match that has stayed parked for some seconds.
     pub fn unresumed(&self) -> Vec<AffectedMatches> {
         self.unresumed.by_cause()
     }
@@ -31,12 +32,12 @@ impl Matches {
         all
     }
 
-    /// The matches whose recent events the store lacks, by module.
+    /// The matches whose recent events are not saved in the database, by module.
     pub fn unsaved(&self) -> Vec<AffectedMatches> {
         self.affected(|health| health.unsaved.as_ref())
     }
 
-    /// The matches of which images are stored in place of states, by module.
+    /// The matches that are stored as memory snapshots instead of saved states, by module.
     pub fn saved_as_images(&self) -> Vec<AffectedMatches> {
         self.affected(|health| health.as_images.as_ref())
     }

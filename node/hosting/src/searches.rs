@@ -1,9 +1,8 @@
-//! Look-ups of matches: which are in progress, who waits for them, and when a match may be looked up again. Used by the
-//! mail router, and by the session hub for its links.
+//! Deduplicates and rate-limits look-ups of the node that a match is on. Used by the mail router, and by the session hub for its
+//! connections to matches.
 //!
-//! Pure. Invariants: there is one look-up of a match at a time, however many callers ask. If a match is not where it
-//! was found, because its owner has just died or does not have it, the pauses between its look-ups grow, however often
-//! callers ask.
+//! It does no IO. Invariants: there is one look-up of a match at a time, however many callers ask. If a match is not where it was found,
+//! because its owner has just died or does not have it, its look-ups back off, however often callers ask.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,10 +16,10 @@ use rookery_protocol::MatchId;
 /// and announces itself.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(4));
 
-/// If nobody has asked for a match again for this long, it was where it was found.
+/// If no look-up of a match is requested for this long, the last result is assumed to have been right, and the backoff is reset.
 const FORGOTTEN_AFTER_MS: u64 = 10_000;
 
-/// A match that is being looked up, or was lately.
+/// The look-up state of a match that is being located, or was recently.
 #[derive(Debug)]
 struct Search {
     /// The matches that wait for the answer; empty between two look-ups.
@@ -31,7 +30,7 @@ struct Search {
     backoff: Backoff,
 }
 
-/// All recent look-ups.
+/// Tracks the running and recent look-ups of matches' locations.
 #[derive(Debug)]
 pub struct Searches {
     by_target: BTreeMap<MatchId, Search>,
@@ -39,7 +38,7 @@ pub struct Searches {
 }
 
 impl Searches {
-    /// `len_max` is the number of matches that may be looked up at the same time.
+    /// Creates an empty tracker. `len_max` is the number of matches that may be looked up at the same time.
     pub fn new(len_max: usize) -> Self {
         Self {
             by_target: BTreeMap::new(),
@@ -47,8 +46,9 @@ impl Searches {
         }
     }
 
-    /// A match asks for another one, or a link for its own match. Returns after how many milliseconds the caller must
-    /// look it up. None if a look-up is in progress already, or if there are too many.
+    /// Registers that `asker` needs the location of the match `to`. The asker is another match, or `to` itself for a gateway's link.
+    /// Returns the delay in milliseconds after which the caller must do the look-up. `None` if one is already in progress, or there are too
+    /// many.
     pub fn seek(&mut self, now_ms: u64, asker: MatchId, to: MatchId, chance: f64) -> Option<u64> {
         if let Some(search) = self.by_target.get_mut(&to) {
             search.askers.insert(asker);
@@ -79,7 +79,7 @@ impl Searches {
         Some(0)
     }
 
-    /// A look-up has ended, whatever its result. Returns who waited for it.
+    /// Records that the look-up of `to` has ended, whatever its result. Returns the matches that waited for it.
     pub fn ended(&mut self, now_ms: u64, to: MatchId) -> BTreeSet<MatchId> {
         let Some(search) = self.by_target.get_mut(&to) else {
             return BTreeSet::new();
@@ -89,7 +89,7 @@ impl Searches {
         std::mem::take(&mut search.askers)
     }
 
-    /// The owner of the match has announced itself. Returns whether the match was looked up lately.
+    /// Resets the backoff of a match's look-ups, because its owner has announced itself. Returns whether the match was looked up recently.
     pub fn is_here(&mut self, to: MatchId) -> bool {
         let search = self.by_target.get_mut(&to);
         search.map(|search| search.backoff.reset()).is_some()
@@ -104,7 +104,8 @@ mod tests {
         MatchId::from_parts(no, 1)
     }
 
-    /// This happens between the death of an owner and the takeover: each time, the store names the dead node at once.
+    /// Look-ups back off when they keep finding the wrong node. This happens between an owner's death and the take-over, when the database
+    /// keeps naming the dead node.
     #[test]
     fn a_match_that_is_not_where_it_is_found_is_looked_for_ever_less_often() {
         let (mut searches, mut now_ms, mut looks) = (Searches::new(9), 1_000, 0);

@@ -1,4 +1,5 @@
-//! Gives matches and backups of this node to others, to even them out or to bring matches back to their regions. `admin::balance` decides how many go where; this chooses which.
+//! Moves matches and backups from this node to others, to balance the load or to return matches to their home regions. `admin::balance`
+//! decides how many go where; this module chooses which.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use rookery_protocol::{MatchId, NodeName};
 use crate::matches::Matches;
 use crate::moving::{hand_over, ready_life};
 
-/// Matches that move at the same time.
+/// How many matches are moved concurrently when rebalancing.
 const MOVED_AT_ONCE: usize = 4;
 
 /// How long a match stays where an operator has put it.
@@ -43,10 +44,11 @@ impl Pinned {
 
 #[boxed]
 impl Matches {
-    /// Moves up to so many matches to a node, first those of which it has a copy. Zones stay: the leader places them. Returns how many moved.
+    /// Moves up to `count` matches to the node `to`, first those that it already backs up. Zones are not moved, since the leader places
+    /// them. Returns how many moved.
     ///
     /// # Errors
-    /// Why one of them stays, if none has moved.
+    /// If none has moved, the reason why one of them did not.
     pub async fn shed_matches(self: &Arc<Self>, to: &NodeName, count: usize) -> Result<u64, Refusal> {
         let movable = |has_copy: bool| {
             let fits = |listing: &Listing| {
@@ -75,10 +77,10 @@ impl Matches {
         by_region
     }
 
-    /// Moves up to so many matches to a node of the region in which they belong. Returns how many moved.
+    /// Moves up to `count` matches to the node `to`, choosing those whose home region is that node's. Returns how many moved.
     ///
     /// # Errors
-    /// Why one of them stays, if none has moved.
+    /// If none has moved, the reason why one of them did not.
     pub async fn send_home(self: &Arc<Self>, to: &NodeName, count: usize) -> Result<u64, Refusal> {
         let region = self.member.region_of(to);
         let mut chosen = region
@@ -100,7 +102,7 @@ impl Matches {
         refusal.map_or(Ok(moved), Err)
     }
 
-    /// Has up to so many matches replace their backup on one node by one on another. Returns how many begin to.
+    /// Tells up to `count` matches to move their backup from the node `from` to the node `to`. Returns how many were told.
     pub fn shed_backups(&self, from: &NodeName, to: &NodeName, count: usize) -> u64 {
         let Some(to) = ready_life(self, to).ok().filter(|_| self.replicator.can_copy_to(to)) else {
             return 0;

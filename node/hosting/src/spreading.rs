@@ -1,4 +1,4 @@
-//! Brings a new version of a module to all nodes, and keeps new matches on the old one meanwhile.
+//! Has all nodes compile a new version of a module, and keeps new matches on the old one meanwhile.
 //!
 //! A function needs its module on one node. A match needs it on its owner and on its backup, which may be any nodes. So new matches
 //! change to a version later than functions do: when no ready node lacks it.
@@ -17,11 +17,11 @@ use rookery_runtime::wasm::Module;
 use crate::matches::Matches;
 use crate::modules::Published;
 
-/// How long a publication waits for the other nodes. A script with a large package takes some 25 s on a slow one, and proxies often give
-/// up after a minute.
+/// How long publishing a module waits for the other nodes to compile it. A script with a large package takes some 25 s on a slow node, and
+/// proxies often give up after a minute.
 const SPREAD_WITHIN: Duration = Duration::from_secs(30);
 
-/// How often it checks whether a node that it waits for has died.
+/// How often the publishing node checks whether a node that it waits for has died.
 const ALIVE_POLL: Duration = Duration::from_millis(250);
 
 /// How long a new match waits for a node to say what it has compiled.
@@ -67,7 +67,7 @@ impl Matches {
         Ok(served)
     }
 
-    /// Whether a ready node has yet to compile this version. Gossip is late, so a node that says so there is asked.
+    /// Whether any ready node has yet to compile this version. Gossip lags, so a node that it shows as outdated is asked directly.
     async fn is_lacked(&self, name: &str, digest: Digest) -> bool {
         let is_outdated = |member: &Member| outdated_on(member).any(|outdated| outdated == name);
         for node in self.others(|member| member.state == MemberState::Ready && is_outdated(member)) {
@@ -82,7 +82,7 @@ impl Matches {
         false
     }
 
-    /// Returns a warning if the node lives and has not compiled the version.
+    /// Asks a node to compile a module version, and waits for it. Returns a warning if the node is still alive but has not compiled it.
     async fn compile_on(&self, node: &NodeName, digest: Digest) -> Option<String> {
         let request = PeerRequest::Prepare { digest };
         let died = async {

@@ -1,9 +1,9 @@
-//! Starting a match whose row names this node as the owner: from the row, or from a journal, a stored image or a saved state if
-//! the match was running before.
+//! Starts a match whose database row names this node as the owner. A new match starts from the row; one that ran before starts from a
+//! journal, a stored memory snapshot or a saved state.
 //!
-//! A match sends nothing before its row says `running`. If the store does not answer in time whether it does, the
-//! creator gets `unavailable`, and the owner keeps the match and asks until it knows: if it dropped the match, the row
-//! could say that it runs here, and nobody would find it.
+//! A match sends nothing before its row says `running`. If the database does not confirm that in time, the creator gets `unavailable`, and
+//! the owner keeps the match and retries until it knows. If it dropped the match instead, the row could say that it runs here, and nobody
+//! would find it.
 
 mod from_image;
 mod from_journal;
@@ -37,19 +37,19 @@ const STARTING_EVERY: Duration = Duration::from_secs(1);
 /// How long the creator of a replicated match waits for it to begin. With a database that answers, it does within 4 s.
 const BEGUN_WITHIN: Duration = Duration::from_secs(6);
 
-/// Rows read in one pass. The next pass continues behind them, so that many matches that cannot start do not hide
-/// others.
+/// How many rows of matches to start are read in one round. The next round continues after them, so that many matches that cannot start do
+/// not hide others.
 const STARTING_AT_ONCE: u32 = 256;
 
-/// Matches started at the same time in one pass. Each may take as long as compiling its module.
+/// The maximum number of matches that are started concurrently. Each may take as long as compiling its module.
 const STARTED_AT_ONCE: usize = 64;
 
-/// One match may use this share of `matches.image_rate`.
+/// `matches.image_rate` is divided by this to get the rate that one match may use.
 const MATCHES_PER_IMAGE_RATE: u64 = 8;
 
 #[boxed]
 impl Matches {
-    /// Starts those matches of this node that nobody else has started, until the node stops.
+    /// Polls for this node's matches that are still `starting`, and starts those that no other task has started. Runs until the node stops.
     pub async fn start_what_waits(self: Arc<Self>) {
         let (mut tries, mut starting, mut after) = (Tries::default(), JoinSet::new(), None);
         loop {
@@ -141,8 +141,8 @@ impl Matches {
     /// Starts a match whose row says that this node owns it. It may send once its row says `running`.
     ///
     /// # Errors
-    /// What the creator is told. The row says `failed` then, with two exceptions. If a signature of the module is
-    /// missing, the row stays `starting`, and the match is tried again within seconds. If the store did not answer, the
+    /// The error to return to the match's creator. The row then says `failed`, with two exceptions. If a signature of the module is
+    /// missing, the row stays `starting`, and the match is tried again within seconds. If the database did not answer, the
     /// row may say either, and the match continues as soon as it is known that the row says `running`.
     pub async fn start(self: &Arc<Self>, row: MatchRow, published: Option<Published>) -> Result<(), Refusal> {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
@@ -187,7 +187,8 @@ impl Matches {
         }
     }
 
-    /// Returns when the creator may hear of a match that was just released.
+    /// Waits until the creator may be told about a match that was just opened: it must be listed, or, if it is replicated, have its first
+    /// backup.
     pub(super) async fn await_beginning(self: &Arc<Self>, row: &MatchRow) -> Result<(), Refusal> {
         if row.is_replicated() {
             self.await_first_backup(row.id).await?;
@@ -199,14 +200,14 @@ impl Matches {
         Ok(())
     }
 
-    /// Returns when a new replicated match has its first backup, or begins without one. Only then does its creator hear of it.
+    /// Waits until a new replicated match has its first backup, or begins without one. Only then is its creator told about it.
     async fn await_first_backup(&self, match_id: MatchId) -> Result<(), Refusal> {
         let begun = tokio::time::timeout(BEGUN_WITHIN, self.executor().await_backup(match_id)).await;
         let message = "the store does not answer, and the match begins when it has a backup";
         begun.map_err(|_| Refusal::new(ErrorCode::Unavailable, message))
     }
 
-    /// Finds out whether a match that is on its thread may be released.
+    /// Retries setting a match's row to `running` after an unanswered attempt, then opens or drops the match.
     async fn confirm_running(self: Arc<Self>, row: MatchRow, saved_at_ms: Option<u64>) {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         let cas = self.mark_running(match_id, epoch).await;
@@ -221,7 +222,7 @@ impl Matches {
         }
     }
 
-    /// Sets the row of a match to `running`, as soon as the store answers.
+    /// Sets the row of a match to `running`, retrying until the database answers.
     async fn mark_running(&self, match_id: MatchId, epoch: u64) -> Cas {
         let (store, local) = (self.context.store(), self.context.local());
         let running = retry::until_answered(
@@ -238,7 +239,7 @@ impl Matches {
         })
     }
 
-    /// Releases or drops a match, now that it is known whether its row says that it runs here.
+    /// Opens a started match for sending, or drops it, depending on whether its row was set to `running` for this node.
     fn settle_start(self: &Arc<Self>, row: &MatchRow, saved_at_ms: Option<u64>, cas: Cas) -> Result<(), Refusal> {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         match cas {
@@ -273,7 +274,7 @@ impl Matches {
         }
     }
 
-    /// Puts the match on its thread. Returns when the state was saved from which it resumes.
+    /// Creates or restores a match on its executor thread. If it resumes from a save or a stored snapshot, returns when that was taken.
     pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
         if row.kind == MatchKind::Zone && row.incarnation > 0 && Box::pin(self.restore_journal(row)).await? {
             return Ok(None);
@@ -350,7 +351,7 @@ impl Matches {
             .await
     }
 
-    /// The saved part of a match as its next incarnation, with the clock at which its last owner stopped.
+    /// Prepares a saved `HostPart` for the match's next incarnation, with its clock set to when the last owner stopped.
     async fn restored_part(&self, row: &MatchRow, mut part: HostPart) -> Result<HostPart, Refusal> {
         if part.quiet_until_unix_ms().is_some() {
             let noted = self.context.store().ran_until(row.id).await;
@@ -361,7 +362,7 @@ impl Matches {
         Ok(part.resumed(row.incarnation as u32, self.context.unix_ms()))
     }
 
-    /// Puts a match on its thread. Nothing is sent before the match is released.
+    /// Hands a match to its executor thread. It sends nothing until it is opened.
     pub(crate) async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
@@ -440,7 +441,7 @@ impl Matches {
         }
     }
 
-    /// Returns whether the store has answered.
+    /// Marks a match that could not start as `failed` in the database. Returns whether the database answered.
     pub(super) async fn mark_failed(&self, match_id: MatchId, epoch: u64, refusal: &Refusal) -> bool {
         let finish = not_started(match_id, epoch, refusal);
         let written = self.context.store().finish_match(finish).await;
@@ -450,7 +451,7 @@ impl Matches {
         written.is_ok()
     }
 
-    /// Starts a match whose row waited, and logs errors: there is no caller who could be told.
+    /// Starts a match that was found waiting in the database, and logs any error, since there is no caller to return it to.
     pub(crate) async fn start_and_log(self: Arc<Self>, row: MatchRow) {
         let match_id = row.id;
         match self.start(row, None).await {
@@ -464,7 +465,7 @@ impl Matches {
     }
 }
 
-/// The end of a match whose start was refused.
+/// Builds the database write that marks a match as `failed` after its start was refused.
 pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish {
     let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
     Finish {
@@ -476,7 +477,7 @@ pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish 
     }
 }
 
-/// Whether a match that could not resume may do so later.
+/// Whether an error is transient, so that a match that could not resume may do so later.
 fn may_pass(refusal: &Refusal) -> bool {
     matches!(
         refusal.code,

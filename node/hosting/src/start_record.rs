@@ -7,7 +7,7 @@ use rookery_runtime::matches::part::{Invitee, StartRecord, seed_of};
 use rookery_runtime::wasm::{Durability, Limits, Manifest};
 use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 
-/// The field that names a match's region among its limits.
+/// The JSON field that holds a match's home region, inside the limits stored in its row.
 const HOME: &str = "region";
 
 /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
@@ -20,14 +20,14 @@ pub(crate) fn locked_limits_text(limits: &str, hash: &str) -> String {
     format!("[{limits},{}]", serde_json::Value::from(hash))
 }
 
-/// Adds the region in which a match is created to the text of its limits. Older releases pass over that field, and keep it.
+/// Adds the region in which a match is created to the JSON text of its limits. Older releases ignore that field, and preserve it.
 pub(crate) fn homed_limits_text(limits: &str, region: &str) -> String {
     let mut fields: serde_json::Value = serde_json::from_str(limits).expect("this node has written the text");
     fields[HOME] = region.into();
     fields.to_string()
 }
 
-/// The region in which a match belongs. A zone has none, nor has a match whose first node had none.
+/// A match's home region. `None` for a zone, and for a match whose first node had no region.
 pub(crate) fn home_of(row: &MatchRow) -> Option<String> {
     if !row.limits.contains(HOME) {
         return None;
@@ -36,7 +36,7 @@ pub(crate) fn home_of(row: &MatchRow) -> Option<String> {
     Some(limits.get(0).unwrap_or(&limits)[HOME].as_str()?.to_owned())
 }
 
-/// The limits and the hash of a match with a password.
+/// Parses the limits and the password hash from a match's row. `None` if the match has no password.
 fn locked_limits(row: &MatchRow) -> Option<(Limits, Box<str>)> {
     serde_json::from_str(&row.limits).ok()
 }
@@ -64,7 +64,7 @@ pub fn limits(config: &Config) -> Limits {
     limits
 }
 
-/// The row that is in the store for a match that was just created.
+/// Builds the row that the database holds for a match that was just created, without reading it.
 pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
     MatchRow {
         status: new.status(),
@@ -96,7 +96,7 @@ pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
     }
 }
 
-/// The store's value for a manifest's durability.
+/// Converts a manifest's durability to the database layer's type.
 pub(crate) fn stored_durability(durability: Durability) -> store::Durability {
     match durability {
         Durability::Memory => store::Durability::Memory,

@@ -1,6 +1,7 @@
-//! The matches that this node has tried to run and could not, each with the cause, for operators. Retrying is not done here.
+//! Lists for operators the matches that this node has tried and failed to run, each with the cause. It does not retry them.
 //!
-//! Invariant: whoever notes a match also keeps the list to those that still wait, so it is no longer than the rows that it is about.
+//! Invariant: a caller that adds a match also prunes the list to those that still wait, so the list is never longer than the set of waiting
+//! matches.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::AffectedMatches;
 use rookery_store::MatchRow;
 
-/// The different causes that are reported.
+/// The maximum number of distinct causes that are reported.
 const CAUSES_MAX: usize = 16;
 
 /// Matches that cannot run, each with its module and the cause.
@@ -60,7 +61,7 @@ impl Stuck {
     }
 }
 
-/// The cause, and the way out.
+/// Describes for an operator why a match cannot run, and how to fix that.
 fn explained(refusal: &Refusal) -> String {
     if let Some(digest) = refusal.details.get("missing").and_then(|digest| digest.as_str()) {
         return format!(

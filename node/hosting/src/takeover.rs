@@ -1,22 +1,22 @@
-//! How matches survive their owners: this node renews its lease, takes over matches of nodes whose lease has run out,
-//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `ownership::lease`, and who
-//! may take over what in the store's statements.
+//! Keeps matches running when their owners fail: this node renews its lease, takes over matches of nodes whose lease has run out, and hands
+//! its own back when it stops. This module does the IO. `ownership::lease` decides when the lease is valid, and the database's statements
+//! decide who may take over what.
 //!
-//! Invariant: a match is taken over by one compare-and-swap in the store, under the next epoch, and only after its
+//! Invariant: a match is taken over by one compare-and-swap in the database, under the next epoch, and only after its
 //! owner's lease is over by the database's clock. The store knows whether that clock can be trusted. By then the owner
 //! has stopped sending.
 //!
-//! What happens when a node dies: gossip declares it dead, some five to eight seconds after a crash with the default
-//! profile. Meanwhile gateways keep numbered inputs and hold joins. A match with a backup continues there at once
-//! (`replication`). If its backup is gone too, it is dealt with like one without, once both nodes are superseded, given
-//! up by their witnesses, or past the lease of a pair. Of matches without a backup there are two kinds:
+//! What happens when a node dies: gossip declares it dead, some five to eight seconds after a crash with the default profile. Meanwhile
+//! gateways keep numbered inputs and hold joins. A match with a backup continues there at once (`replication`). If its backup is gone too,
+//! it is dealt with like one without, once both nodes are superseded, no longer vouched for by their witnesses, or past the longer lease of
+//! an owner and backup pair. Of matches without a backup there are two kinds:
 //!
 //! - Unnamed matches of which nothing is saved are marked as lost (`lost`), by whichever node is first, once the owner
 //!   has also missed two renewals of its row. Their players get `match.lost`.
 //! - Zones, named matches and those of durability `stored` are owned under a lease, and saved every
 //!   `matches.store_every`. While any node may be failing, each node looks about once a second for those whose owner's lease is over,
 //!   and takes its share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
-//!   clock did not run meanwhile. The gateways say who sits in it, and each client gets `match.reset` with the input to
+//!   clock did not run meanwhile. The gateways report who is seated in it, and each client gets `match.reset` with the input to
 //!   continue from. A player who joined after the last save gets `match.kicked` (`restored`). Named matches that are
 //!   never saved are lost when the lease is over.
 //!
@@ -52,23 +52,24 @@ use crate::matches::Matches;
 /// How often a node looks for matches without an owner while there may be some, on average.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How often one of the nodes looks without a reason. A row can name a life that ended before anybody who lives began.
+/// How often one of the nodes looks for ownerless matches even though no failure was seen. A row can name a node process that ended before
+/// any current one started.
 const ANYWAY_EVERY: Duration = Duration::from_secs(30);
 
-/// In every how many rounds a node looks for matches of nodes that never returned.
+/// A node looks for the matches of nodes that never returned once in this many rounds.
 const ABANDONED_EVERY: u64 = 5;
 
-/// Matches taken over in one round. The others are left for the next round, or for another node.
+/// The maximum number of matches taken over in one round. The rest are left for the next round, or for another node.
 const TAKEN_AT_ONCE: u64 = 64;
 
-/// Matches restored at the same time. For each, the state is read from the store and its `load` runs.
+/// How many matches are restored concurrently. Each reads its state from the database and runs its `load`.
 const RESTORED_AT_ONCE: usize = 8;
 
-/// The least time for the last saves of a node that stops. A node that drains has until its deadline.
+/// The minimum time that a stopping node allows for the final saves of its matches. A draining node has until its deadline.
 const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 
-/// Looks for matches without an owner, until the node stops. Each node takes its share, so that they are spread over
-/// the cluster.
+/// Finds and takes over matches without an owner, until the node stops. Each node takes only its share, so that they are spread over the
+/// cluster.
 #[boxed]
 pub async fn adopt(matches: Arc<Matches>) {
     let (mut looks, mut departures, mut is_unfinished) = (0_u64, 0, true);
@@ -103,7 +104,7 @@ pub async fn adopt(matches: Arc<Matches>) {
     }
 }
 
-/// Frees the matches of which neither the owner nor the backup can be alive.
+/// Releases the matches whose owner and backup must both be dead, so that they are taken over or marked as lost.
 async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
     let lease_ms = matches.context.config().timing().pair_lease_ms;
     let (store, spared) = (matches.context.store(), matches.member.spared());
@@ -118,7 +119,7 @@ async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Returns this node's share of the matches without an owner. None if there are none.
+/// Takes over this node's share of the matches without an owner, and returns their rows. `None` if there are no such matches.
 async fn take_over(matches: &Arc<Matches>) -> Result<Option<Vec<MatchRow>>, StoreError> {
     dissolve_dead_pairs(matches).await?;
     let lease_ms = matches.context.config().timing().node.lasts_ms;
@@ -199,7 +200,8 @@ pub(crate) async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> 
     hand_back_around(matches, Instant::now(), async {}).await
 }
 
-/// Does what [`hand_back`] does, and awaits `last` when no further match can arrive. Those on their way have until `arrivals_until`.
+/// Like [`hand_back`], but also awaits `last` once no further match can arrive. Matches that are still moving to this node are waited for
+/// until `arrivals_until`.
 pub(crate) async fn hand_back_around(
     matches: &Arc<Matches>,
     arrivals_until: Instant,

@@ -1,5 +1,5 @@
-//! The matches that this node is responsible for although they do not run: copies that wait to be rebuilt, and matches that are being
-//! created or moved here. Without this list they would count as missing (`audit`), and a node that stops would not save them.
+//! Tracks the matches that this node is responsible for but does not run yet: backup copies that wait to be rebuilt, and matches that are
+//! being created or moved here. Without this list they would count as missing (`audit`), and a stopping node would not save them.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -8,11 +8,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rookery_protocol::MatchId;
 
-/// The list. Cheap to clone.
+/// The matches that this node is responsible for but does not run yet. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UnderWay(Arc<Mutex<HashMap<MatchId, u32>>>);
 
-/// Keeps a match on the list until it is dropped.
+/// A guard that keeps a match in `UnderWay` until the guard is dropped.
 #[derive(Debug)]
 pub(crate) struct Mark {
     list: UnderWay,

@@ -32,11 +32,11 @@ use crate::moving::prepare_on;
 /// How long a node that asks for an upgrade waits for the owner, which may have to fetch and compile the component.
 const UPGRADE_WITHIN: Duration = Duration::from_secs(30);
 
-/// How long an upgrade waits for a moment in which the match awaits no request, and how often it looks.
+/// How long an upgrade waits for a moment at which the match is not awaiting any request's answer. It checks every `AWAITED_LOOK_EVERY`.
 const AWAITED_FOR: Duration = Duration::from_secs(15);
 const AWAITED_LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// How long the ticks and timers of a trial may take.
+/// How long ticks and timers may take when the new version is tried on a copy of the match.
 const TRIAL_FOR: Duration = Duration::from_millis(500);
 
 /// Whether an upgrade takes precautions.
@@ -44,12 +44,12 @@ const TRIAL_FOR: Duration = Duration::from_millis(500);
 pub enum Care {
     /// The new version is tried first, and the match is rolled back if it fails soon.
     Tried,
-    /// Neither happens.
+    /// The upgrade skips the trial, and is never rolled back.
     Forced,
 }
 
 impl Care {
-    /// By the field `force` of a request.
+    /// Converts the `force` field of an upgrade request.
     pub fn of(force: bool) -> Self {
         if force { Self::Forced } else { Self::Tried }
     }
@@ -85,7 +85,8 @@ impl Matches {
         }
     }
 
-    /// Plays a copy of a match on a thread that may block, when a processor is free for it. A modder pays for it as for compiling.
+    /// Runs `play`, which executes a copy of a match, on a thread that may block, once a processor is free. For a mod, the time is charged
+    /// to the modder's compile time quota.
     pub(super) async fn on_a_copy<T: Send + 'static>(
         &self,
         match_id: MatchId,
@@ -199,7 +200,7 @@ async fn try_on_a_copy(matches: &Matches, match_id: MatchId, module: Module) -> 
     tried.await.map_err(stays)
 }
 
-/// Puts a version under a match, and has its row name it.
+/// Switches a match to another version of its module, and writes that version to its row.
 pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module, how: Switch) -> Result<(), Refusal> {
     let (paused, digest) = (Instant::now(), module.digest());
     let (epoch, from) = matches.executor.switch(match_id, module, how).await?;
@@ -230,7 +231,7 @@ pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module,
     }
 }
 
-/// Writes the new version into the match's row, as soon as the store answers. The match waits for that: it has sent
+/// Writes the new version into the match's row, retrying until the database answers. The match waits for that: it has sent
 /// nothing of the new version yet, and cannot go back to the old one.
 pub(super) async fn pin_until_known(matches: &Matches, pin: &Pin) -> Cas {
     let pinned = retry::until_answered(

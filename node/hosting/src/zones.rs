@@ -1,4 +1,4 @@
-//! Zones on demand, and the settings of a world as they hold for its zones on this node.
+//! Creates on-demand zones, and resolves the world settings that apply to zones on this node.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow};
 use crate::matches::Matches;
 use crate::modules::unavailable;
 
-/// Takes a name out of those that this node is making, when its caller is done or has given up.
+/// A guard that removes a zone's name from the set of zones that this node is creating, when the caller finishes or gives up.
 struct Summoned<'a>(&'a Mutex<BTreeSet<String>>, &'a str);
 
 impl Drop for Summoned<'_> {
@@ -35,7 +35,8 @@ impl Matches {
         name.and_then(|name| self.world_rules().of(name)).unwrap_or_default()
     }
 
-    /// Ends a zone of this node whose journal cannot be replayed, and so without any `leave`. Returns whether it was one.
+    /// Ends a zone of this node whose journal cannot be replayed, without calling any `leave`. Returns whether `id` was such a zone and is
+    /// now ended.
     pub async fn end_unrestorable(&self, id: MatchId) -> bool {
         let Some(epoch) = self.unrestorable.lock().remove(&id) else {
             return false;
@@ -50,10 +51,10 @@ impl Matches {
         matches!(self.context.store().finish_match(finish).await, Ok(Cas::Done))
     }
 
-    /// Returns the zone on demand with this full name, which is made unless it exists. None if no pattern has the name.
+    /// Returns the on-demand zone with this full name, creating it if it does not exist. `None` if no zone pattern matches the name.
     ///
     /// # Errors
-    /// `match.too_many` at the pattern's bound, `unavailable`, or why the zone did not start.
+    /// `match.too_many` if the pattern has its maximum number of zones, `unavailable`, or why the zone did not start.
     pub async fn summon_zone(self: &Arc<Self>, name: &str) -> Result<Option<MatchId>, Refusal> {
         let (settings, store) = (self.context.game_settings(), self.context.store());
         let Some((world, zone)) = name.split_once('/') else {
@@ -111,7 +112,7 @@ impl Matches {
     }
 }
 
-/// What a zone's match is started with.
+/// The parameters with which a zone's match is started.
 pub fn params_of(zone: &Zone) -> Payload {
     match &zone.params {
         serde_json::Value::Null => Payload::Absent,

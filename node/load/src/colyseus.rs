@@ -104,7 +104,7 @@ fn ask(http: &Http, path: &str) -> anyhow::Result<Seat> {
     serde_json::from_slice(&answer).with_context(|| format!("not a reservation: {}", String::from_utf8_lossy(&answer)))
 }
 
-/// Returns `JOIN_ROOM` to the server, with which a player is in the room.
+/// The message handler for joining: it echoes `JOIN_ROOM` to the server, which completes a player's join.
 struct Joining {
     joined: usize,
 }
@@ -119,7 +119,7 @@ impl MessageHandler for Joining {
     }
 }
 
-/// What kind of message this is. An error of the server is one here too.
+/// Returns the type code of a Colyseus message. An error message from the server becomes an `Err`.
 fn kind(payload: &[u8]) -> anyhow::Result<u8> {
     match payload.first().map(|first| first & KIND_BITS) {
         Some(ERROR) => bail!("the server refused: {}", String::from_utf8_lossy(&payload[1..])),

@@ -1,5 +1,5 @@
-//! Matches are created, joined and left, one after the other, by a number of parallel workers. Leaving one match and
-//! creating the next are sent together. The measured latency is the time from requesting a match to being seated in it.
+//! The `load create` scenario: parallel workers each create, join and leave matches in a loop. Leaving one match and creating the next are
+//! sent together. The measured latency is the time from requesting a match to being seated in it.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
@@ -28,7 +28,7 @@ pub struct Create {
     #[command(flatten)]
     pub clock: Clock,
 
-    /// Players that do so, each on a connection of its own.
+    /// Players that create and join matches, each on a connection of its own.
     #[arg(long, default_value = "64")]
     pub workers: usize,
 

@@ -1,4 +1,4 @@
-//! Every message goes through a match and back to its sender only.
+//! The `load echo` scenario: every message goes through a match and back to its sender only.
 
 use super::options::{Clock, Common};
 use super::report::Report;
@@ -22,11 +22,11 @@ pub struct Echo {
     #[arg(long, default_value = "10")]
     pub room_size: usize,
 
-    /// Messages a second and player; 0: as fast as they come back.
+    /// Messages per second for each player; 0 sends as fast as they come back.
     #[arg(long, default_value = "0")]
     pub rate: f64,
 
-    /// Messages under way per player when there is no rate.
+    /// Messages in flight per player when there is no rate.
     #[arg(long, default_value = "1")]
     pub window: usize,
 
@@ -38,7 +38,7 @@ pub struct Echo {
     #[arg(long)]
     pub numbered: bool,
 
-    /// The module that sends back what it hears.
+    /// The module to play, which must send each message back to its sender.
     #[arg(long, default_value = "echo")]
     pub module: String,
 }

@@ -1,4 +1,4 @@
-//! Rooms in which every message goes to everybody, as in most real-time games.
+//! The `load fanout` scenario: every message goes to everybody in its room, as in most real-time games.
 
 use super::options::{Clock, Common};
 use super::report::Report;
@@ -22,11 +22,11 @@ pub struct Fanout {
     #[arg(long, default_value = "10")]
     pub room_size: usize,
 
-    /// Messages a second and player; 0: as fast as they come back.
+    /// Messages per second for each player; 0 sends as fast as they come back.
     #[arg(long, default_value = "10")]
     pub rate: f64,
 
-    /// Messages under way per player when there is no rate.
+    /// Messages in flight per player when there is no rate.
     #[arg(long, default_value = "1")]
     pub window: usize,
 
@@ -38,7 +38,7 @@ pub struct Fanout {
     #[arg(long)]
     pub numbered: bool,
 
-    /// The module that sends to everyone what begins with `all:`.
+    /// The module to play, which must broadcast each message that begins with `all:`.
     #[arg(long, default_value = "echo")]
     pub module: String,
 }

@@ -1,11 +1,12 @@
-//! `rookery load game`: has an author's bots play, and finds how many players the nodes carry, or whether they carry a given number.
+//! `rookery load game`: runs a game author's bots to find how many players the nodes can serve, or whether they can serve a given number.
 //!
-//! A *trial* brings the bots to a number, lets them warm up, and measures ([`trials`]). The nodes' metrics and the bots' own counts make
-//! its [`figures`], the [`verdict`] says whether they hold, and the [`search`] chooses the next number. The bots are the author's
-//! TypeScript, so they run in processes of Node.js ([`crowd`]).
+//! A *trial* ramps the bots to a number, lets them warm up, and measures ([`trials`]). The nodes' metrics and the bots' own counters give
+//! its [`figures`], the [`verdict`] decides whether it passed, and the [`search`] chooses the next number. The bots are the author's
+//! TypeScript, so they run in Node.js processes ([`crowd`]).
 //!
-//! Invariants: a number at which the generator ran out is never reported as a capacity. A trial holds only if its bots had [`seats`], their
-//! [`requests`] were answered in time, and the matches' [`trouble`] shows that their inputs were played; what cannot be checked is reported.
+//! Invariants: a number at which the generator itself was overloaded is never reported as a capacity. A trial passes only if its bots had
+//! [`seats`], their [`requests`] were answered in time, and the matches' errors and warnings ([`trouble`]) show that their inputs were
+//! applied. What cannot be checked is reported.
 
 mod crowd;
 mod figures;
@@ -31,10 +32,10 @@ pub use self::trouble::TroubleReading;
 pub use self::verdict::Bounds;
 use crate::BadUrl;
 
-/// A step of the search is measured for a part of the time of a steady run.
+/// The measuring time of a steady run is divided by this to get that of one step of the capacity search.
 const STEPS_IN_A_RUN: u32 = 3;
 
-/// Checks an address for players. It may have a path.
+/// Validates the URL to which bots connect. It may have a path.
 pub fn client_url(url: &str) -> Result<String, BadUrl> {
     let (scheme, rest) = url.trim().split_once("://").unwrap_or_default();
     let scheme = scheme.to_ascii_lowercase();
@@ -43,7 +44,8 @@ pub fn client_url(url: &str) -> Result<String, BadUrl> {
     checked.ok_or_else(|| BadUrl { url: url.into() })
 }
 
-/// Plays, with progress on stderr, and prints the report. The exit code is 0 if a steady run holds, or a search finds a number that does.
+/// Runs the load test, with progress on stderr, and prints the report. The exit code is 0 if a steady run passes, or a search finds a
+/// number of players that does.
 pub fn run(plan: &Plan) -> anyhow::Result<ExitCode> {
     let mut trials = Trials::start(plan)?;
     let report = match plan.goal {

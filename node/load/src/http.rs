@@ -1,4 +1,4 @@
-//! HTTP requests, made one after the other over a kept connection while a run is prepared.
+//! A minimal HTTP client for preparing a run. It makes one request at a time over a keep-alive connection.
 
 use std::time::Duration;
 

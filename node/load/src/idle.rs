@@ -39,7 +39,7 @@ pub struct Idle {
     #[arg(long, default_value = "ticker")]
     pub module: String,
 
-    /// Ticks a second of that module, where --ops does not tell how many there really were.
+    /// The module's ticks per second, assumed unless --ops gives the real count.
     #[arg(long, default_value = "20")]
     pub tick_hz: f64,
 
@@ -184,7 +184,7 @@ fn wait(swarm: &mut Swarm, time: Duration) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the server has used until a moment.
+/// The server's CPU time and resident memory at one moment.
 struct Cost {
     at: Instant,
     cpu: Duration,

@@ -1,8 +1,8 @@
-//! The load generator: `rookery load`. It uses one thread, one epoll, and its own minimal framing, so that the server
-//! is the bottleneck and not the generator. It shares no code with the node: it is an independent client that checks
-//! for lost, duplicate and reordered messages while it measures, and fails (exit code 1) if it finds any. With
-//! `--baseline` it measures the bare relay of the benchmarks instead, which has no protocol, and with `--colyseus` the
-//! server that they compare with. [`game`] is of another kind: it has an author's bots play, in processes of Node.js.
+//! The load generator: `rookery load`. It uses one thread, one epoll, and its own minimal framing, so that the server is the bottleneck and
+//! not the generator. It shares no code with the node: it is an independent client that checks for lost, duplicate and reordered messages
+//! while it measures, and fails (exit code 1) if it finds any. With `--baseline` it measures the bare relay of the benchmarks instead,
+//! which has no protocol, and with `--colyseus` a Colyseus server for comparison. [`game`] is different: it runs a game author's bots in
+//! Node.js processes.
 
 mod accounts;
 mod colyseus;
@@ -38,14 +38,14 @@ pub use report::Report;
 pub use swarm::BadUrl;
 pub use wire::Wire;
 
-/// What to put a server under.
+/// The kind of load to put on a server.
 #[derive(Debug, Clone, clap::Subcommand)]
 pub enum Scenario {
     /// Every message comes back to its sender: the cost of one message through a match.
     Echo(Echo),
-    /// Rooms in which everyone hears everyone: the cost of one delivery.
+    /// Rooms in which every message goes to every player: the cost of one delivery.
     Fanout(Fanout),
-    /// Sessions, or matches, that do nothing: what they hold and what they cost.
+    /// Idle sessions or matches: the memory and CPU time that they cost.
     Idle(Idle),
     /// Matches created, joined and left as fast as possible.
     Create(Create),

@@ -5,11 +5,11 @@ use std::time::Duration;
 use super::swarm::Target;
 use super::wire::Wire;
 
-/// What a server speaks.
+/// The kind of server under test, which determines the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Server {
     Rookery(Wire),
-    /// Nothing: a bare relay, which sends back what it gets.
+    /// A bare relay without a protocol, which sends back what it receives.
     Baseline,
     Colyseus,
 }
@@ -22,11 +22,11 @@ pub struct Common {
     #[arg(long = "url", value_name = "URL", default_value = "http://127.0.0.1:7700")]
     pub urls: Vec<String>,
 
-    /// How messages are written.
+    /// The encoding of messages.
     #[arg(long, value_enum, default_value = "json")]
     pub encoding: Wire,
 
-    /// Process of a server on this machine, to read its CPU time and memory; repeat it for several.
+    /// Process id of a server on this machine, to read its CPU time and memory; repeat it for several.
     #[arg(long, value_name = "PID")]
     pub server_pid: Vec<u32>,
 
@@ -48,7 +48,7 @@ impl Common {
         self.urls.iter().map(|url| Target::parse(url)).collect()
     }
 
-    /// What the server speaks.
+    /// The kind of server that the options select.
     pub(super) fn server(&self) -> Server {
         match self {
             Self { floor: true, .. } => Server::Baseline,
@@ -57,7 +57,7 @@ impl Common {
         }
     }
 
-    /// The protocol, for scenarios that make no sense without one.
+    /// Returns the encoding of Rookery's protocol, or fails if the server is not Rookery. For scenarios that only work with Rookery.
     pub(super) fn wire_or_refuse(&self) -> anyhow::Result<Wire> {
         match self.server() {
             Server::Rookery(wire) => Ok(wire),
@@ -70,11 +70,11 @@ impl Common {
 /// How long to run.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Clock {
-    /// Seconds measured.
+    /// Seconds to measure.
     #[arg(long, default_value = "5")]
     pub seconds: f64,
 
-    /// Seconds before that, which do not count.
+    /// Seconds of warm-up before the measurement.
     #[arg(long, default_value = "2")]
     pub warmup: f64,
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-/// The faults of a stream.
+/// The counts of lost, duplicated and reordered messages in a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Faults {
     pub(crate) lost: u64,

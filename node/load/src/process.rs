@@ -43,8 +43,8 @@ fn cpu_of(pid: u32) -> anyhow::Result<Duration> {
     Ok(TICK * ticks)
 }
 
-/// utime + stime. The second field is the program's name in brackets, which may contain spaces and brackets. So fields
-/// are counted from the last bracket: state is the first, utime the twelfth.
+/// Returns utime + stime from the text of `/proc/PID/stat`. The second field is the program's name in brackets, which may contain spaces
+/// and brackets. So fields are counted from the last bracket: state is the first, utime the twelfth.
 fn cpu_ticks(stat: &str) -> Option<u32> {
     let (_, fields) = stat.rsplit_once(')')?;
     let mut times = fields.split_ascii_whitespace().skip(11);

@@ -1,5 +1,5 @@
 //! The result of a run, as named figures. Every name contains its unit, so that people and programs get the same list.
-//! A run with a complaint has failed, whatever its figures are.
+//! A run with a complaint (a recorded reason for failure) has failed, whatever its figures are.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -44,7 +44,7 @@ impl Report {
         self.figures.push((name, Value::from(value)));
     }
 
-    /// Adds a number that must be 0, and a complaint if it is not.
+    /// Adds a count to the report, and marks the run as failed if the count is not 0.
     pub(crate) fn must_be_zero(&mut self, name: &'static str, value: u64) {
         self.count(name, value);
         if value > 0 {
@@ -59,7 +59,7 @@ impl Report {
         }
     }
 
-    /// Adds a complaint, with which the run has failed.
+    /// Marks the run as failed, for the reason `what`.
     pub(crate) fn complain(&mut self, what: String) {
         self.complaints.push(what);
     }

@@ -9,7 +9,7 @@ use super::traffic::{Audience, Plan};
 use super::wire::{Request, Wire};
 use super::{accounts, colyseus};
 
-/// Seats connection `i` in room `i / room_size`, and returns the match ids of the rooms (none for other servers than ours).
+/// Seats connection `i` in room `i / room_size`, and returns the match ids of the rooms (none unless the server is Rookery).
 pub(crate) fn enter(swarm: &mut Swarm, common: &Common, plan: &Plan) -> anyhow::Result<Vec<String>> {
     let targets = common.targets()?;
     let wire = match common.server() {

@@ -27,7 +27,7 @@ const OTHER_FILES: u64 = 64;
 /// The buffer for one read. It is large, so that bursts of the server are read with few calls.
 const SCRATCH_BYTES: usize = 256 * 1024;
 
-/// The generator cannot speak to this URL. Nothing was sent.
+/// The error for a URL that the generator cannot use. Nothing was sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{url} is not an http:// or https:// URL")]
 pub struct BadUrl {
@@ -39,7 +39,7 @@ pub struct BadUrl {
 pub(crate) struct Target {
     pub(crate) host: String,
     pub(crate) addr: SocketAddr,
-    /// The name that its certificate must have, if it speaks TLS.
+    /// The name that the node's certificate must have, if the node uses TLS.
     pub(crate) tls: Option<ServerName<'static>>,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct Swarm {
 }
 
 impl Swarm {
-    /// A swarm without connections. It may open as many as `connections`.
+    /// Creates an empty set of connections, and raises the limit on open files so that it can hold `connections` of them.
     pub(crate) fn new(connections: usize) -> anyhow::Result<Self> {
         allow_files(connections as u64 + OTHER_FILES)?;
         Ok(Self {
@@ -114,7 +114,7 @@ impl Swarm {
         self.connect_to_speaker(targets, count, subprotocol, path, &mut IgnoreMessages)
     }
 
-    /// The same for a server that speaks first: what it says meanwhile goes to `handler`.
+    /// Like `connect`, for a server that sends the first message. Messages that arrive while connecting go to `handler`.
     pub(crate) fn connect_to_speaker(
         &mut self,
         targets: &[Target],

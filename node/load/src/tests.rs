@@ -1,4 +1,4 @@
-//! The generator against a small server that behaves well on request, or loses, duplicates, swaps, misdelivers or
+//! Runs the load generator against a small server that behaves well on request, or loses, duplicates, swaps, misdelivers or
 //! refuses messages. These tests check the generator's verdict, not the server.
 
 use std::cell::{Cell, RefCell};
@@ -19,7 +19,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use super::swarm::Target;
 use super::*;
 
-/// What the server does wrong, once, with the 50th message that it receives.
+/// How the mock server misbehaves. A fault that affects a single message hits the 50th that it receives.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Behaviour {
     Good,
@@ -33,9 +33,9 @@ enum Behaviour {
     /// Answers every second request of the set-up with `rate_limited`.
     Limits,
     NeverAcknowledges,
-    /// Knows no module.
+    /// Refuses requests as if it knew no module.
     Refuses,
-    /// Stands still for [`STALL`] at its first input or join, whichever is named.
+    /// Stalls for [`STALL`] at the first request of the named type: an input or a join.
     Stalls(&'static str),
 }
 
@@ -287,7 +287,7 @@ fn load(behaviour: Behaviour, args: &str) -> anyhow::Result<Report> {
 }
 
 const ECHO: &str = "echo --connections 7 --room-size 3 --seconds 0.3 --warmup 0.1 --window 2";
-/// There are other players in each room, so that a message can be misdelivered.
+/// The arguments of an echo run with several players in each room, so that a message can be misdelivered.
 const ECHO_IN_COMPANY: &str = "echo --connections 6 --room-size 3 --seconds 0.3 --warmup 0.1 --window 2";
 const FANOUT: &str = "fanout --connections 8 --room-size 3 --rate 100 --seconds 0.4 --warmup 0.1";
 

@@ -48,7 +48,7 @@ impl Tls {
         Ok(Self { connection })
     }
 
-    /// Empties `plain`, and appends all records that are due to `records`.
+    /// Encrypts and clears `plain`, and appends all pending TLS records to `records`.
     pub(crate) fn encrypt(&mut self, plain: &mut Vec<u8>, records: &mut Vec<u8>) -> io::Result<()> {
         if !plain.is_empty() {
             self.connection.writer().write_all(plain)?;
@@ -60,7 +60,7 @@ impl Tls {
         Ok(())
     }
 
-    /// Reads as from a socket without TLS: fewer bytes than `buffer` holds mean that `stream` has no more.
+    /// Reads decrypted bytes into `buffer`. As with a plain socket, a short read means that `stream` has no more data.
     pub(crate) fn read(&mut self, stream: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
         let (mut source, mut len) = (Source { stream, has_all: false }, 0);
         loop {
@@ -85,7 +85,7 @@ impl Tls {
     }
 }
 
-/// A stream that notes whether its last read left it empty, which saves the system call that would say so.
+/// A reader that records whether its last read drained the stream, which saves one more system call to find that out.
 struct Source<'a, R> {
     stream: &'a mut R,
     has_all: bool,

@@ -13,25 +13,25 @@ use super::websocket::Opcode;
 use super::wire::SendTemplate;
 use super::{colyseus, process, rooms};
 
-/// If nothing arrives for this long after the last send, nothing more will.
+/// After the last send, the run stops waiting for messages once none has arrived for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// A server that is still sending after this time has failed anyway.
+/// The longest wait for outstanding messages after the last send. A server that is still sending after this time has failed anyway.
 const DRAIN_MAX: Duration = Duration::from_secs(30);
 
-/// The protocol allows 100 ms for an acknowledgement. The rest is for busy machines.
+/// How long a run waits for the last acknowledgements. The protocol allows 100 ms; the rest is slack for busy machines.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Who receives a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Audience {
-    /// Only its sender.
+    /// A message goes back to its sender only.
     Sender,
     /// Everybody in the room, including the sender.
     Room,
 }
 
-/// What to do.
+/// The settings of an `echo` or `fanout` run.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) scenario: &'static str,
@@ -39,7 +39,7 @@ pub(crate) struct Plan {
     pub(crate) connections: usize,
     pub(crate) room_size: usize,
     pub(crate) module: String,
-    /// Messages for each client and second. None means as fast as the responses come, with `window` messages under way.
+    /// Messages per second for each client. `None` means as fast as the responses come, with `window` messages in flight.
     pub(crate) rate: Option<f64>,
     pub(crate) window: usize,
     pub(crate) numbered: bool,
@@ -215,7 +215,7 @@ impl Run {
         }
     }
 
-    /// Without a rate, each member starts with a full window, and every message that returns triggers the next one.
+    /// Starts a run that has no fixed rate: each member sends a full window, and every message that returns triggers the next one.
     fn begin(&mut self, swarm: &mut Swarm) {
         if self.pacer.is_some() {
             return;
@@ -228,7 +228,8 @@ impl Run {
         }
     }
 
-    /// Sends all that is due by the end, so that a stall does not move messages of the warm-up into the measurement.
+    /// Sends and receives until `end`. Every message that is due by then is sent, so that a stall does not move warm-up messages into the
+    /// measurement.
     fn run_until(&mut self, swarm: &mut Swarm, end: Instant) -> anyhow::Result<()> {
         loop {
             let now = Instant::now();
@@ -447,7 +448,7 @@ impl Pacer {
         self.started + Duration::from_nanos((self.between.as_nanos() * u128::from(self.next)) as u64)
     }
 
-    /// The next member whose time has come, and that time.
+    /// Returns the next member that is due to send, and when it was due.
     fn next_due(&mut self, now: Instant) -> Option<(usize, Instant)> {
         let due = self.next_at();
         if due > now {
@@ -474,9 +475,9 @@ struct Header {
 }
 
 impl Payload {
-    /// Quotes, `all:`, and 8 + 8 + 16 digits.
+    /// The smallest payload: two quotes, `all:`, and 8 + 8 + 16 hex digits for sender, number and time.
     const BYTES_MIN: usize = 2 + 4 + 32;
-    /// Leaves room in the default `limits.frame` for the rest of the message.
+    /// The largest payload. It leaves room in the default `limits.frame` for the rest of the message.
     const BYTES_MAX: usize = 60 * 1024;
 
     fn new(audience: Audience, bytes: usize) -> Self {

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 const KEY: &str = "dGhlIHNhbXBsZSBub25jZQ==";
 const ACCEPT: &str = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=";
 
-/// A longer response to an upgrade is not from a WebSocket server.
+/// The maximum size of the response to a WebSocket upgrade. A longer one is not from a WebSocket server.
 const UPGRADE_BYTES_MAX: usize = 16 * 1024;
 
 /// The type of a frame.

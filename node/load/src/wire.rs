@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use super::websocket::Opcode;
 
-/// How frames are written.
+/// The encoding of messages: JSON or MessagePack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Wire {
     Json,
@@ -81,7 +81,7 @@ pub(crate) struct Message<'a, D> {
     pub(crate) details: Details,
 }
 
-/// `Default` for an option whose content has none.
+/// Returns `None`. Serves as serde's default for an `Option<D>` whose `D` does not implement `Default`.
 fn nothing<D>() -> Option<D> {
     None
 }
@@ -109,7 +109,7 @@ impl<'a, D> Message<'a, D> {
         }
     }
 
-    /// The message as text for people, for use in a complaint.
+    /// Describes the message in readable text, for a failure report.
     pub(crate) fn describe(&self) -> String {
         let mut text = self.kind.to_owned();
         for part in [self.code, self.message.as_deref(), self.reason.as_deref()]

@@ -1,4 +1,4 @@
-//! Applies the table and the quotas of the database to what a mod asks for.
+//! Checks a mod's requests against the permission table (`reach`) and the quotas on database use.
 
 use std::time::Duration;
 
@@ -15,24 +15,24 @@ use crate::modder::Reached;
 use crate::reach::{self, Reach};
 use crate::registry::Mod;
 
-/// So many bytes count as one more operation.
+/// Every this many bytes read or written are charged as one more operation.
 const OPERATION_BYTES: u64 = 4 << 10;
 
-/// What a row is taken to add to the database beside its texts: no less than it is measured with.
+/// The assumed size of a database row apart from its texts. It is at least what the measurement of stored bytes counts for a row.
 const ROW_BYTES: u64 = 256;
 
-/// The most operations of one commit. The game's commits wait while it is written.
+/// The maximum number of operations in one commit of a mod. The game's commits wait while it is written.
 const OPS_MAX: usize = 200;
 
-/// How long a count of a modder's jobs is used.
+/// How long the count of a modder's queued jobs is cached.
 const JOBS_COUNTED_FOR_MS: u64 = 1_000;
 
-/// Why a mod does not get what it has asked for.
+/// Why a mod's request was not admitted.
 #[derive(Debug)]
 pub enum Denied {
-    /// The mod is told: `forbidden` or `quota`.
+    /// The request is rejected, and the mod gets the error `forbidden` or `quota`.
     Rejected(Rejection),
-    /// Nothing is decided.
+    /// The database failed, so the request could not be checked.
     Store(StoreError),
 }
 
@@ -56,12 +56,12 @@ impl From<StoreError> for Denied {
 
 #[boxed]
 impl Mod {
-    /// A player has a seat in one of its matches, or calls one of its functions.
+    /// Records that a player has joined this mod, by taking a seat in one of its matches or calling one of its functions.
     pub fn note_joined(&self, player: PlayerId) {
         self.mods.joined.add(&self.name, player);
     }
 
-    /// Looks up the row of an import or an operation.
+    /// Checks that the mod may use the import or operation named `row` in the permission table, and returns how far it may reach with it.
     ///
     /// # Errors
     /// `forbidden`.
@@ -78,7 +78,7 @@ impl Mod {
         }
     }
 
-    /// Refuses something, and tells the modder: the mod may not wait for its answer.
+    /// Builds a `forbidden` rejection, and also reports it to the modder, because the mod may never look at the answer.
     pub fn forbid(&self, why: impl std::fmt::Display) -> Rejection {
         self.mods.common.metrics.mod_refusals.inc();
         let rejection = Rejection::new("forbidden", why);
@@ -86,7 +86,8 @@ impl Mod {
         rejection
     }
 
-    /// The name that the mod means when it claims one, gives one to a match, or addresses one.
+    /// Resolves a name that the mod claims, gives to a match or addresses. The name gets the mod's prefix, unless the permission table
+    /// leaves the operation `row` unrestricted.
     pub fn own_name(&self, row: &str, name: &str) -> String {
         match reach::of(row) {
             Reach::Free => name.to_owned(),
@@ -103,7 +104,7 @@ impl Mod {
         }
     }
 
-    /// Admits a request to an endpoint, or a webhook.
+    /// Checks that the mod may send a request or a webhook to this HTTP endpoint.
     ///
     /// # Errors
     /// `forbidden`, whether or not there is such an endpoint.
@@ -118,7 +119,8 @@ impl Mod {
         )))
     }
 
-    /// Admits an import or an operation that names these players.
+    /// Checks that the mod may use the import or operation `row` on these players. Unless the operation is unrestricted, they must all have
+    /// joined the mod.
     ///
     /// # Errors
     /// See [`Denied`].
@@ -138,7 +140,7 @@ impl Mod {
         }
     }
 
-    /// Admits a request of the backend that changes nothing.
+    /// Checks that the mod may make this read-only backend request.
     ///
     /// # Errors
     /// See [`Denied`].
@@ -152,7 +154,7 @@ impl Mod {
         }
     }
 
-    /// Admits a commit, and counts it.
+    /// Checks that the mod may make this commit, and charges it to the modder's quotas.
     ///
     /// # Errors
     /// See [`Denied`].
@@ -224,10 +226,10 @@ impl Mod {
         self.admit_jobs(jobs).await
     }
 
-    /// Admits so many more bytes in the database, and counts them.
+    /// Charges `bytes` to the modder's quota of database storage, if they fit.
     ///
     /// # Errors
-    /// The quota `stored`.
+    /// The quota `stored` would be exceeded.
     pub fn admit_bytes(&self, bytes: u64) -> Result<(), Reached> {
         self.admit_bytes_within(bytes, 1)
     }
@@ -243,18 +245,18 @@ impl Mod {
         Ok(())
     }
 
-    /// Has the mod measured again: it may have less in the database than is counted.
+    /// Requests a new measurement of the mod's database usage, which after a deletion may be lower than counted.
     pub fn note_deleted(&self) {
         self.note_written(0);
         self.modder.state().wants_measure = true;
     }
 
-    /// Counts bytes in the database that cannot be refused.
+    /// Charges `bytes` to the modder's quota of database storage without checking it, for writes that cannot be refused.
     pub fn note_written(&self, bytes: u64) {
         *self.modder.state().written.entry(self.name.to_string()).or_default() += bytes;
     }
 
-    /// Admits so many more jobs, and counts them.
+    /// Charges `count` more jobs to the modder's quota of jobs, if they fit.
     ///
     /// # Errors
     /// See [`Denied`].
@@ -284,15 +286,15 @@ impl Mod {
         Ok(())
     }
 
-    /// Counts the bytes that an operation has read or written.
+    /// Charges the bytes that an operation has read or written to the modder's quota of operations.
     pub fn charge_bytes(&self, bytes: usize) {
         self.modder.charge(Quota::Operations, bytes as u64 / OPERATION_BYTES);
     }
 
-    /// Waits until the modder has no debt on these quotas, for so long at most. A mod that is being stopped waits no longer.
+    /// Waits, for at most `within`, until the modder is no longer over these quotas. Returns early if the mod is being stopped.
     ///
     /// # Errors
-    /// It would take longer.
+    /// The wait would take longer than `within`.
     pub async fn pace(&self, quotas: &[Quota], within: Duration) -> Result<(), Reached> {
         let began = tokio::time::Instant::now();
         while let Some((rest, reached)) = self.modder.rest(quotas)

@@ -1,4 +1,5 @@
-//! Who has joined which mod: by a seat in one of its matches, or by calling one of its functions. The store has all, and this node a cache.
+//! Tracks which players have joined which mod, by taking a seat in one of its matches or calling one of its functions. The database has the
+//! full set, and this node keeps a cache.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -8,7 +9,8 @@ use rookery_protocol::PlayerId;
 use rookery_store::{Store, StoreError};
 use tokio::sync::Notify;
 
-/// The cache is emptied when it has so many. As many may wait for the store.
+/// The cache of joined players is cleared when it has this many entries. The same limit applies to the entries that wait to be written to
+/// the database.
 const KNOWN_MAX: usize = 100_000;
 
 const WRITTEN_AT_ONCE: usize = 500;
@@ -43,7 +45,7 @@ impl Joined {
         known.extend(pairs);
     }
 
-    /// One of these players who has not joined the mod, if there is any.
+    /// Returns one of these players who has not joined the mod, if there is any.
     pub(crate) async fn stranger(
         &self,
         store: &Store,
@@ -63,7 +65,7 @@ impl Joined {
         Ok(players.into_iter().find(|player| !joined.contains(player)))
     }
 
-    /// Writes all that the store lacks.
+    /// Writes all joins that are not yet in the database.
     pub(crate) async fn write(&self, store: &Store) -> Result<(), StoreError> {
         loop {
             let some: Vec<Pair> = self.unwritten.lock().iter().take(WRITTEN_AT_ONCE).cloned().collect();

@@ -1,5 +1,6 @@
-//! Mods: modules that strangers publish. This layer knows who the modders are, what a mod may reach ([`reach`]), and how much it may use
-//! (`meters`). It runs nothing. The layers above ask it through a [`Mod`] wherever a module acts. docs/internals/mods.md lists those places.
+//! Mods: modules that strangers publish. This layer knows who the modders are, what a mod may access ([`reach`]), and how much it may use
+//! (`meters`). It runs nothing. The layers above ask it through a [`Mod`] wherever a module acts. docs/internals/mods.md lists those
+//! places.
 //!
 //! Invariant: a mod that this node does not know counts as suspended.
 

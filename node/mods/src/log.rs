@@ -1,4 +1,4 @@
-//! A modder's log and trouble on this node. Both are only in memory, and bounded.
+//! Keeps a modder's log lines, and the counts of their mods' errors and warnings, on this node. Both are only in memory, and bounded.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,13 +8,13 @@ use rookery_protocol::mods::{ModLine, ModTrouble};
 
 const BYTES_MAX: usize = 256 << 10;
 
-/// A stack of twenty frames fits.
+/// The maximum length of a log line. A stack trace of twenty frames fits.
 const LINE_BYTES_MAX: usize = 2 << 10;
 
-/// What a line takes beside its text.
+/// The memory that a log line uses besides its text.
 const LINE_BYTES: usize = 192;
 
-/// Kinds of trouble of all a modder's mods. Beyond this, counting begins anew.
+/// The maximum number of kinds of errors and warnings counted over all of a modder's mods. At this number, all counts are cleared.
 const TROUBLE_MAX: usize = 256;
 
 #[derive(Debug, Default)]
@@ -43,7 +43,7 @@ impl Log {
         self.lines.iter().filter(move |line| line.at_us > at_us)
     }
 
-    /// Counts trouble. Returns whether it is worth a line: it is new, or its count has doubled.
+    /// Counts an error or warning of a mod. Returns whether it should be logged: its text is new, or its count has doubled.
     pub(crate) fn count(&mut self, module: &str, kind: &'static str, count: u64, example: &str) -> bool {
         if self.trouble.len() >= TROUBLE_MAX {
             self.trouble.clear();
@@ -55,7 +55,7 @@ impl Log {
         is_new || before.checked_ilog2() != all.checked_ilog2()
     }
 
-    /// A new version begins without trouble.
+    /// Clears the counts of a module's errors and warnings, so that a new version starts from zero.
     pub(crate) fn forget_trouble(&mut self, module: &str) {
         self.trouble.retain(|(of, _), _| of != module);
     }

@@ -1,11 +1,11 @@
-//! The arithmetic of quotas that renew themselves, and of the share that all mods have together.
+//! Token buckets for the modders' refilling quotas, and the fair division of the capacity that all mods share.
 //!
-//! Pure. Work is charged after it is done, so a meter can go into debt, and its modder then waits. Invariant: over any time, one who waits
-//! as told uses no more than the rate gives, one burst, and one piece of work.
+//! It does no IO. Work is charged after it is done, so a bucket (a meter) can go into debt, and its modder must then wait. Invariant: over
+//! any period, a modder who waits as told uses no more than the rate allows, plus one burst and one piece of work.
 
 #![deny(clippy::disallowed_methods)]
 
-/// How a meter fills: by `amount` in each period, up to so many periods' worth.
+/// The refill rate of a quota's token bucket: `amount` per period, with a burst of up to `periods` periods' worth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rate {
     pub(crate) amount: u64,
@@ -15,10 +15,10 @@ pub(crate) struct Rate {
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Meter {
-    /// What has been used and is not made up yet.
+    /// The amount that has been used and not yet refilled.
     spent: f64,
     at_ms: u64,
-    /// Since the last [`Meter::take_demand`].
+    /// The amount used since the last [`Meter::take_demand`].
     used: u64,
     has_waited: bool,
 }
@@ -35,7 +35,7 @@ impl Meter {
         self.used = self.used.saturating_add(amount);
     }
 
-    /// How long it is until there is room for `amount`; 0 if there is.
+    /// The milliseconds until the quota has room for `amount`; 0 if it has room now.
     pub(crate) fn wait_ms(&mut self, now_ms: u64, rate: Rate, amount: u64) -> u64 {
         self.advance(now_ms, rate);
         let debt = self.spent + amount as f64 - (rate.amount * rate.periods) as f64;
@@ -51,13 +51,14 @@ impl Meter {
         self.spent.ceil() as u64
     }
 
-    /// What was used since the last call, and whether more was wanted.
+    /// Returns and resets the amount used since the last call, and whether the modder had to wait in that time.
     pub(crate) fn take_demand(&mut self) -> (u64, bool) {
         (std::mem::take(&mut self.used), std::mem::take(&mut self.has_waited))
     }
 }
 
-/// The most that one modder gets of `total`: those who want less get all of it, and the others share the rest equally.
+/// The most that one modder gets of `total` under max-min fairness: those who want less get their full demand, and the others share the
+/// rest equally.
 pub(crate) fn fair_level(total: u64, mut demands: Vec<u64>) -> u64 {
     demands.sort_unstable();
     let mut left = total;
@@ -71,8 +72,8 @@ pub(crate) fn fair_level(total: u64, mut demands: Vec<u64>) -> u64 {
     total
 }
 
-/// Whether a modder who holds so much of a pool gets `more`. Nothing is taken back, so only half of the pool goes to whoever comes first. The
-/// other half is for those who hold little of what is free.
+/// Whether a modder who holds `held` of a shared pool may take `more`. Nothing is ever taken back, so only half of the pool is first come,
+/// first served. The other half is for modders who hold little compared with what is still free.
 pub(crate) fn may_take(all: u64, taken: u64, held: u64, more: u64) -> bool {
     let free = all.saturating_sub(taken);
     taken + more <= all / 2 || (more <= free && held <= free / 16)

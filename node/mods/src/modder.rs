@@ -1,4 +1,4 @@
-//! One modder on this node: the copy of their rows, and the account of what their mods use here.
+//! The state of one modder on this node: a cache of their database rows, and the accounting of what their mods use here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,25 +18,26 @@ use crate::log::Log;
 use crate::meters::{Meter, Rate};
 use crate::reach::Grant;
 
-/// The quotas of which all mods together have only so much.
+/// The quotas that also have a node-wide total, which all mods share.
 pub(crate) const SHARED: [Quota; 3] = [Quota::Cpu, Quota::Traffic, Quota::Operations];
 
-/// The least time between two lines about one quota.
+/// The minimum time between two log lines about reaching the same quota.
 const TOLD_EVERY_MS: u64 = 10_000;
 
-/// A modder's calls of functions on a node: those that run, each with an instance, and all with those that wait.
+/// How many function calls of one modder may run at once on a node, each with its own instance. `CALLS_MAX` bounds the running and the
+/// waiting calls together.
 const RUNS_MAX: usize = 4;
 const CALLS_MAX: usize = 256;
 
-/// What all modders of a node have in common.
+/// The configuration, metrics and fair-share limits that all modders on a node share.
 pub(crate) struct Common {
     pub(crate) config: Arc<Config>,
     pub(crate) metrics: Arc<Metrics>,
-    /// The most that one modder gets of each of [`SHARED`] now.
+    /// The current fair-share limit of one modder, for each quota in [`SHARED`].
     pub(crate) levels: [AtomicU64; 3],
 }
 
-/// A modder has reached a quota.
+/// The error for a modder who has reached a quota.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reached {
     pub quota: Quota,
@@ -44,7 +45,7 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// The refusal with an existing code, and the quota in its details.
+    /// Converts this into a refusal with the given error code, and with the quota in its details.
     pub fn refusal(&self, code: ErrorCode) -> Refusal {
         let refusal = Refusal::new(code, self.message.as_str());
         refusal
@@ -65,30 +66,32 @@ pub struct Modder {
     state: Mutex<State>,
     pub runs: Semaphore,
     pub calls: Semaphore,
-    /// Held by the one mod of theirs that waits for the compiler, so that modders take turns.
+    /// Held while one of this modder's mods waits for the compiler, so that modders take turns.
     pub compiling: tokio::sync::Mutex<()>,
-    /// Held during a publication, which has the whole mod in memory.
+    /// Held while this modder publishes a mod, since a publication keeps the whole mod in memory.
     pub publishing: tokio::sync::Mutex<()>,
-    /// Held by the one look-up of a name that waits for the quota.
+    /// Held while a look-up of a name waits for this modder's quota, so that only one does at a time.
     pub finding: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
 pub(crate) struct State {
-    /// None while this node has not read it.
+    /// The modder's database row. `None` while this node has not read it.
     pub(crate) row: Option<ModderRow>,
     pub(crate) mods: BTreeMap<String, ModRow>,
     meters: BTreeMap<Quota, Meter>,
-    /// Of each of [`SHARED`], in the last second.
+    /// The modder's use of each quota in [`SHARED`] during the last second.
     recent: [u64; 3],
     pub(crate) matches: u64,
     pub(crate) memory: u64,
-    /// The bytes that this node has let each mod write since it was measured. They may have replaced others.
+    /// The bytes that this node has let each mod write since its storage was last measured. This may overestimate, since writes can replace
+    /// other data.
     pub(crate) written: BTreeMap<String, u64>,
     pub(crate) measured_ms: u64,
-    /// A write was refused since then, or something was deleted.
+    /// Whether the modder's storage should be measured again soon, because a write was refused or something was deleted since the last
+    /// measurement.
     pub(crate) wants_measure: bool,
-    /// As last counted, with those that this node has admitted since.
+    /// The number of the modder's queued jobs at the last count, plus those that this node has admitted since.
     pub(crate) jobs: u64,
     pub(crate) jobs_counted_ms: Option<u64>,
     /// How often each quota was reached, and when that was last logged.
@@ -132,7 +135,7 @@ impl Modder {
         self.state().row.clone().unwrap_or_default()
     }
 
-    /// Their mods that are not erased, and those that are suspended.
+    /// The rows of this modder's mods. An erased mod is included only if it is suspended.
     pub fn mods(&self) -> Vec<ModRow> {
         self.state().mods.values().cloned().collect()
     }
@@ -172,14 +175,15 @@ impl Modder {
         }
     }
 
-    /// Counts what was used of a quota that renews itself.
+    /// Charges `amount` to one of the modder's refilling quotas.
     pub fn charge(&self, quota: Quota, amount: u64) {
         let mut state = self.state();
         let rate = self.rate(&state, quota);
         state.meters.entry(quota).or_default().charge(boot_ms(), rate, amount);
     }
 
-    /// How long their mods must wait until the debts on these quotas are made up, and for which one.
+    /// How long this modder's mods must wait until none of these quotas is overdrawn, and which quota takes longest. `None` if they need
+    /// not wait.
     pub fn rest(&self, quotas: &[Quota]) -> Option<(Duration, Reached)> {
         let mut state = self.state();
         let waits = quotas.iter().map(|quota| (self.wait_ms(&mut state, *quota, 0), *quota));
@@ -187,10 +191,10 @@ impl Modder {
         Some((Duration::from_millis(wait_ms), self.reach_in(&mut state, quota)))
     }
 
-    /// Takes one of a quota that renews itself.
+    /// Takes one unit of a refilling quota.
     ///
     /// # Errors
-    /// None is left.
+    /// The quota is used up.
     pub fn take(&self, quota: Quota) -> Result<(), Reached> {
         self.take_in(&mut self.state(), quota)
     }
@@ -209,7 +213,7 @@ impl Modder {
         state.meters.entry(quota).or_default().wait_ms(boot_ms(), rate, amount)
     }
 
-    /// Counts that a quota is reached, and tells the modder in their log.
+    /// Records that the modder has reached a quota, writes that to their log, and returns the error.
     pub fn reach(&self, quota: Quota) -> Reached {
         self.reach_in(&mut self.state(), quota)
     }
@@ -252,14 +256,14 @@ impl Modder {
         }
     }
 
-    /// Counts trouble, and logs it now and then.
+    /// Counts an error or warning of a mod, and logs it when its text is new or its count has doubled.
     pub(crate) fn trouble(&self, (module, source): (&str, &str), kind: &'static str, count: u64, example: &str) {
         if self.state().log.count(module, kind, count, example) {
             self.log(module, source, "error", format!("{kind}: {example}"));
         }
     }
 
-    /// Whether their recordings have room for another one.
+    /// Whether the modder's quota of recordings has room for another one.
     pub(crate) fn may_record(&self) -> bool {
         let mut state = self.state();
         let has_room = state.recorded() < self.limit_in(&state, Quota::Recordings);
@@ -270,7 +274,8 @@ impl Modder {
         has_room
     }
 
-    /// What they have wanted of each of [`SHARED`] in so long a time, for a second. One who had to wait counts with their whole quota.
+    /// Returns and resets the modder's demand per second for each quota in [`SHARED`], over the elapsed time `within`. A modder who had to
+    /// wait counts as demanding their whole quota.
     pub(crate) fn take_demands(&self, within: Duration) -> [u64; 3] {
         let mut state = self.state();
         std::array::from_fn(|index| {
@@ -286,7 +291,8 @@ impl Modder {
         })
     }
 
-    /// All but their matches. With `after_us`, only the lines of the log after that time.
+    /// Reports the modder's use of quotas and their mods' errors, but not their matches. With `after_us`, it instead returns only the log
+    /// lines after that time.
     pub fn report(&self, after_us: Option<u64>) -> ModderReport {
         let mut state = self.state();
         if let Some(after_us) = after_us {

@@ -9,23 +9,25 @@ use std::str::FromStr;
 
 use self::Reach::{Endpoint, Free, Granted, Never, Own, OwnUnless};
 
-/// How far a mod gets with an import or an operation.
+/// What a mod may access through one import or operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// As any module: it stays within the match, or within the namespace, which no other module shares.
+    /// Unrestricted, as for any module. The operation stays within the match, or within the mod's namespace, which no other module shares.
     Free,
-    /// The players that it names must have joined the mod. Names get the mod's prefix, and matches must be its own.
+    /// Restricted to the mod's own things: players that it names must have joined the mod, names get the mod's prefix, and matches must be
+    /// its own.
     Own,
-    /// As `Own`. With the grant it also reaches other matches, if their manifest says `accepts: "any"`.
+    /// Restricted like `Own`, but with the grant the mod may also address other matches whose manifest says `accepts: "any"`.
     OwnUnless(Grant),
-    /// As `Own`, and only with the grant.
+    /// Allowed only with the grant, and then restricted like `Own`.
     Granted(Grant),
-    /// Only an endpoint whose `modules` name the mod.
+    /// Allowed only for an HTTP endpoint whose `modules` setting lists the mod.
     Endpoint,
     Never,
 }
 
-/// The imports that change nothing outside of the match are `Free`, and the node does not look their rows up.
+/// The permissions of mods, for each import and operation. Imports that change nothing outside the match are `Free`, and the node does not
+/// look them up.
 pub const TABLE: &[(&str, Reach)] = &[
     ("room.send", Free),
     ("room.publish", Free),
@@ -91,7 +93,7 @@ pub const TABLE: &[(&str, Reach)] = &[
     ("signal", Own),
 ];
 
-/// The row of an import or an operation.
+/// Looks up a mod's permission for an import or an operation. One that is not in the table is never allowed.
 pub fn of(row: &str) -> Reach {
     let found = TABLE.iter().find(|(name, _)| *name == row);
     found.map_or(Never, |(_, reach)| *reach)
@@ -99,7 +101,7 @@ pub fn of(row: &str) -> Reach {
 
 macro_rules! grants {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
-        /// Something that an operator allows a modder's mods.
+        /// A permission that an operator can give to a modder's mods.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Grant {
             $($(#[$doc])* $variant,)*
@@ -118,22 +120,22 @@ macro_rules! grants {
 }
 
 grants! {
-    /// Reads all shared content.
+    /// The mod may read all shared content.
     Content = "content",
-    /// Writes to any channel that a match of the game may write to.
+    /// The mod may write to any chat channel that a match of the game may write to.
     Chat = "chat",
-    /// Reads the friends, blocks and groups of its players, and the members of any group.
+    /// The mod may read the friends, blocks and groups of its players, and the members of any group.
     Relations = "relations",
-    /// Changes the relations of its players.
+    /// The mod may change the relations of its players.
     Relate = "relate",
     Notify = "notify",
-    /// Sends mail and players to matches that accept any module.
+    /// The mod may send mail and transfer players to matches that accept any module.
     Mail = "mail",
-    /// Its matches are recorded and replayed, and the modder reads the recordings.
+    /// The mod's matches may be recorded and replayed, and the modder may read the recordings.
     Recordings = "recordings",
-    /// Its matches have an audience, whose copies run outside of the quotas.
+    /// The mod's matches may have an audience. The copies that run for the audience are not charged to the quotas.
     Audience = "audience",
-    /// Its matches get the backups and saves that the manifest asks for, outside of the quotas.
+    /// The mod's matches get the backups and saves that its manifest asks for. These are not charged to the quotas.
     Durability = "durability",
 }
 
@@ -167,7 +169,7 @@ mod tests {
         std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
     }
 
-    /// `interface.function` for all files of the contract.
+    /// Collects the imports in all WIT files, as `interface.function`.
     fn imports() -> BTreeSet<String> {
         let (mut found, mut interface) = (BTreeSet::new(), None);
         for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wasm-sdk/wit")).unwrap() {
@@ -183,7 +185,7 @@ mod tests {
         found
     }
 
-    /// The texts that the readers of requests and operations compare `op` with.
+    /// Collects the names of the backend's requests and operations, from the source code that parses their `op` field.
     fn operations() -> BTreeSet<String> {
         let sources = ["requests", "commit", "recording"].map(|file| read(&format!("protocol/rules/src/{file}.rs")));
         let arms = sources.iter().flat_map(|source| source.lines()).filter_map(|line| {

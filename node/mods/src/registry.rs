@@ -1,4 +1,4 @@
-//! This node's copy of all modders and mods, and the handle through which the other layers ask about one mod.
+//! Caches all modders and mods on this node, and provides the handle through which other layers ask about one mod.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -23,20 +23,21 @@ use crate::tenancy::Tenants;
 /// The beginning of a modder's token.
 pub const TOKEN_PREFIX: &str = "rookery_op_mod_";
 
-/// The least time between two readings that an unknown token causes.
+/// The minimum time between two reads of modders and mods from the database, which an unknown token can trigger.
 const READ_GAP: Duration = Duration::from_millis(100);
 
-/// A copy of this age may have missed a revocation.
+/// The cache of modders and mods counts as stale at this age, since it may have missed a revocation.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 
-/// The mods of a node.
+/// A node's registry of modders and mods, cached from the database.
 pub struct Mods {
     pub(crate) common: Arc<Common>,
     pub(crate) store: Store,
     known: RwLock<Known>,
-    /// Held while reading. It has the mark up to which the copy goes, and when the last reading began.
+    /// Held while changes are read from the database. It holds the change number up to which the cache is current, and when the last read
+    /// began.
     reading: tokio::sync::Mutex<(u64, Option<Instant>)>,
-    /// Changes after each reading that has brought something.
+    /// Notified after each read from the database that has changed the cache.
     changed: watch::Sender<()>,
     pub(crate) joined: Joined,
     pub(crate) tenants: Mutex<Tenants>,
@@ -49,7 +50,7 @@ struct Known {
     current_at: Option<Instant>,
 }
 
-/// One mod. Cheap to clone.
+/// A handle to one mod, for checking its permissions and quotas. Cheap to clone.
 #[derive(Clone)]
 pub struct Mod {
     pub(crate) name: Arc<str>,
@@ -90,10 +91,11 @@ impl Mods {
         })
     }
 
-    /// As [`Mods::of`], for a module that the store has. It may have been published through another node a moment ago.
+    /// Like [`Mods::of`], for a module that is known to be in the database. Refreshes the cache if the mod is not live in it, since it may
+    /// just have been published through another node.
     ///
     /// # Errors
-    /// The store's.
+    /// Any error of the database.
     pub async fn of_stored(self: &Arc<Self>, module: &str) -> Result<Option<Mod>, StoreError> {
         if self
             .of(module)
@@ -108,12 +110,12 @@ impl Mods {
         self.known.read().modders.get(name).cloned()
     }
 
-    /// All, by name.
+    /// All modders, ordered by name.
     pub fn modders(&self) -> Vec<Arc<Modder>> {
         self.known.read().modders.values().cloned().collect()
     }
 
-    /// The modder whose token has this hash. It may have expired.
+    /// The modder whose token has this hash. The token may have expired.
     pub fn holder(&self, hash: &str) -> Option<Arc<Modder>> {
         self.known.read().by_hash.get(hash).cloned()
     }
@@ -127,12 +129,12 @@ impl Mods {
         self.known.read().current_at.is_none_or(|at| at.elapsed() > STALE_AFTER)
     }
 
-    /// Follows the changes of modders and mods.
+    /// Returns a receiver that is notified when modders or mods change.
     pub fn changes(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
     }
 
-    /// Refuses while no mod may run on this node.
+    /// Checks that this node may run mods at all. It may not if it requires signed modules and `mods.unsigned` is not set.
     ///
     /// # Errors
     /// `module.unsigned`.
@@ -164,10 +166,10 @@ impl Mods {
         listed
     }
 
-    /// Returns when the copy has all that was changed before this call. Callers share a reading.
+    /// Waits until the cache has all changes made before this call. Concurrent callers share one database read.
     ///
     /// # Errors
-    /// The store's.
+    /// Any error of the database.
     pub async fn catch_up(&self) -> Result<(), StoreError> {
         let asked = Instant::now();
         let mut reading = self.reading.lock().await;
@@ -184,7 +186,8 @@ impl Mods {
         Ok(())
     }
 
-    /// Takes the database's mark, and reads if it is news. After lost writes an equal mark may stand for other changes.
+    /// Refreshes the cache if `mark`, the database's latest change number for mods, differs from the cached one. With `has_lost` it always
+    /// does, since after lost writes an equal number may stand for other changes.
     pub(crate) async fn follow(&self, mark: Option<u64>, has_lost: bool) -> Result<(), StoreError> {
         let mut reading = self.reading.lock().await;
         if has_lost {
@@ -217,7 +220,7 @@ impl Mods {
         Ok(())
     }
 
-    /// Puts rows into the copy. With `is_all`, what they lack is gone.
+    /// Puts rows of modders and mods into the cache. With `is_all`, cached entries that are not among them are removed.
     fn take(&self, is_all: bool, modders: Vec<rookery_store::ModderRow>, mods: Vec<ModRow>) {
         let mut known = self.known.write();
         let Known {
@@ -289,7 +292,7 @@ impl Mod {
         self.modder.has(grant)
     }
 
-    /// Why the operator has suspended it or its modder, if so.
+    /// The operator's reason for suspending this mod or its modder. `None` if neither is suspended.
     pub fn suspension(&self) -> Option<String> {
         let state = self.modder.state();
         let own = state.mods.get(&*self.name).and_then(|row| row.suspended.clone());
@@ -329,7 +332,7 @@ impl Mod {
         self.modder.log(&self.name, source, level, text);
     }
 
-    /// Counts trouble of a match or a function, and logs it now and then.
+    /// Counts an error or warning of one of the mod's matches or functions, and logs it when its text is new or its count has doubled.
     pub fn trouble(&self, source: &str, kind: &'static str, count: u64, example: &str) {
         self.modder.trouble((&self.name, source), kind, count, example);
     }

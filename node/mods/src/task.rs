@@ -1,4 +1,5 @@
-//! The periodic work for mods: it follows the store, divides the node's share, measures stored data, and writes who has joined.
+//! The background tasks for mods. They refresh the cache from the database, divide the node's shared quotas among modders, measure stored
+//! data, and write which players have joined.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,19 +15,21 @@ use crate::meters::fair_level;
 use crate::modder::Modder;
 use crate::registry::Mods;
 
-/// A modder's data is measured when this node has added this part of their quota. So many nodes could together pass it once over.
+/// A modder's stored data is measured again once this node has let them write their quota divided by this. So this many nodes together
+/// could let them exceed the quota by its own size.
 const UNMEASURED_PARTS: u64 = 16;
 
-/// The least time between two measurements of a modder: when one is needed, and when something was written.
+/// The minimum time between two measurements of a modder's stored data when one is urgently needed. After ordinary writes,
+/// `MEASURE_EVERY_MS` applies.
 const MEASURE_GAP_MS: u64 = 5_000;
 const MEASURE_EVERY_MS: u64 = 60_000;
 
-/// Measuring takes at most the time of one connection divided by this.
+/// After measuring a modder's data, the task sleeps this many times as long as that took. This bounds its share of one database connection.
 const MEASURING_REST: u32 = 10;
 
 #[boxed]
 impl Mods {
-    /// Runs until the node stops.
+    /// Runs the background tasks for mods, until the node stops.
     pub async fn run(self: Arc<Self>) {
         tokio::join!(
             self.keep_following(),
@@ -91,7 +94,7 @@ impl Mods {
         }
     }
 
-    /// Returns whether it was time for it.
+    /// Measures a modder's stored data in the database if a measurement is due. Returns whether it was.
     async fn measure(&self, modder: &Modder) -> Result<bool, StoreError> {
         let due = {
             let (mut state, now_ms) = (modder.state(), boot_ms());

@@ -1,4 +1,4 @@
-//! The matches of mods on this node, and the memory that they share.
+//! Tracks the matches of mods on this node, and divides the memory that they share.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::meters::may_take;
 use crate::modder::{Reached, State};
 use crate::registry::{Mod, Mods};
 
-/// What mods get of a node whose memory is not known.
+/// The memory that all mods get together on a node whose memory size is unknown.
 const MEMORY_UNKNOWN: u64 = 2 << 30;
 
 #[derive(Default)]
@@ -22,12 +22,13 @@ pub(crate) struct Tenants {
 
 struct Tenant {
     of: Mod,
-    /// A later epoch of the match may begin before the one before has been dropped.
+    /// The number of `Tenancy` guards for this match. There can be several, since a later epoch of the match may start before the previous
+    /// one is dropped.
     tenancies: usize,
     players: u32,
 }
 
-/// The place of a mod's match on this node. It is freed when this is dropped.
+/// The slot and memory reserved for one match of a mod on this node. Dropping it frees them.
 pub struct Tenancy {
     of: Mod,
     match_id: MatchId,
@@ -36,7 +37,7 @@ pub struct Tenancy {
 }
 
 impl Mods {
-    /// Sets the memory of which mods get a quarter by default.
+    /// Sets the node's memory size, of which mods get a quarter by default.
     pub fn set_node_memory(&self, bytes: Option<u64>) {
         self.tenants.lock().node_memory = bytes;
     }
@@ -62,13 +63,13 @@ impl Mods {
 }
 
 impl Mod {
-    /// Whether a new match would get a place now.
+    /// Whether this node has room for a new match of this mod now.
     pub fn has_room(&self) -> bool {
         let (tenants, state) = (self.mods.tenants.lock(), self.modder.state());
         self.lack(&tenants, &state).is_none()
     }
 
-    /// The quota that keeps a new match from this node.
+    /// The quota that prevents a new match of this mod on this node, if any.
     fn lack(&self, tenants: &Tenants, state: &State) -> Option<Quota> {
         let configured = self.mods.config().mods.memory.map(rookery_config::Size::bytes);
         let all = configured.unwrap_or(tenants.node_memory.map_or(MEMORY_UNKNOWN, |bytes| bytes / 4));
@@ -80,15 +81,16 @@ impl Mod {
         }
     }
 
-    /// A match has its memory, and a snapshot of it.
+    /// The memory reserved for one match of this mod: twice its memory limit, to hold a snapshot too.
     fn memory(&self, state: &State) -> u64 {
         2 * self.modder.limit_in(state, Quota::MatchMemory)
     }
 
-    /// Gives a match a place. Only a new one is refused: one that comes from another node has players.
+    /// Reserves a slot and memory for a match of this mod. Only a new match can be refused, since one that comes from another node already
+    /// has players.
     ///
     /// # Errors
-    /// The quota.
+    /// The quota that is reached.
     pub fn lodge(&self, match_id: MatchId, is_new: bool) -> Result<Tenancy, Reached> {
         let (mut tenants, mut state) = (self.mods.tenants.lock(), self.modder.state());
         match self

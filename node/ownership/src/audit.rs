@@ -1,6 +1,6 @@
 //! Compares the matches that a node runs with the rows that name it as their owner, and says where they disagree.
 //!
-//! Invariant: a match counts as missing only if the node had nothing of it in two comparisons in a row, under the same epoch. A copy
+//! Invariant: a match counts as missing only if the node had nothing of it in two comparisons in a row, under the same epoch. A backup copy
 //! that waits to be rebuilt is not missing, however long it waits.
 #![deny(clippy::disallowed_methods)]
 
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::breaks::{Break, is_broken};
 
-/// A disagreement between a row and this node.
+/// A disagreement between a match's database row and what this node runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Finding {
     /// The match runs here, and its row names another owner or is over.
@@ -19,7 +19,7 @@ pub enum Finding {
     WentBack,
 }
 
-/// The state machine. `M` is the id of a match.
+/// Compares a node's running matches with their database rows, and remembers which were missing last time. `M` is the id of a match.
 #[derive(Debug, Clone)]
 pub struct Audit<M> {
     missing: BTreeMap<M, u64>,
@@ -34,8 +34,9 @@ impl<M> Default for Audit<M> {
 }
 
 impl<M: Clone + Ord> Audit<M> {
-    /// `running` has the epochs of the matches that ran here before `rows` were read. `is_under_way` says whether the node has a match in
-    /// another form: as a copy, while it is started, or while its end is written.
+    /// Returns the disagreements between this node's matches and the rows that name it as the owner. `running` has the epochs of the
+    /// matches that ran here before `rows` were read. `is_under_way` tells whether the node has a match in another form: as a backup copy,
+    /// while it is started, or while its end is written.
     pub fn compare(
         &mut self,
         running: &BTreeMap<M, u64>,

@@ -1,18 +1,18 @@
-//! The backup of one match: it keeps an image and the records since, and continues the match when its owner is dead or
+//! The state machine of one match's backup. It keeps a snapshot and the event records since, and continues the match when the owner dies or
 //! hands it over. It executes nothing meanwhile.
 //!
-//! Invariants: what it has acknowledged it keeps until the row names another backup under the same epoch or a later
-//! one. So it may request the ownership at any time: the owner has released nothing that it lacks. It goes on
-//! acknowledging until it knows that it is the owner, and then refuses everything of the owner before.
+//! Invariants: it keeps what it has acknowledged until the match's row names another backup under the same or a later epoch. So it may
+//! request ownership at any time: the owner has sent no output of an event that the backup lacks. It keeps acknowledging until it knows
+//! that it is the owner, and then refuses everything from the previous owner.
 //!
-//! From its first request on, the row may name it as an owner without a backup, and a third node may claim the match
-//! when such an owner's lease is over. So it requests and acknowledges only under that lease from then on.
+//! From its first request on, the row may name it as an owner without a backup, and a third node may claim the match when such an owner's
+//! lease expires. So from then on it requests and acknowledges only while that lease is valid.
 //!
-//! In an exchange the owner keeps a copy that ends where it stopped. So the backup requests one only if it has exactly
-//! that, and takes no further records from then on.
+//! In an exchange (owner and backup swap roles), the owner keeps a copy that ends where it stopped. So the backup requests an exchange only
+//! if it has exactly those events, and accepts no further records from then on.
 //!
-//! A node that has nothing of a match reads the row before it acknowledges anything. It may have forgotten that it
-//! owned the match since the sender did.
+//! A node that has nothing of a match reads the row before it acknowledges anything. It may have owned the match more recently than the
+//! sender, and forgotten that.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,25 +23,25 @@ use crate::lease::Moment;
 use crate::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use crate::row::{Configuration, FIRST_EPOCH, Row, Swap};
 
-/// The pause between two questions to the database.
+/// The interval at which a backup repeats a request to the database.
 const AGAIN_MS: u64 = 1_000;
 
-/// The same for a node that the row does not name yet. Its owner may have died before it requested that, so nothing
-/// will come of it.
+/// The interval between database requests for a node that the match's row does not name as the backup yet. It is long because the owner may
+/// have died before requesting that change, in which case the row never will.
 const UNNAMED_AGAIN_MS: u64 = 10_000;
 
-/// An input of the state machine.
+/// An input of the backup's state machine.
 #[derive(Debug, Clone)]
 pub enum Input<N, R, I> {
     Message {
         from: N,
         message: ToBackup<R, I>,
     },
-    /// The component is compiled: this node could continue the match. Nothing is acknowledged before.
+    /// The match's module is compiled, so this node could continue the match. Nothing is acknowledged before this input.
     Ready,
-    /// This life of a node is over, as far as the cluster can tell. If it is the owner, this node requests the match.
+    /// The cluster considers this node process dead. If it is the match's owner, the backup requests ownership.
     Gone(N),
-    /// The row of the match, or that there is none, in answer to a swap or a reading that was requested at this time.
+    /// The match's database row (`None` if there is none), in answer to a compare-and-swap or a read that was requested at `asked_ms`.
     Row {
         asked_ms: u64,
         row: Option<Row<N>>,
@@ -53,65 +53,66 @@ pub enum Input<N, R, I> {
 /// What the driver must do, in this order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect<N, R, I> {
-    /// Answers are cumulative: of several to the same owner, the last is enough.
+    /// Send this answer to the owner. Answers are cumulative: of several to the same owner, the last is enough.
     Answer {
         to: N,
         answer: ToOwner,
     },
     ReadRow,
-    /// Request this swap, and give back the row.
+    /// Run this compare-and-swap on the match's row, and feed the resulting row back as an input.
     Swap(Swap<N>),
-    /// This node owns the match. The machine stays, to refuse what the owner before still sends.
+    /// This node now owns the match. The backup's state machine stays, to refuse what the previous owner still sends.
     Own(Promoted<N, R, I>),
-    /// The copy is of no use any more.
+    /// Drop the backup copy, which is no longer needed.
     Drop,
 }
 
-/// A match that this node has taken over: the image and the records after it give its state. Everything in it counts
-/// as released.
+/// A match that this node has taken over. The snapshot and the records after it give its state. The outputs of all its events count as
+/// cleared for sending.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Promoted<N, R, I> {
     pub configuration: Configuration<N>,
     pub incarnation: u64,
-    /// None if the match is to be started from its row.
+    /// The snapshot to which the journal applies. `None` if the match is to be started from its database row.
     pub image: Option<I>,
     pub journal: VecDeque<Batch<R>>,
-    /// The last event.
+    /// The number of the last executed event.
     pub executed: u64,
 }
 
-/// The state machine.
+/// The state machine of one match's backup. `N` identifies a node process, `R` is a batch of records, and `I` a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Backup<N, R, I> {
     me: N,
-    /// Whose match this is a copy of, and under which epoch this node is the backup or may become it.
+    /// The owner of the match that this is a copy of. `epoch` is the epoch under which this node is the backup, or may become it.
     owner: N,
     epoch: u64,
     image: Option<I>,
-    /// The event of the image.
+    /// The number of the event after which the snapshot was taken.
     image_at: u64,
     journal: VecDeque<Batch<R>>,
-    /// The last event; none before there is an image.
+    /// The number of the last event that this backup has. `None` before it has a snapshot.
     has: Option<u64>,
     is_ready: bool,
-    /// Since when the row is being read, to see whether the owner may choose this node; none once it has confirmed it.
+    /// When this node began to read the match's row, to check that the sender may choose it as the backup. `None` once the row has
+    /// confirmed that.
     asks_since_ms: Option<u64>,
     is_owner_gone: bool,
-    /// The last event before the owner hands the match over.
+    /// The number of the owner's last event, if the owner has stopped and asked this backup to take over.
     yielded_at: Option<u64>,
-    /// The last event of the copy that the owner keeps for an exchange.
+    /// The number of the owner's last event, if the owner has offered to swap roles and keeps a copy that ends there.
     offered_at: Option<u64>,
-    /// The row may name the previous owner as the backup, since that was requested.
+    /// Whether this node has requested to swap roles with the owner, so that the row may now name the previous owner as the backup.
     is_exchanging: bool,
-    /// The row may name this node as the owner, since that was requested.
+    /// Whether this node has requested ownership, so that the row may now name it as the owner.
     may_own: bool,
     is_promoted: bool,
     again_ms: u64,
 }
 
 impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
-    /// For a match of which this node has nothing, when an owner sends a message about it, or when a row of the first
-    /// epoch names this node as the backup. The message or the row follows as the first input.
+    /// Creates the state machine for a match of which this node has nothing yet. Call it when an owner sends a message about the match, or
+    /// when a row of the first epoch names this node as the backup. That message or row must follow as the first input.
     pub fn new(now_ms: u64, me: N, from: N, epoch: u64) -> Self {
         Self {
             me,
@@ -133,7 +134,8 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         }
     }
 
-    /// For an owner that offers an exchange: its match after event `at` is the copy of the next owner, under the next epoch.
+    /// Creates the backup's state machine on an owner that offers to swap roles with `next`. Its own state after event `at` becomes the
+    /// backup copy for the new owner, under the next epoch.
     pub fn for_exchange(now_ms: u64, me: N, next: N, epoch: u64, at: u64, image: I) -> Self {
         Self {
             image: Some(image),
@@ -144,7 +146,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         }
     }
 
-    /// Whether this node has become the owner. The machine goes when the owner stops.
+    /// Whether this node has become the owner. This state machine is then kept until the owner's one stops.
     pub(crate) fn is_promoted(&self) -> bool {
         self.is_promoted
     }
@@ -159,7 +161,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         self.epoch
     }
 
-    /// The image and the records since, as a take-over would get them now. Only a message changes them.
+    /// The snapshot and the records since, as a take-over would get them now. Only a message from the owner changes them.
     pub fn contents(&self) -> Option<(&I, impl Iterator<Item = &R>)> {
         Some((self.image.as_ref()?, self.journal.iter().map(|batch| &batch.records)))
     }
@@ -169,7 +171,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         (self.asks_since_ms.is_some() || self.should_take_over()).then_some(self.again_ms)
     }
 
-    /// Moves the beginning of time to this moment.
+    /// Shifts all stored times so that `now_ms` becomes time 0.
     #[cfg(test)]
     pub(crate) fn rebase(&mut self, now_ms: u64) {
         for time_ms in self.asks_since_ms.iter_mut().chain([&mut self.again_ms]) {
@@ -187,7 +189,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         self.is_exchanging || self.offered_at.is_some() && self.offered_at == self.has
     }
 
-    /// Takes one input, changes the state, and says what to do.
+    /// Applies one input, and appends the effects to perform to `out`.
     pub fn step(&mut self, moment: Moment, input: Input<N, R, I>, out: &mut Vec<Effect<N, R, I>>) {
         let now_ms = moment.now_ms;
         let did_take_over = self.should_take_over();
@@ -234,7 +236,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         }
     }
 
-    /// Whether a swap of this machine leads to this configuration.
+    /// Whether a compare-and-swap by this backup could have produced this configuration.
     fn may_have_requested(&self, configuration: &Configuration<N>) -> bool {
         let is_next = |backup| *configuration == self.place().next(self.me.clone(), backup);
         is_next(None) || self.is_exchanging && is_next(Some(self.owner.clone()))

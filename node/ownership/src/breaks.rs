@@ -4,7 +4,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(not(test), allow(dead_code, reason = "only tests plant one"))]
 pub(crate) enum Break {
-    /// A backup takes appends of an owner that it has replaced. Breaks `one_owner_is_heard`.
+    /// A backup accepts records from an owner that it has replaced. Breaks `one_owner_is_heard`.
     NoEpochCheck,
     /// An owner releases events before its backup has them. Breaks `cleared_is_kept`.
     ClearEarly,
@@ -12,17 +12,17 @@ pub(crate) enum Break {
     TakeOverOnSuspicion,
     /// A backup that may own the match acknowledges although its lease is over. Breaks `one_owner_is_heard`.
     AcknowledgeWithoutLease,
-    /// A node marks a match as lost because it does not hear its owner. Breaks `no_healthy_match_is_written_off`.
+    /// A node marks a match as lost merely because it gets no messages from the owner. Breaks `no_healthy_match_is_written_off`.
     VerdictWithoutWitness,
     /// A copy that waits to be rebuilt counts as a missing match. Breaks `no_healthy_match_is_written_off`.
     RetakeWhileRebuilding,
-    /// One witness is enough to end the lease of a pair. Breaks `given_up_holds_no_lease`.
+    /// The vote of one witness, instead of a majority, ends the lease of an owner and backup pair. Breaks `given_up_holds_no_lease`.
     GiveUpWithoutMajority,
     /// A backup that has requested an exchange takes further records. Breaks `cleared_is_kept`.
     AppendWhileExchanging,
     /// A node holds its lease for longer than the database grants it. Breaks `one_owner_is_heard`.
     HoldTooLong,
-    /// A lease that had lapsed counts from the answer, not from the request. Breaks `given_up_holds_no_lease`.
+    /// A lease that had expired is counted from the database's answer, not from the request. Breaks `given_up_holds_no_lease`.
     CountFromAnswer,
 }
 

@@ -1,41 +1,40 @@
-//! The lease under which this node owns matches: when to renew it, until when it holds, and what to check after it has
-//! lapsed.
+//! The state machine of the lease under which this node owns matches: when to renew it, until when it is valid, and what to check after it
+//! has expired.
 //!
-//! Pure; times are in milliseconds, on a clock that runs while the machine is suspended. The store counts the lease
-//! from when it wrote the renewal. We count it from when we sent the request, and stop [`MARGIN_MS`] before it ends. So
-//! nobody can take over a match, by the store's clock, before its owner has stopped sending. After a lapse the lease
-//! holds again only when the rows of our matches were read under the new lease: from then on nobody can take them
-//! unnoticed.
+//! It does no IO; times are in milliseconds, on a clock that keeps running while the machine is suspended. The database counts the lease
+//! from when it wrote the renewal. We count it from when we sent the request, and stop [`MARGIN_MS`] before it ends. So nobody can take
+//! over a match, by the database's clock, before its owner has stopped sending. After an expiry, the lease is valid again only once the
+//! rows of our matches have been read under the new lease: from then on nobody can take them unnoticed.
 
 #![deny(clippy::disallowed_methods)]
 
 use crate::breaks::{Break, is_broken};
 use crate::row::Configuration;
 
-/// How long a renewal holds by default.
+/// The default duration of a node's lease, counted from each renewal.
 pub const LEASE_MS: u64 = 10_000;
 
-/// How long a renewal holds by default for a match with a backup.
+/// The default duration of the lease for matches that have a backup, counted from each renewal.
 pub const PAIR_LEASE_MS: u64 = 15 * 60_000;
 
-/// By how much the two clocks may differ over one lease, and how long data that was handed to the transport may take to
-/// leave.
+/// How long before its lease ends a node stops sending. This covers drift between its clock and the database's over one lease, and the time
+/// that data handed to the transport takes to leave.
 pub const MARGIN_MS: u64 = 750;
 
 /// How often the lease is renewed by default. Three renewals may fail before it lapses.
 pub const RENEW_EVERY_MS: u64 = 2_500;
 
-/// The pause between two requests while the store does not answer.
+/// The pause between two attempts to renew the lease while the database does not answer.
 const RETRY_MS: u64 = 500;
 
 /// The times of one kind of lease, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaseTimes {
-    /// How long a renewal holds, by the database's clock.
+    /// How long the lease lasts after a renewal, by the database's clock.
     pub lasts_ms: u64,
-    /// How often the holder renews it.
+    /// How often the holder renews the lease.
     pub renew_every_ms: u64,
-    /// How long before its end the holder stops acting, to cover clocks that differ and work that is under way.
+    /// How long before the lease ends its holder stops acting, to cover clock drift and work in progress.
     pub margin_ms: u64,
 }
 
@@ -48,7 +47,8 @@ impl LeaseTimes {
     };
 }
 
-/// The time of a step, and until when the node's leases hold. The clock must run on while the machine is suspended.
+/// The current time, and the expiry times of the node's leases for matches without and with a backup. The clock must keep running while the
+/// machine is suspended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
     pub now_ms: u64,
@@ -57,8 +57,8 @@ pub struct Moment {
 }
 
 impl Moment {
-    /// This time under a lease that is open until `until_ms`. For matches with a backup it holds `pairs_longer_ms`
-    /// longer, as far as the node's witnesses support it (see [`quorum`](crate::quorum)).
+    /// The moment `now_ms` under a lease that is valid until `until_ms`. For matches with a backup the lease lasts `pairs_longer_ms`
+    /// longer, as long as the node's witnesses vouch for it (see [`quorum`](crate::quorum)).
     #[inline]
     pub fn under_lease(now_ms: u64, until_ms: u64, pairs_longer_ms: u64, supported_until_ms: u64) -> Self {
         let paired_until_ms = until_ms.saturating_add(pairs_longer_ms).min(supported_until_ms);
@@ -69,8 +69,9 @@ impl Moment {
         }
     }
 
-    /// This time for a match that nobody continues from a saved state, and for its backup while it moves. It needs no
-    /// lease, and goes on through any outage of the database: if its row is claimed, it is lost and has no other owner.
+    /// The moment `now_ms` without any lease expiry. It is for a match that nobody would continue from a saved state, and for its backup
+    /// while it moves. Such a match keeps running through any database outage: if its row is claimed, it is marked as lost and gets no
+    /// other owner.
     pub fn without_lease(now_ms: u64) -> Self {
         Self {
             now_ms,
@@ -79,12 +80,12 @@ impl Moment {
         }
     }
 
-    /// Whether an owner without a backup may speak.
+    /// Whether the lease of an owner without a backup is valid, so that it may send.
     pub(crate) fn holds_alone(&self) -> bool {
         self.now_ms < self.alone_until_ms
     }
 
-    /// Whether the owner of this configuration may speak.
+    /// Whether the lease that applies to this configuration is valid, so that its owner may send.
     pub(crate) fn holds_for<N>(&self, configuration: &Configuration<N>) -> bool {
         match configuration.backup {
             Some(_) => self.now_ms < self.paired_until_ms,
@@ -93,29 +94,29 @@ impl Moment {
     }
 }
 
-/// An input of the state machine.
+/// An input of the lease's state machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Input {
     /// The time of [`Lease::next_wake_ms`] was reached.
     Wake,
-    /// The store wrote the renewal that was requested at this time.
+    /// The database has written the renewal that was requested at `asked_ms`.
     Renewed { asked_ms: u64 },
     /// The database's clock and ours have diverged. If our machine was suspended without noticing it, our lease may
     /// have lapsed.
     Doubted,
-    /// The store did not answer. It may have written the renewal all the same.
+    /// The database did not answer the renewal. It may still have written it.
     Failed,
     /// The rows of our matches were read, under the renewal that was requested at this time, and matches that are not
     /// ours any more were dropped.
     Checked { asked_ms: u64 },
-    /// The rows could not be read.
+    /// The rows of this node's matches could not be read, so the check after an expired lease has failed.
     Unchecked,
 }
 
 /// An effect that the driver must carry out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// Renew the row. The answer must carry this time.
+    /// Renew the lease in the node's database row. The input that answers this must carry the same `asked_ms`.
     Renew { asked_ms: u64 },
     /// Read which matches are still ours, and drop the others.
     Check { asked_ms: u64 },
@@ -125,20 +126,20 @@ pub enum Effect {
     Resume,
 }
 
-/// The state machine.
+/// The state machine that renews a node's lease and tracks until when it is valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lease {
     times: LeaseTimes,
     until_ms: u64,
     /// A renewal or a check is in progress.
     is_asking: bool,
-    /// The rows must be read even though the lease holds as far as we know.
+    /// Whether the rows of this node's matches must be rechecked, even though the lease is valid as far as we know.
     is_doubted: bool,
     next_ask_ms: u64,
 }
 
 impl Lease {
-    /// A lease that was requested at this time: registering a node begins it.
+    /// Creates a lease that was requested at `asked_ms`, by the node's registration.
     pub fn new(asked_ms: u64) -> Self {
         Self::with_times(asked_ms, LeaseTimes::NODE)
     }
@@ -164,7 +165,7 @@ impl Lease {
         (!self.is_asking).then_some(self.next_ask_ms)
     }
 
-    /// Takes one input, and returns the effects.
+    /// Applies one input, and appends the effects to perform to `out`.
     pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
         match input {
             Input::Checked { asked_ms } if asked_ms < now_ms && is_broken(Break::CountFromAnswer) => {

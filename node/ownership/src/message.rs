@@ -1,9 +1,9 @@
 //! What owners and backups send each other about one match. The driver encodes it, and knows the match and the sender.
 //!
-//! The transport may lose, delay, repeat and reorder messages. Images are large, so they may take another way than
-//! appends, in pieces, and count as sent when they have arrived whole.
+//! The transport may lose, delay, repeat and reorder messages. Snapshots are large, so they may take a different channel than appends, in
+//! pieces, and count as sent when they have arrived whole.
 
-/// From an owner to a node that has a copy of the match, or gets one. `R` is a batch of records, `I` an image.
+/// A message from an owner to a node that has, or is getting, a backup copy of the match. `R` is a batch of records, `I` a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ToBackup<R, I> {
     /// The epoch under which the receiver is the backup, or would be.
@@ -13,18 +13,18 @@ pub struct ToBackup<R, I> {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Body<R, I> {
-    /// The match as it was after event `at`.
+    /// A snapshot of the match as it was after event `at`.
     Image {
         at: u64,
         image: I,
     },
     Append(Batch<R>),
-    /// The owner has stopped before the event after `last`: the backup shall take over.
+    /// The owner has stopped after event `last`, and asks the backup to take over.
     Yield {
         last: u64,
     },
-    /// The owner has stopped before the event after `last`, and keeps the match as it is then as a copy under the next
-    /// epoch: the backup shall take over, with the owner as its backup.
+    /// The owner has stopped after event `last`, and asks the backup to swap roles with it. It keeps its state at that event as the backup
+    /// copy for the next epoch.
     Exchange {
         last: u64,
     },
@@ -38,7 +38,7 @@ pub struct Batch<R> {
     pub records: R,
 }
 
-/// The answer to the owner.
+/// A backup's answer to a message from the owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ToOwner {
     /// The epoch of the message that this answers.
@@ -48,10 +48,10 @@ pub struct ToOwner {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Answer {
-    /// The backup has every event up to this one, and could continue the match. `image` is the event of its image.
+    /// The backup has every event up to `up_to`, and could continue the match. `image` is the event at which its snapshot was taken.
     Has { up_to: u64, image: u64 },
-    /// The backup lacks the event after this one.
+    /// The backup lacks the event that follows `after`, and asks for a resend from there.
     Lacks { after: u64 },
-    /// The match seems to have another owner. The row will tell.
+    /// The backup refuses the message, because the match seems to have another owner. The sender reads the match's row to find out.
     Refused,
 }

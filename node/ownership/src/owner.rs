@@ -1,12 +1,12 @@
-//! The owner of one match: it sends executed events to the backup, releases what came of them when the backup has them,
-//! and replaces a backup that is slow or dead.
+//! The state machine of one match's owner. It sends executed events to the backup, clears their outputs for sending once the backup has
+//! them, and replaces a backup that is slow or dead.
 //!
-//! It executes nothing itself. The driver hands in the records of executed events in batches, and holds back outputs,
-//! acknowledgements and effects of each event until it is released.
+//! It executes nothing itself. The driver passes in the records of executed events in batches, and holds back each event's outputs,
+//! acknowledgements and effects until the event is cleared (`Effect::Release`).
 //!
-//! Invariant: whichever backup the row may name has everything that was released. While a swap is not answered, the row
-//! may name the old backup or the new one. So before a swap is requested, the new one has what was released before, and
-//! from then on nothing is released that one of them lacks.
+//! Invariant: whichever backup the match's row may name has every cleared event. While a compare-and-swap is unanswered, the row may name
+//! the old backup or the new one. So the new one must have all cleared events before the swap is requested, and from then on no event is
+//! cleared that either of them lacks.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -22,37 +22,39 @@ use crate::lease::Moment;
 use crate::message::{Answer, Batch, ToOwner};
 use crate::row::{Configuration, Row, Swap};
 
-/// How many events, and how many bytes of records, may be executed and not released.
+/// How many executed events may wait to be cleared for sending before the match stops executing. `AHEAD_BYTES_MAX` bounds the size of their
+/// records.
 pub const AHEAD_EVENTS_MAX: u64 = 256;
 pub const AHEAD_BYTES_MAX: u64 = 1 << 20;
 
-/// The records that are kept for a node while it catches up. If there are more before it has its first image, it gets a
-/// newer one; and later it is given up.
+/// The maximum size of the records kept for a backup that is catching up. Beyond it, a backup that has no snapshot yet is sent a newer one,
+/// and any other is given up.
 const CATCH_UP_BYTES_MAX: u64 = 8 << 20;
 
-/// The least time between two readings of the row because a backup refused something.
+/// The minimum time between two reads of the match's row that a backup's refusals trigger.
 const READ_AGAIN_MS: u64 = 500;
 
-/// An input of the state machine. `N` is one life of a node, `R` a batch of records that is cheap to clone.
+/// An input of the owner's state machine. `N` identifies one run of a node process, and `R` is a batch of records that is cheap to clone.
 #[derive(Debug, Clone)]
 pub enum Input<N, R> {
-    /// These events were executed, and their records take so many bytes. Due once for all events of a pass.
+    /// The match has executed `events` events, whose records take `bytes`. Send it once for all events of one iteration of the worker's
+    /// loop.
     Executed { events: u32, bytes: usize, records: R },
     /// An answer of a backup.
     Answer { from: N, answer: ToOwner },
-    /// The row of the match, or that there is none: in answer to a swap, or because it was read.
+    /// The match's database row (`None` if there is none), after a compare-and-swap or a read.
     Row(Option<Row<N>>),
     /// The node that shall become the backup, asked for by [`Effect::FindBackup`]; none if there is no other node.
     Found(Option<N>),
-    /// This life of a node is over, as far as the cluster can tell.
+    /// The cluster considers this node process dead.
     Gone(N),
     /// The connection to this node was lost and is back: what was sent last may not have arrived.
     Reconnected(N),
-    /// To replay what came since the backup's last image would take long.
+    /// Send the backup a new snapshot, because replaying the events since its last one would take too long.
     Refresh,
-    /// The match shall move to this node.
+    /// Move the match to this node.
     Move(N),
-    /// This node shall become the backup in place of one that works. Ignored while anything else changes.
+    /// Make the given node the backup, in place of one that still works. Ignored while another change is in progress.
     Replace(N),
     /// The time of [`Owner::next_wake_ms`] was reached, or the lease holds again.
     Wake,
@@ -66,7 +68,7 @@ pub enum Effect<N, R> {
         epoch: u64,
         batch: Batch<R>,
     },
-    /// Capture the match before it executes anything more, and send the image.
+    /// Take a snapshot of the match before it executes anything more, and send it to `to`.
     SendImage {
         to: N,
         epoch: u64,
@@ -78,20 +80,20 @@ pub enum Effect<N, R> {
         epoch: u64,
         last: u64,
     },
-    /// Keep the match as it is now, as the copy of `to` under the epoch after this one. Then tell `to` to take over.
+    /// Swap roles with the backup `to`: keep the match's current state as a backup copy under the next epoch, then tell `to` to take over.
     Exchange {
         to: N,
         epoch: u64,
         last: u64,
     },
-    /// What came of the events up to this one may leave.
+    /// The outputs of all events up to `up_to` are cleared for sending.
     Clear {
         up_to: u64,
     },
-    /// Request this swap, and give back the row.
+    /// Run this compare-and-swap on the match's row, and feed the resulting row back as an input.
     Swap(Swap<N>),
     ReadRow,
-    /// Choose a node for the backup, other than this one.
+    /// Choose a node to become the backup, other than `except`.
     FindBackup {
         except: Option<N>,
     },
@@ -101,33 +103,33 @@ pub enum Effect<N, R> {
     Stop,
 }
 
-/// What a match keeps besides its owner.
+/// Whether a match keeps a backup besides its owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Keeps {
-    /// A backup, wherever there is another node.
+    /// The match keeps a backup whenever another node is available.
     Backup,
-    /// Nothing. It gets a backup only to be moved.
+    /// The match keeps no backup. It gets one only temporarily, to be moved.
     Nothing,
 }
 
-/// Why a match stands still for its players.
+/// What a match's outputs are waiting for while it is stalled for its players.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WaitsFor {
-    /// For a new backup in place of one that is slow or dead. That node reads the row first, so an outage of the
-    /// database delays it.
+    /// The match waits for a new backup to replace a slow or dead one. The new node reads the match's row first, so a database outage
+    /// delays this.
     Backup,
-    /// For the answer to a swap, or for the node's lease to be renewed.
+    /// The match waits for the database to answer a compare-and-swap, or to renew the node's lease.
     Database,
 }
 
-/// The state machine.
+/// The state machine of one match's owner. `N` identifies a node process, and `R` is a batch of records.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Owner<N, R> {
     configuration: Configuration<N>,
     pending: Option<Pending<N>>,
     /// The backup that the row names.
     backup: Option<Follower<N>>,
-    /// The next backup.
+    /// The node that is catching up to become the next backup.
     candidate: Option<Follower<N>>,
     log: Log<R>,
     cleared: u64,
@@ -139,9 +141,9 @@ pub struct Owner<N, R> {
 }
 
 impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
-    /// The owner of a match whose row says that it runs here. `executed` is the last event: 0 for a new match, and what
-    /// [`Promoted`](crate::backup::Promoted) says for one that was taken over. The first input is a [`Input::Wake`]: it
-    /// releases everything up to then again, for clients that have not heard it.
+    /// Creates the state machine for a match whose row says that it runs here. `executed` is the number of the last event: 0 for a new
+    /// match, and the one from [`Promoted`](crate::backup::Promoted) after a take-over. The first input must be [`Input::Wake`], which
+    /// clears all events up to then for sending again, for clients that have not received their outputs.
     pub fn new(configuration: Configuration<N>, executed: u64, keeps: Keeps) -> Self {
         let epoch = configuration.epoch;
         let backup = configuration.backup.clone();
@@ -174,7 +176,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         self.keeps == Keeps::Backup && self.backup.as_ref().is_none_or(Follower::is_lost)
     }
 
-    /// Whether a swap was requested and is not answered: the row may have this epoch or the next.
+    /// Whether a compare-and-swap on the match's row is unanswered, so that the row may have this epoch or the next.
     pub fn is_swapping(&self) -> bool {
         self.pending.is_some()
     }
@@ -188,14 +190,15 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
             && self.log.bytes_since(self.cleared) < AHEAD_BYTES_MAX
     }
 
-    /// Whether anything of this match may be sent, also what was released before. To be checked right before sending.
+    /// Whether the match may send anything now, even outputs that were cleared earlier. Check it right before sending.
     pub fn may_speak(&self, moment: Moment) -> bool {
         let may_be = self.pending.iter().map(|pending| &pending.to);
         let mut configurations = may_be.chain([&self.configuration]);
         !self.is_stopped && configurations.all(|configuration| moment.holds_for(configuration))
     }
 
-    /// What outputs wait for that were not released; none if there are none, or they are on their way to the backup.
+    /// What the outputs that are not yet cleared for sending are waiting for. `None` if there are none, or they only await a working
+    /// backup's acknowledgement.
     pub fn waits_for(&self, moment: Moment) -> Option<WaitsFor> {
         if self.is_stopped || self.cleared == self.log.up_to() {
             None
@@ -221,7 +224,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         overdue.chain(pending).chain(yields).chain(seek).min()
     }
 
-    /// Takes one input, changes the state, and says what to do.
+    /// Applies one input, and appends the effects to perform to `out`.
     pub fn step(&mut self, moment: Moment, input: Input<N, R>, out: &mut Vec<Effect<N, R>>) {
         if self.is_stopped {
             return;
@@ -301,7 +304,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         }
     }
 
-    /// Moves the beginning of time to this moment.
+    /// Shifts all stored times so that `now_ms` becomes time 0.
     #[cfg(test)]
     pub(crate) fn rebase(&mut self, now_ms: u64) {
         let followers = self.backup.iter_mut().chain(&mut self.candidate);
@@ -341,7 +344,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
     }
 }
 
-/// Sends the batches after this event.
+/// Sends a backup the batches of records that follow the event `after`.
 fn append<N: Clone + PartialEq, R: Clone>(
     follower: &mut Follower<N>,
     now_ms: u64,
@@ -359,7 +362,7 @@ fn append<N: Clone + PartialEq, R: Clone>(
     }
 }
 
-/// Sends the match as it is now.
+/// Sends a backup a snapshot of the match's current state.
 fn send_image<N: Clone, R: Clone>(follower: &mut Follower<N>, log: &Log<R>, out: &mut Vec<Effect<N, R>>) {
     follower.image_sent = log.up_to();
     out.push(Effect::SendImage {

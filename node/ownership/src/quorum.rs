@@ -1,19 +1,21 @@
-//! Ends the long lease of a pair early when a majority of the cluster lives without it.
+//! Ends the long lease of an owner and backup pair early, when a majority of the cluster is alive and has lost contact with its nodes.
 //!
-//! A node that cannot renew its lease may be dead, or may play on with its backups while the database is away. To tell the two apart,
-//! each node names some *witnesses* with every renewal. Without the database, its lease for pairs holds only while a majority of them
-//! vouches for it ([`Support`]). A witness that has seen no renewal of the node and has not vouched for it for a whole term gives it up,
-//! and writes that into the node's row ([`Witness`]). When too few are left for a majority, the lease is over ([`is_given_up`]).
+//! A node that cannot renew its lease may be dead, or may keep playing with its backups while the database is down. To tell the two apart,
+//! each node names some other nodes as its *witnesses* with every renewal. Without the database, its lease for pairs is valid only while a
+//! majority of them vouches for it ([`Support`]). A witness that has neither seen a renewal of the node nor vouched for it for a whole term
+//! gives it up, by writing a vote into the node's row ([`Witness`]). When too few witnesses are left for a majority, the lease is over
+//! ([`is_given_up`]).
 //!
-//! Invariant: a node that is given up holds no lease. Each majority has a witness that gave it up. That one last vouched more than a
-//! term ago, and vouches again only for a later renewal, after which the node has read its rows.
+//! Invariant: a node that is given up holds no lease. Every majority contains a witness that gave it up. That witness last vouched more
+//! than a term ago, and vouches again only for a later renewal, after which the node has reread the rows of its matches.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
 
 use crate::breaks::{Break, is_broken};
 
-/// With fewer witnesses the death of a pair leaves none, so the node needs none.
+/// The minimum number of witnesses for majority voting to apply to a node's lease. With fewer, the death of an owner and its backup would
+/// leave none to vote, so the node needs no vouching.
 const WITNESSES_MIN: usize = 3;
 
 /// How many of so many witnesses must vouch for a node. The node is one of them.
@@ -30,26 +32,26 @@ pub fn is_given_up(witnesses: usize, votes: usize) -> bool {
 /// What a node writes into its row when it renews its lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Renewal<N> {
-    /// Rises with each attempt.
+    /// The sequence number of the renewal, which rises with each attempt.
     pub number: u64,
     pub witnesses: Vec<N>,
 }
 
-/// Until when a node's witnesses support its lease for pairs. `N` is the name of a node.
+/// Tracks until when a majority of a node's witnesses vouches for its lease on matches with a backup. `N` is the name of a node.
 #[derive(Debug, Clone)]
 pub struct Support<N> {
     me: N,
     term_ms: u64,
     /// The last renewal that is known to be written, and when it was requested.
     confirmed: (Renewal<N>, u64),
-    /// A later one that the row may have.
+    /// A later, unconfirmed renewal that the node's row may already have, and when it was requested.
     attempted: Option<(Renewal<N>, u64)>,
-    /// When each witness was asked for the last time that it vouched.
+    /// For each witness, the time of the latest request for which it vouched.
     vouched_ms: BTreeMap<N, u64>,
 }
 
 impl<N: Clone + Ord> Support<N> {
-    /// The support of a node that was registered on a request of this time, without witnesses.
+    /// Creates the state for a node whose registration was requested at `asked_ms`. It has no witnesses yet.
     pub fn new(me: N, term_ms: u64, asked_ms: u64) -> Self {
         let registration = Renewal {
             number: 0,
@@ -81,7 +83,8 @@ impl<N: Clone + Ord> Support<N> {
         renewal
     }
 
-    /// The last attempt was written. If the lease had lapsed, the rows of the node's matches were read since.
+    /// Records that the last attempted renewal was written. If the lease had expired, the rows of the node's matches must have been reread
+    /// since.
     pub fn confirm(&mut self) {
         if let Some(attempted) = self.attempted.take() {
             self.confirmed = attempted;
@@ -89,7 +92,7 @@ impl<N: Clone + Ord> Support<N> {
         }
     }
 
-    /// The number of the last confirmed renewal. Witnesses are asked with it.
+    /// The number of the last confirmed renewal, which is sent with each request to a witness.
     pub fn renewal(&self) -> u64 {
         self.confirmed.0.number
     }
@@ -103,13 +106,13 @@ impl<N: Clone + Ord> Support<N> {
         others
     }
 
-    /// A witness has vouched, on a request of this time.
+    /// Records that a witness has vouched for this node, in answer to a request sent at `asked_ms`.
     pub fn vouched(&mut self, witness: N, asked_ms: u64) {
         let last_ms = self.vouched_ms.entry(witness).or_default();
         *last_ms = asked_ms.max(*last_ms);
     }
 
-    /// Until when no majority can have given this node up.
+    /// The time until which the witnesses cannot have voted this node's lease away.
     pub fn until_ms(&self) -> u64 {
         self.sets()
             .map(|set| self.supported_until_ms(set))
@@ -117,7 +120,7 @@ impl<N: Clone + Ord> Support<N> {
             .unwrap_or(u64::MAX)
     }
 
-    /// The witnesses that the row may name.
+    /// The sets of witnesses that the node's row may name: that of the confirmed renewal, and that of any unconfirmed one.
     fn sets(&self) -> impl Iterator<Item = &[N]> {
         let renewals = std::iter::once(&self.confirmed).chain(&self.attempted);
         renewals.map(|(renewal, _)| renewal.witnesses.as_slice())
@@ -140,18 +143,19 @@ impl<N: Clone + Ord> Support<N> {
 #[derive(Debug, Clone)]
 struct Watched {
     renewal: u64,
-    /// When this renewal was first seen, or this node last vouched.
+    /// When the watched node's latest renewal was first seen, or this witness last vouched for it.
     heard_ms: u64,
-    /// Nothing is vouched for renewals below this one.
+    /// The lowest renewal number for which this witness still vouches.
     vouches_from: u64,
 }
 
-/// One node as the witness of all others. `L` is one life of a node.
+/// The state of one node as a witness, which vouches for other nodes' leases or votes to end them. `L` identifies one run of a node
+/// process.
 #[derive(Debug, Clone)]
 pub struct Witness<L> {
-    /// The term, and a margin for clocks that differ.
+    /// How long a node must be silent before this witness gives it up: the term, plus a margin for clock drift.
     wait_ms: u64,
-    /// None before the first reading.
+    /// The state of each registered node process. `None` before the table of node leases is first read.
     watched: Option<BTreeMap<L, Watched>>,
 }
 
@@ -163,7 +167,8 @@ impl<L: Clone + Ord> Witness<L> {
         }
     }
 
-    /// Takes all registered lives, each with the number of its last renewal and whether its row has a vote under this node's name.
+    /// Updates the witness from the table of node leases. Each entry is a node process, the number of its last renewal, and whether its row
+    /// has a vote under this node's name.
     pub fn read(&mut self, now_ms: u64, rows: impl IntoIterator<Item = (L, u64, bool)>) {
         let before = self.watched.take();
         let watch = |(life, renewal, has_voted): (L, u64, bool)| {
@@ -187,8 +192,8 @@ impl<L: Clone + Ord> Witness<L> {
         self.watched = Some(rows.into_iter().map(watch).collect());
     }
 
-    /// Whether this node vouches for a life whose last confirmed renewal has this number. That renewal counts as seen from now on, so a
-    /// witness that is asked after each renewal need not read the rows to know when a term begins.
+    /// Whether this node vouches for a node process whose last confirmed renewal has this number. That renewal counts as seen from now on,
+    /// so a witness that is asked after each renewal need not read the node leases to know when a term begins.
     pub fn vouch(&mut self, now_ms: u64, life: &L, renewal: u64) -> bool {
         match self.watched.as_mut().map(|watched| watched.get_mut(life)) {
             None => false,
@@ -203,7 +208,8 @@ impl<L: Clone + Ord> Witness<L> {
         }
     }
 
-    /// Gives a life up if it has been silent for a term. Returns the renewal for which the vote counts.
+    /// Votes to end the lease of a node process if it has been silent for a term. Returns the number of the renewal to which the vote
+    /// applies.
     pub fn give_up(&mut self, now_ms: u64, life: &L) -> Option<u64> {
         let watched = self.watched.as_mut()?.get_mut(life)?;
         if now_ms < watched.heard_ms + self.wait_ms {

@@ -1,4 +1,4 @@
-//! The row of a match in the database: who owns it and who has its copy. The row arbitrates. Each change is one
+//! Models a match's row in the database, which decides who its owner and its backup are. Each change is one
 //! compare-and-swap on the whole configuration, under the next epoch.
 //!
 //! The methods of [`Row`] and [`NodeRow`] are what the database's statements do, written as code. The simulation runs them
@@ -12,8 +12,8 @@ use crate::quorum::{self, Renewal};
 /// from its row.
 pub const FIRST_EPOCH: u64 = 1;
 
-/// The owner and the backup of a match, and their epoch. `N` is one life of a node, so that a restarted node is another
-/// one.
+/// The owner and the backup of a match, and their epoch. `N` identifies one run of a node process, so a restarted node counts as a
+/// different one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Configuration<N> {
     pub epoch: u64,
@@ -22,7 +22,7 @@ pub struct Configuration<N> {
 }
 
 impl<N: Clone> Configuration<N> {
-    /// The next configuration.
+    /// The configuration with this owner and backup under the next epoch.
     pub fn next(&self, owner: N, backup: Option<N>) -> Self {
         Self {
             epoch: self.epoch + 1,
@@ -32,33 +32,33 @@ impl<N: Clone> Configuration<N> {
     }
 }
 
-/// What a row says about ownership.
+/// The ownership fields of a match's database row.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Row<N> {
     pub configuration: Configuration<N>,
-    /// Rises when the match continues from less than it had released.
+    /// Rises when the match continues from an earlier state than the one whose outputs it had already sent.
     pub incarnation: u64,
     /// The match has ended, has failed or is lost. Nothing changes any more.
     pub is_over: bool,
 }
 
-/// A change that the owner or its backup requests. It keeps the incarnation.
+/// A compare-and-swap on a match's configuration, requested by its owner or its backup. It keeps the incarnation.
 ///
-/// It may be repeated until its answer is known: only one swap leads to an epoch with this owner and backup, so a row
-/// that equals `to` means that an earlier attempt succeeded.
+/// It may be retried until its answer is known: only one swap leads to an epoch with this owner and backup, so a row that equals `to` means
+/// that an earlier attempt succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Swap<N> {
     pub from: Configuration<N>,
     pub to: Configuration<N>,
 }
 
-/// A change that a third node requests, since neither the owner nor the backup can be alive.
+/// A third node's request to take over a match, or mark it as lost, because both its owner and its backup must be dead.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Claim<N> {
     pub from: Configuration<N>,
     /// The new configuration, if the match can continue from a saved state. Otherwise the match is lost.
     pub to: Option<Configuration<N>>,
-    /// The owner and the backup, each with the stamp of its last renewal, or none if that life was not registered. The
+    /// The owner and the backup, each with the stamp of its last renewal, or `None` if that node process was not registered. The
     /// claim fails if one of them has renewed its lease since, or has been registered.
     pub silent: Vec<(N, Option<u64>)>,
 }
@@ -71,8 +71,8 @@ impl<N: Clone + PartialEq> Row<N> {
         }
     }
 
-    /// Performs a claim. `stamp_of` returns the stamp of a node's last renewal, or none if that life of the node is not
-    /// registered any more. It is read in the same transaction, and no renewal may come in between.
+    /// Performs a claim. `stamp_of` returns the stamp of a node's last renewal, or `None` if that node process is no longer registered. It
+    /// is read in the same transaction, and no renewal may come in between.
     pub fn claim(&mut self, claim: &Claim<N>, stamp_of: impl Fn(&N) -> Option<u64>) {
         let is_silent = |(node, stamp): &(N, Option<u64>)| stamp_of(node).is_none_or(|now| Some(now) == *stamp);
         if self.is_over || self.configuration != claim.from || !claim.silent.iter().all(is_silent) {
@@ -88,7 +88,8 @@ impl<N: Clone + PartialEq> Row<N> {
     }
 }
 
-/// The row of a node: its life `L`, its last renewal, and the names `N` of the witnesses that have given it up since.
+/// A node's row in the table of node leases: its current process `L`, its last renewal, and the names `N` of the witnesses that have since
+/// voted to end its lease.
 #[derive(Debug, Clone)]
 pub struct NodeRow<L, N> {
     pub life: L,
@@ -99,7 +100,7 @@ pub struct NodeRow<L, N> {
 }
 
 impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
-    /// The row of a life that is registered at this time.
+    /// The row of a node process that registers at the database time `clock_ms`.
     pub fn new(life: L, clock_ms: u64) -> Self {
         let renewal = Renewal {
             number: 0,
@@ -113,7 +114,7 @@ impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
         }
     }
 
-    /// Performs a renewal, unless the row has another life or a later attempt. Returns whether it did.
+    /// Renews the lease, unless the row belongs to another process of the node or has a later attempt. Returns whether it did.
     pub fn renew(&mut self, life: &L, renewal: Renewal<N>, clock_ms: u64) -> bool {
         let is_next = self.life == *life && renewal.number > self.renewal.number;
         if is_next {
@@ -123,7 +124,7 @@ impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
         is_next
     }
 
-    /// Counts the vote of a witness, if the row still has this life and this renewal.
+    /// Records a witness's vote to end the node's lease, if the row still has this node process and this renewal.
     pub fn give_up(&mut self, life: &L, renewal: u64, witness: N) {
         if self.life == *life && self.renewal.number == renewal && self.awaits_vote_of(&witness) {
             self.votes.push(witness);
@@ -135,7 +136,7 @@ impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
         quorum::is_given_up(self.renewal.witnesses.len(), self.votes.len())
     }
 
-    /// Whether this node is one of its witnesses, and has not given it up.
+    /// Whether `name` is one of this node's witnesses, and has not yet voted to end its lease.
     pub fn awaits_vote_of(&self, name: &N) -> bool {
         self.renewal.witnesses.contains(name) && !self.votes.contains(name)
     }

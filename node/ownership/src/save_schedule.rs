@@ -1,26 +1,26 @@
 //! When a match is saved: at most every `matches.store_every`, one save at a time, and only if an event has happened
 //! since the last save.
 //!
-//! Pure. No match waits for a save. A save that failed is followed soon by one with a newer state.
+//! It does no IO. No match waits for a save. A save that failed is followed soon by one with a newer state.
 
 #![deny(clippy::disallowed_methods)]
 
-/// The least pause after a call of `save` that was cut off. Each such call counts as a failure of the match logic, and
+/// The minimum pause after a call of `save` that was aborted. Each such call counts as a failure of the match logic, and
 /// too many failures within a while would end the match.
 const FAILED_FOR_MS: u64 = 10_000;
 
-/// The least time between two saves that are hurried.
+/// The minimum time between two saves, when they are expedited with `hurry`.
 const HURRIED_EVERY_MS: u64 = 100;
 
-/// What a failure adds to the least pause between two saves. It doubles with each further failure in a row.
+/// The delay that a failed save adds to the minimum pause between two saves. It doubles with each further failure in a row.
 const RETRY_FIRST_MS: u64 = 100;
 const RETRY_MAX_MS: u64 = 5_000;
 
-/// The schedule of one match.
+/// Decides when one match is saved next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SaveSchedule {
     every_ms: u64,
-    /// The last event that is in the store.
+    /// The last event that is saved in the database.
     saved_event: u64,
     /// When the last save began; none before the first save, which is due after the first event.
     began_ms: Option<u64>,
@@ -34,7 +34,7 @@ pub struct SaveSchedule {
 }
 
 impl SaveSchedule {
-    /// A schedule for a match of which this event is in the store already; 0 for none.
+    /// Creates a schedule for a match whose events up to `saved_event` are already in the database; 0 for none.
     pub fn new(every_ms: u64, saved_event: u64) -> Self {
         Self {
             every_ms,
@@ -52,8 +52,8 @@ impl SaveSchedule {
         self.due_ms(event_no).is_some_and(|due_ms| due_ms <= now_ms)
     }
 
-    /// When the match must be saved. None if there is nothing to save, and while a save is in progress: its end is the
-    /// wake-up.
+    /// When the match must next be saved. `None` if there is nothing to save, or while a save is in progress, after which the caller asks
+    /// again.
     pub fn due_ms(&self, event_no: u64) -> Option<u64> {
         let usual_ms = self.began_ms.map_or(0, |began_ms| began_ms + self.every_ms);
         let due_ms = if self.is_hurried {
@@ -66,51 +66,51 @@ impl SaveSchedule {
         (self.under_way.is_none() && event_no > self.saved_event).then_some(due_ms)
     }
 
-    /// The last event that is in the store.
+    /// The last event that is saved in the database.
     pub fn saved_event(&self) -> u64 {
         self.saved_event
     }
 
-    /// Whether this event is neither in the store nor in the save in progress.
+    /// Whether this event is neither in the database nor in the save in progress.
     pub fn lacks(&self, event_no: u64) -> bool {
         event_no > self.under_way.unwrap_or(self.saved_event)
     }
 
-    /// The match logic failed to save its state. It is asked again later.
+    /// Records that the match logic failed to save its state, and postpones the next attempt.
     pub fn failed(&mut self, now_ms: u64) {
         self.postpone(now_ms, FAILED_FOR_MS);
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// A save of the state after this event has begun.
+    /// Records that a save of the state after `event_no` has begun.
     pub fn began(&mut self, now_ms: u64, event_no: u64) {
         self.began_ms = Some(now_ms);
         self.under_way = Some(event_no);
         (self.is_hurried, self.hurried_from_ms) = (false, now_ms + HURRIED_EVERY_MS);
     }
 
-    /// The next save is due no sooner than after this pause.
+    /// Postpones the next save by at least `pause_ms`.
     pub fn postpone(&mut self, now_ms: u64, pause_ms: u64) {
         self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
         self.hurried_from_ms = self.hurried_from_ms.max(now_ms + pause_ms);
     }
 
-    /// The next save does not wait for its usual time.
+    /// Makes the next save due early, without waiting for the usual interval.
     pub fn hurry(&mut self) {
         self.is_hurried = true;
     }
 
-    /// The next save is due no sooner than at this time, unless it is hurried.
+    /// Postpones the next save until `at_ms`, unless `hurry` expedites it.
     pub fn postpone_until(&mut self, at_ms: u64) {
         self.began_ms = self.began_ms.max(Some(at_ms.saturating_sub(self.every_ms)));
     }
 
-    /// The store may have lost any save, also the one in progress. Another is due.
+    /// Forgets all saves, including the one in progress, because the database may have lost them. Another save becomes due.
     pub fn doubt(&mut self) {
         (self.saved_event, self.under_way) = (0, self.under_way.and(Some(0)));
     }
 
-    /// The save has ended. If it was not written, another is due after a short pause.
+    /// Records that the save in progress has ended. If it was not written, another is due after a short pause.
     pub fn ended(&mut self, written: bool) {
         let Some(event_no) = self.under_way.take() else { return };
         if written {
@@ -204,8 +204,7 @@ mod tests {
     }
 
     proptest! {
-        /// If the store answers within a given time, it never lacks an event that is older than `every` plus twice that
-        /// time.
+        /// If the database answers within a given time, it never lacks an event that is older than the save interval plus twice that time.
         #[test]
         fn what_is_not_in_the_store_is_younger_than_the_interval_and_two_writes(
             every_ms in 10u64..2_000,

@@ -1,8 +1,8 @@
-//! Goes through every state that three nodes with one match can come to, with a bounded number of faults, and checks
-//! the invariants in each. The machines are the real ones.
+//! A model checker: visits every state that three nodes with one match can reach with a bounded number of faults, and checks the invariants
+//! in each. It runs the real state machines.
 //!
-//! Only how long leases hold is assumed here: that a third node takes a match over after the owner's own clock has ended
-//! its lease. The simulation checks that, with clocks.
+//! Only the timing of leases is assumed here: that a third node takes a match over after the owner's own clock has ended its lease. The
+//! simulation checks that, with clocks.
 
 mod hashed;
 mod state;
@@ -16,15 +16,16 @@ use self::steps::Steps;
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
-/// Two events, and two faults of any kind: 725,263 states. `of_kind` is in the order of [`state::Fault`].
+/// The bounds of the default search: two events and two faults of any kind, which gives 725,263 states. `of_kind` is in the order of
+/// [`state::Fault`].
 const SHALLOW: Bounds = Bounds {
     events: 2,
     faults: 2,
     of_kind: [2, 2, 2, 2, 1],
 };
 
-/// Three faults: of any kind with one event (7,186,447 states), and of most kinds with two (12,980,329 states). That
-/// takes some five minutes, so they are searched only with `ROOKERY_SEARCH=deep`.
+/// The bounds of the deep search, with three faults: of any kind with one event (7,186,447 states), and of most kinds with two (12,980,329
+/// states). That takes some five minutes, so they are searched only with `ROOKERY_SEARCH=deep`.
 const DEEP: [Bounds; 2] = [
     Bounds {
         events: 1,
@@ -38,7 +39,7 @@ const DEEP: [Bounds; 2] = [
     },
 ];
 
-/// An invariant that does not hold, and what leads there.
+/// A violated invariant, and the sequence of actions that leads to it.
 #[derive(Debug)]
 struct Found {
     broken: Broken,
@@ -46,7 +47,7 @@ struct Found {
     actions: Vec<Action>,
 }
 
-/// Goes through all states, those with the shortest way first. Returns their number.
+/// Visits all reachable states breadth-first. Returns their number, or the first violation of an invariant.
 fn search(bounds: Bounds) -> Result<usize, Box<Found>> {
     let first = State::new(bounds);
     let mut seen = HashSet::<u64, Mix>::from_iter([first.fingerprint()]);
@@ -107,8 +108,8 @@ fn an_owner_that_releases_early_is_found() {
     assert_eq!(broken_by(Break::ClearEarly), Some(Broken::ClearedIsKept));
 }
 
-/// Its row names it as an owner without a backup, so a third node may claim the match, and the owner before still hears
-/// acknowledgements.
+/// The search finds a backup that acknowledges after its lease has expired. The row names it as an owner without a backup, so a third node
+/// may claim the match while the previous owner still gets acknowledgements.
 #[test]
 fn a_backup_that_acknowledges_without_its_lease_is_found() {
     assert_eq!(broken_by(Break::AcknowledgeWithoutLease), Some(Broken::OneOwnerIsHeard));

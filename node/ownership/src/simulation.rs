@@ -1,8 +1,8 @@
 //! Simulates clusters: nodes, matches, clients and the database, with everything between them lost, delayed, repeated
 //! and reordered, while nodes stop and start and clocks jump.
 //!
-//! Each seed is one run. `ROOKERY_SEEDS=n` runs so many. A failing run prints its seed, and `ROOKERY_SEED=n` tells the
-//! story of that one.
+//! Each seed is one run. `ROOKERY_SEEDS=n` runs n seeds. A failing run prints its seed, and `ROOKERY_SEED=n` runs that seed with a trace of
+//! its events.
 
 mod client;
 mod driving;
@@ -18,7 +18,7 @@ use crate::testing::invariants::Broken;
 
 const SEEDS: u64 = 10_000;
 
-/// Seeds within which a planted fault must be found.
+/// The number of seeds within which the simulation must detect a deliberately planted bug.
 const SEEDS_PER_BREAK: u64 = 2_000;
 
 fn seeds() -> Vec<u64> {
@@ -59,7 +59,7 @@ fn whatever_fails_no_invariant_breaks() {
     assert!(is_hard || count < SEEDS, "the seeds are too easy: {all:?}");
 }
 
-/// The first invariant that breaks with a planted fault.
+/// Plants the bug `what`, and returns the first invariant that a seed then violates.
 fn first_broken(what: Break) -> Option<Broken> {
     breaks::with(what, || (0..SEEDS_PER_BREAK).find_map(|seed| run(seed).err()))
 }

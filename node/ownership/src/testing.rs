@@ -1,4 +1,4 @@
-//! What the simulation and the search share: a match to play, the least driver that a node needs, and the invariants.
+//! Test support shared by the simulation and the state search: a test match, a minimal node driver, and the invariants.
 
 pub(crate) mod game;
 pub(crate) mod invariants;
@@ -12,11 +12,11 @@ use crate::message::{Body, ToBackup, ToOwner};
 use crate::owner::{self, Keeps, Owner};
 use crate::row::{Claim, Configuration, FIRST_EPOCH, Row, Swap};
 
-/// One life of a node: its name and its generation.
+/// One run of a node's process: the node's name and its generation.
 pub(crate) type Life = (u8, u8);
 pub(crate) type Message = ToBackup<Records, Rc<Game>>;
 
-/// What a driver does to the outside on behalf of one match.
+/// An external action that the driver must perform for one match.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Act {
     Tell {
@@ -32,19 +32,19 @@ pub(crate) enum Act {
     FindBackup {
         except: Option<Life>,
     },
-    /// Outputs up to this event may be heard, and were not before.
+    /// The outputs of the events after `after`, up to `up_to`, are newly cleared for sending.
     Cleared {
         after: u64,
         up_to: u64,
     },
-    /// The match continues here, from a copy.
+    /// This node has taken over the match from its replica.
     TookOver {
         incarnation: u64,
     },
     Stayed,
 }
 
-/// What one node has of one match.
+/// One node's state for one match, as its owner or its backup.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Host {
     pub(crate) me: Life,
@@ -55,7 +55,7 @@ pub(crate) struct Host {
     pub(crate) cleared: u64,
     pub(crate) is_compiled: bool,
     pub(crate) keeps: Keeps,
-    /// A take-over waits for [`Host::rebuilt`].
+    /// Whether a take-over completes only when the test calls [`Host::rebuilt`].
     pub(crate) is_slow: bool,
     /// The configuration of a match that was taken over and does not run yet.
     pub(crate) rebuilding: Option<Configuration<Life>>,
@@ -84,8 +84,8 @@ impl Host {
         self.game = game;
     }
 
-    /// Whether the node owns the match, or has a copy that the row may name. A copy for a later epoch is none: its owner
-    /// has died before the row named it.
+    /// Whether the node owns the match, or has a replica that the match's row may name as the backup. A replica for a later epoch does not
+    /// count: its owner died before the row named it.
     pub(crate) fn has_part(&self, row: &Row<Life>) -> bool {
         let epoch = row.configuration.epoch;
         self.owner.is_some()
@@ -93,7 +93,7 @@ impl Host {
             || self.backup.as_ref().is_some_and(|backup| backup.epoch() <= epoch)
     }
 
-    /// Executes events in one pass, if the match may.
+    /// Executes these events as one batch, if this node owns the match and may execute.
     pub(crate) fn execute(&mut self, moment: Moment, records: &[Record], out: &mut Vec<Act>) {
         if !self.owner.as_ref().is_some_and(Owner::may_execute) {
             return;
@@ -105,7 +105,7 @@ impl Host {
         self.step_owner(moment, owner::Input::Executed { events, bytes, records }, out);
     }
 
-    /// Steps the owner, if this node is it.
+    /// Feeds an input to the owner's state machine, if this node owns the match.
     pub(crate) fn step_owner(&mut self, moment: Moment, input: owner::Input<Life, Records>, out: &mut Vec<Act>) {
         let Some(owner) = &mut self.owner else { return };
         let mut effects = Vec::new();
@@ -151,7 +151,7 @@ impl Host {
         self.backup.take_if(|backup| backup.is_promoted());
     }
 
-    /// Steps the backup, if this node is it.
+    /// Feeds an input to the backup's state machine, if this node is the match's backup.
     pub(crate) fn step_backup(
         &mut self,
         moment: Moment,
@@ -190,7 +190,7 @@ impl Host {
         }
     }
 
-    /// The copy that was taken over has become a match.
+    /// Completes a take-over: the replica has been rebuilt into a running match, and this node becomes its owner.
     pub(crate) fn rebuilt(&mut self, moment: Moment, out: &mut Vec<Act>) {
         if let Some(configuration) = self.rebuilding.take() {
             self.owner = Some(Owner::new(configuration, self.game.events(), self.keeps));
@@ -198,7 +198,7 @@ impl Host {
         }
     }
 
-    /// Takes a message of an owner.
+    /// Handles a replication message from an owner.
     pub(crate) fn told(&mut self, moment: Moment, from: Life, message: Message, out: &mut Vec<Act>) {
         self.open_backup(moment, from, message.epoch, out);
         self.step_backup(moment, backup::Input::Message { from, message }, out);
@@ -213,7 +213,7 @@ impl Host {
         }
     }
 
-    /// The row was read, in answer to whatever was requested at `asked_ms`.
+    /// Handles the match's row as read from the database by a request sent at `asked_ms`.
     pub(crate) fn read(&mut self, moment: Moment, asked_ms: u64, row: &Row<Life>, out: &mut Vec<Act>) {
         let Configuration { epoch, owner, backup } = row.configuration;
         self.rebuilding.take_if(|ours| row.is_over || epoch > ours.epoch);
@@ -225,20 +225,20 @@ impl Host {
         self.step_backup(moment, backup::Input::Row { asked_ms, row }, out);
     }
 
-    /// A claim of this node has succeeded: the match continues from a saved state.
+    /// Handles the result of this node's claim. If it succeeded, the match continues here from the saved state.
     pub(crate) fn claimed(&mut self, claim: &Claim<Life>, row: &Row<Life>, saved: &Game) {
         if !row.is_over && Some(&row.configuration) == claim.to.as_ref() && self.owner.is_none() {
             self.start(row.configuration.clone(), Rc::new(saved.restored(row.incarnation)));
         }
     }
 
-    /// The cluster declares a node dead, rightly or not.
+    /// Tells the match's state machines that the cluster has declared `node` dead, rightly or not.
     pub(crate) fn gone(&mut self, moment: Moment, node: Life, out: &mut Vec<Act>) {
         self.step_owner(moment, owner::Input::Gone(node), out);
         self.step_backup(moment, backup::Input::Gone(node), out);
     }
 
-    /// The node's lease had lapsed and holds again.
+    /// Wakes the match's state machines when the node's expired lease is valid again.
     pub(crate) fn resume(&mut self, moment: Moment, out: &mut Vec<Act>) {
         self.step_owner(moment, owner::Input::Wake, out);
         self.step_backup(moment, backup::Input::Wake, out);
@@ -250,7 +250,7 @@ impl Host {
         owner_ms.into_iter().chain(backup_ms).min()
     }
 
-    /// Moves the beginning of time to this moment, so that states that differ only in when they came about are equal.
+    /// Shifts all times so that `now_ms` becomes zero. States that differ only in when they were reached then compare equal.
     pub(crate) fn rebase(&mut self, now_ms: u64) {
         if let Some(owner) = &mut self.owner {
             owner.rebase(now_ms);

@@ -1,15 +1,15 @@
 //! Watches which nodes renew their leases, and claims matches of which neither the owner nor the backup does.
 //!
-//! The server does not run this: it is the simulation's model of the statements that take matches from a node. The
-//! store's tests give the same seeded histories to both, and require the same outcome.
+//! The server does not run this: it is the simulation's model of the statements that take matches from a node. The database layer's tests
+//! give the same seeded histories to both, and require the same outcome.
 //!
-//! A node's lease is over when its stamp has not changed for the length of the lease, by this node's own clock. Stamps
-//! are only compared for equality, so steps of the database's clock do not matter. Time counts only while the database
-//! can be read: after an outage, every living node has a full lease to renew in before anything is taken from it. The
-//! statements go by the database's clock instead, and wait after an outage or a step of that clock.
+//! A node's lease is over when its stamp (the time of its last renewal) has not changed for the length of the lease, by this node's own
+//! clock. Stamps are only compared for equality, so steps of the database's clock do not matter. Time counts only while the database can be
+//! read: after an outage, every living node has a full lease to renew in before anything is taken from it. The statements go by the
+//! database's clock instead, and wait after an outage or a step of that clock.
 //!
-//! A later life of a node is registered only when the process of the earlier one has ended. So a life that is not in
-//! the table any more is over at once.
+//! A new process of a node is registered only after the previous one has ended. So a node process that is no longer in the table of node
+//! leases counts as dead at once.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,18 +17,19 @@ use crate::breaks::{Break, is_broken};
 use crate::lease::LeaseTimes;
 use crate::row::{Claim, Configuration, Row};
 
-/// What one gap between two readings counts for at most. Also the most by which a step of this node's clock can count.
+/// The most that one gap between two reads of the node leases adds to a node's silence. It also bounds the effect of a jump of this node's
+/// clock.
 const GAP_MS: u64 = 1_500;
 
-/// How soon a renewal can be missing although the node is well.
+/// A silence so short that a healthy node can have it. Only the planted fault `TakeOverOnSuspicion` uses it, in place of the lease.
 const SUSPECT_MS: u64 = 1_000;
 
-/// For how long a renewal holds.
+/// The durations of the two kinds of lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
-    /// For matches without a backup.
+    /// The times of the lease for matches without a backup.
     pub node: LeaseTimes,
-    /// For matches with one.
+    /// The duration of the lease for matches with a backup.
     pub pair_lease_ms: u64,
 }
 
@@ -36,11 +37,11 @@ pub struct Terms {
 struct Watched<N> {
     node: N,
     stamp: u64,
-    /// For how long the stamp was seen not to change.
+    /// How long the node's renewal stamp has been seen unchanged.
     silent_ms: u64,
 }
 
-/// The state machine. There is one in each node.
+/// The state machine that tracks how long each node has gone without renewing its lease. Each simulated node has one.
 #[derive(Debug, Clone)]
 pub struct Watch<N> {
     terms: Terms,
@@ -57,7 +58,7 @@ impl<N: Clone + PartialEq> Watch<N> {
         }
     }
 
-    /// Takes all registered lives of nodes with their stamps, when they have been read. Due about once a second.
+    /// Updates the watch from the table of node leases: each registered node process with its renewal stamp. Call it about once a second.
     pub fn read(&mut self, now_ms: u64, registered: impl IntoIterator<Item = (N, u64)>) {
         let passed_ms = self
             .read_ms
@@ -74,15 +75,15 @@ impl<N: Clone + PartialEq> Watch<N> {
         self.nodes = watched.collect();
     }
 
-    /// This life's witnesses have given it up (see [`quorum`](crate::quorum)), by the last reading: its leases are over.
+    /// Records that, as of the last read, this node process's witnesses have voted to end its leases (see [`quorum`](crate::quorum)).
     pub fn given_up(&mut self, node: &N) {
         if let Some(watched) = self.nodes.iter_mut().find(|watched| watched.node == *node) {
             watched.silent_ms = self.terms.pair_lease_ms;
         }
     }
 
-    /// What this node may request for a match without a lease and without a backup, whose owner it takes for dead. Its own view is no proof:
-    /// the owner must have missed two renewals, too.
+    /// Returns the claim that marks a match as lost, for a match without a lease or a backup whose owner this node considers dead. That
+    /// opinion is no proof, so it returns `None` until the owner has also missed two renewals.
     pub fn verdict(&self, row: &Row<N>) -> Option<Claim<N>> {
         let Configuration { owner, backup, .. } = &row.configuration;
         if row.is_over || backup.is_some() || self.read_ms.is_none() {
@@ -103,12 +104,12 @@ impl<N: Clone + PartialEq> Watch<N> {
             .then_some(claim)
     }
 
-    /// What this node may request for a match that it neither owns nor has a copy of, by the row as it was read after
-    /// the last [`Watch::read`]. A copy under a later epoch than the row's does not count: its owner has died before the
-    /// row named it. None while the owner or the backup may be alive.
+    /// Returns the claim that this node may make on a match that it neither owns nor has a copy of. `None` while the owner or the backup
+    /// may be alive. `row` must have been read after the last [`Watch::read`]. A copy under a later epoch than the row's does not count:
+    /// its owner died before the row named it.
     ///
-    /// The row may name this node as the owner, if the answer to an earlier claim was lost. A backup claims nothing: it
-    /// has a copy, or starts the match from its row.
+    /// The row may name this node as the owner, if the answer to an earlier claim was lost. A backup claims nothing: it has a copy, or
+    /// starts the match from its row.
     pub fn claim(&self, me: &N, row: &Row<N>, is_saved: bool) -> Option<Claim<N>> {
         let Configuration { owner, backup, .. } = &row.configuration;
         if row.is_over || self.read_ms.is_none() || backup.as_ref() == Some(me) {

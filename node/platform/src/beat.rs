@@ -1,17 +1,18 @@
-//! The instants on which the periodic work of a process falls, so that all of it shares one wake-up. Waking an idle core costs more than
-//! most of that work does.
+//! Coalesces a process's periodic work onto shared timer instants (beats), so that all of it needs only one wake-up. Waking an idle core
+//! costs more than most of that work does.
 //!
 //! Each process has its own phase, so that the nodes of a cluster do not all reach their database at once.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// The time between two beats. It is a little less than a second, so what must happen every second can happen on each.
+/// The interval of the shared timer on which periodic work is coalesced. It is a little less than a second, so work that must happen every
+/// second can run on each beat.
 pub const BEAT: Duration = Duration::from_millis(900);
 
-/// Returns the last shared instant that is at most `within` after `now`. It is later than `now`, unless `within` is zero.
+/// Returns the latest instant of the shared timer that is at most `within` after `now`. It is later than `now`, unless `within` is zero.
 ///
-/// For a time below [`BEAT`], the shared instants divide the beat into equal parts.
+/// If `within` is shorter than [`BEAT`], the shared instants divide that interval into equal parts.
 pub fn last_within(now: Instant, within: Duration) -> Instant {
     static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
     now + wait(now.saturating_duration_since(*FIRST), within)

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use crate::{is_like_windows, system};
 
-/// Windows adds this much to the thread that runs at each tick of its scheduler, whatever the resolution of timers.
+/// The granularity of thread CPU time on Windows. Each scheduler tick charges this much to the running thread, whatever the resolution of
+/// timers.
 const COARSE_STEP: Duration = Duration::from_micros(15_625);
 
-/// A monotonic time that continues while the process or the whole machine is suspended. On Linux and macOS an `Instant` stands still
+/// A monotonic time that continues while the process or the whole machine is suspended. On Linux and macOS an `Instant` does not advance
 /// while the machine sleeps.
 #[inline]
 pub fn since_boot() -> Duration {
@@ -53,7 +54,8 @@ struct Reading {
 }
 
 impl Reading {
-    /// Spreads a step of the clock over the time that follows, so that a call of some microseconds is not charged all of it.
+    /// Advances the reading towards `used`, but by no more than the elapsed time. This spreads one step of a coarse CPU clock over the time
+    /// that follows, so that a call of a few microseconds is not charged all of it.
     fn towards(self, used: Duration, at: Instant) -> Self {
         let used = used.clamp(self.used, self.used + at.saturating_duration_since(self.at));
         Self { at, used }

@@ -1,11 +1,11 @@
-//! Tells a file from its copies, also from those with the same path and inode in a snapshot or a cloned machine.
+//! Distinguishes a file from its copies, even from those with the same path and inode in a snapshot or on a cloned machine.
 
 use std::fs::File;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Names this open file on this run of this machine. It differs for a copy, on another machine and after a reboot. A machine that was
-/// cloned with its memory counts as the same one.
+/// Returns an identifier of this open file on this boot of this machine. It differs for a copy, on another machine and after a reboot. A
+/// machine that was cloned with its memory counts as the same one.
 pub fn of_file(file: &File, path: &Path) -> Option<String> {
     let metadata = file.metadata().ok()?;
     #[cfg(unix)]
@@ -19,7 +19,8 @@ pub fn of_file(file: &File, path: &Path) -> Option<String> {
     Some(format!("{} {place:?}", boot()?))
 }
 
-/// Linux draws an id when it boots. Elsewhere the time of the boot serves, in steps of 4 s. Setting the clock can change that.
+/// Returns an identifier of the current boot. Linux generates one; elsewhere it is the boot time in steps of 4 s, which setting the clock
+/// can change.
 fn boot() -> Option<String> {
     if let Ok(id) = crate::linux::read("/proc/sys/kernel/random/boot_id") {
         return Some(id.trim().to_owned());

@@ -1,7 +1,7 @@
-//! What differs between Linux, macOS and Windows. No other crate of the product has a `cfg` for a system.
+//! Contains everything that differs between Linux, macOS and Windows. No other crate of the product has a `cfg` for an operating system.
 //!
-//! The public modules say what holds everywhere, and `unix` and `windows` make the system calls. Linux has fast paths that the others
-//! lack. With `ROOKERY_PLATFORM=portable` it does without them, so that the tests can run what the other systems run.
+//! The public modules document what holds on every system, and `unix` and `windows` make the system calls. Linux has fast paths that the
+//! others lack. With `ROOKERY_PLATFORM=portable` it does without them, so that the tests can run what the other systems run.
 
 pub mod beat;
 pub mod clock;
@@ -25,26 +25,27 @@ use unix as system;
 #[cfg(windows)]
 use windows as system;
 
-/// The variable that chooses the portable paths. Whoever clears the environment of a node must pass it on.
+/// The environment variable that selects the portable code paths. Code that clears a node's environment must pass it on.
 pub const VARIABLE: &str = "ROOKERY_PLATFORM";
 
 /// What wasmtime reports when a system call has failed, if not an `io::Error`.
 pub type SystemError = system::SystemError;
 
-/// Whether the portable paths were asked for: then each choice is that of the system with the fewest features.
+/// Whether `ROOKERY_PLATFORM=portable` is set. Every choice is then that of the system with the fewest features.
 fn is_portable() -> bool {
     static IS_ASKED: LazyLock<bool> =
         LazyLock::new(|| std::env::var(VARIABLE).is_ok_and(|value| value.trim().eq_ignore_ascii_case("portable")));
     *IS_ASKED
 }
 
-/// Whether Linux's fast paths are used: clients' sockets in sets of their own, short reads, options of UDP, and the page map.
+/// Whether Linux's fast paths are used: separate epoll sets for clients' sockets, treating a short read as a drained socket, UDP socket
+/// options, and `/proc/self/pagemap`.
 #[inline]
 pub fn has_fast_paths() -> bool {
     cfg!(target_os = "linux") && !is_portable()
 }
 
-/// Whether Windows' rules for names and its coarse clock apply.
+/// Whether Windows' rules for file names and its coarse CPU clock apply.
 #[inline]
 fn is_like_windows() -> bool {
     cfg!(windows) || is_portable()

@@ -1,4 +1,4 @@
-//! What only Linux tells or offers. Elsewhere nothing is known, and nothing is done.
+//! Information and features that only Linux offers. On other systems these functions report nothing and do nothing.
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod name_services;
@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-/// Opens a file of `/proc`. Windows would look for it on the current drive.
+/// Opens a file under `/proc`. It fails on other systems than Linux, since Windows would look for the path on the current drive.
 pub fn open(path: impl AsRef<Path>) -> io::Result<File> {
     match cfg!(target_os = "linux") {
         true => File::open(path),
@@ -20,7 +20,7 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
     io::read_to_string(open(path)?)
 }
 
-/// The size of the pages in which those files count.
+/// The size of a memory page, the unit in which files under `/proc` count.
 pub fn page_bytes() -> usize {
     #[cfg(target_os = "linux")]
     return rustix::param::page_size();
@@ -32,7 +32,7 @@ pub fn page_bytes() -> usize {
 pub struct Pagemap(File);
 
 impl Pagemap {
-    /// None without the [fast paths](crate::has_fast_paths).
+    /// Opens `/proc/self/pagemap`. `None` if that fails, or without the [fast paths](crate::has_fast_paths).
     pub fn open() -> Option<Self> {
         let file = crate::has_fast_paths().then(|| open("/proc/self/pagemap"))?;
         file.ok().map(Self)
@@ -49,7 +49,7 @@ impl Pagemap {
     }
 }
 
-/// Returns a function that says whether this thread may run on the processor of a number.
+/// Returns a predicate that tells, for a processor's number, whether this thread may run on it.
 pub fn allowed_processors() -> impl Fn(usize) -> bool {
     #[cfg(target_os = "linux")]
     {

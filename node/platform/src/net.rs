@@ -1,4 +1,4 @@
-//! Sockets: how to wait for many, and where systems answer differently.
+//! Socket helpers: waiting for many sockets, and calls that behave differently between operating systems.
 
 use std::io;
 use std::net::{Shutdown, UdpSocket};
@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 #[cfg(target_os = "linux")]
 use {mio::unix::SourceFd, std::os::fd::AsRawFd};
 
-/// Whether a read that leaves room in its buffers has emptied the socket, and the next bytes bring an event. Otherwise only a read that
-/// says `WouldBlock` does: on Windows mio reports nothing more before that.
+/// Whether a short read means that the socket is drained and that new data will raise an event. If not, the caller must read until
+/// `WouldBlock`: on Windows, mio reports no further events before that.
 #[inline]
 pub fn short_read_is_all() -> bool {
     crate::has_fast_paths()
@@ -27,19 +27,19 @@ pub fn port_was_closed(socket: &UdpSocket) -> io::Result<bool> {
     }
 }
 
-/// A second handle of a listener.
+/// Creates a second handle to a listening socket.
 pub fn clone_listener(listener: &TcpListener) -> io::Result<TcpListener> {
     let clone = SockRef::from(listener).try_clone()?;
     clone.set_nonblocking(true)?;
     TcpListener::from_std(clone.into())
 }
 
-/// Ends the sending half of a connection that others hold too.
+/// Shuts down the sending half of a connection, through a shared reference.
 pub fn end_writing(stream: &TcpStream) -> io::Result<()> {
     SockRef::from(stream).shutdown(Shutdown::Write)
 }
 
-/// Limits what the kernel keeps and has not sent yet, where it can.
+/// Limits how many unsent bytes the kernel buffers for this socket (`TCP_NOTSENT_LOWAT`), on systems that support it.
 pub fn limit_unsent(stream: &TcpStream, bytes: u32) {
     #[cfg(target_os = "linux")]
     let _ = SockRef::from(stream).set_tcp_notsent_lowat(bytes);
@@ -47,10 +47,11 @@ pub fn limit_unsent(stream: &TcpStream, bytes: u32) {
     let _ = (stream, bytes);
 }
 
-/// Lets the runtime watch a set of sockets that is polled by somebody else. Only for the [fast paths](crate::has_fast_paths).
+/// Lets the tokio runtime wait for events in an epoll set that other code polls. Available only with the [fast
+/// paths](crate::has_fast_paths).
 ///
-/// The runtime watches a second set, whose only member is the first. There the alarm is muted in constant time. To add a set to another
-/// again would make Linux visit each of its sockets, under a lock for the whole system.
+/// The runtime watches a second epoll set, whose only member is the first. That lets the alarm be muted in constant time. Removing a set
+/// from another and adding it again would make Linux visit each of its sockets, under a system-wide lock.
 pub struct SetAlarm {
     #[cfg(target_os = "linux")]
     switch: tokio::io::unix::AsyncFd<mio::Poll>,
@@ -72,7 +73,7 @@ impl SetAlarm {
         Ok(Self { switch, set, interest })
     }
 
-    /// Waits until the set may have events.
+    /// Waits until the epoll set may have events.
     #[inline]
     pub async fn wait(&mut self) -> io::Result<()> {
         self.watch(mio::Interest::READABLE)?;
@@ -80,7 +81,7 @@ impl SetAlarm {
         Ok(())
     }
 
-    /// Until the next wait, events wake no thread of the runtime.
+    /// Stops the epoll set's events from waking a thread of the runtime, until the next call of `wait`.
     pub fn mute(&mut self) {
         // A set is never writable. After an error the alarm only goes on waking a thread.
         if self.interest.is_readable() && self.watch(mio::Interest::WRITABLE).is_ok() {
@@ -105,7 +106,7 @@ impl SetAlarm {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Waits until the set may have events.
+    /// Always fails with `Unsupported`: this system cannot wait for a set of sockets this way.
     pub async fn wait(&mut self) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }

@@ -1,4 +1,4 @@
-//! Files that other users must not read or change: keys, and native code that this process will run.
+//! Creates and checks files that other users must not read or change: keys, and native code that this process will run.
 //!
 //! Root, and on Windows the administrators and the system, can do anything anyway and count as this process's user.
 
@@ -13,7 +13,7 @@ pub fn create_private(path: &Path) -> io::Result<File> {
     system::create_private(path)
 }
 
-/// An open directory. What is checked is what is open, so nothing can be exchanged after a check.
+/// An open directory whose ownership can be checked. Checks apply to the open handles, so nothing can be swapped after a check.
 #[derive(Debug)]
 pub struct Directory {
     handle: File,
@@ -27,7 +27,8 @@ impl Directory {
         Ok(Self { handle, path })
     }
 
-    /// Opens it, and first creates it if it is missing, so that others cannot write to it. Fails if its files would not be trusted.
+    /// Opens a directory, first creating it without write access for other users if it is missing. Fails if another user owns it or may
+    /// write to it.
     pub fn create(path: &Path) -> io::Result<Self> {
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent)?;
@@ -50,7 +51,7 @@ impl Directory {
         Ok(file)
     }
 
-    /// Closes a directory of our own that others may write to, as a umask of 002 leaves it. Returns whether it was open to them.
+    /// Removes other users' write access from a directory that this user owns, such as a umask of 002 leaves. Returns whether they had it.
     pub fn close_to_others(&self) -> io::Result<bool> {
         system::close_to_others(&self.handle, &self.path)
     }

@@ -8,19 +8,20 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::{is_like_windows, system};
 
-/// Names that Windows takes for devices in every directory, also with an extension. `COM` and `LPT` have a digit.
+/// Names that Windows treats as devices in every directory, even with an extension. `COM` and `LPT`, which take a digit, are in
+/// `NUMBERED_DEVICES`.
 const DEVICES: [&str; 6] = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
 const NUMBERED_DEVICES: [&str; 2] = ["COM", "LPT"];
 
-/// The longest short name, such as `SECRET~1.TXT`.
+/// The maximum length of a Windows 8.3 short name, such as `SECRET~1.TXT`.
 const SHORT_NAME_MAX: usize = 12;
 
-/// This user's directory for what can be made again; none without a home.
+/// This user's cache directory. `None` if the user has no home directory.
 pub fn cache_dir() -> Option<PathBuf> {
     variable("XDG_CACHE_HOME").or_else(system::cache_dir)
 }
 
-/// The file that gives names to addresses.
+/// The path of the system's hosts file, such as `/etc/hosts`.
 pub fn hosts_file() -> PathBuf {
     system::hosts_file()
 }
@@ -36,14 +37,14 @@ pub fn may_write(path: &Path) -> io::Result<()> {
     }
 }
 
-/// An absolute path in the environment.
+/// The value of an environment variable, if it is an absolute path.
 pub(crate) fn variable(name: &str) -> Option<PathBuf> {
     std::env::var_os(name)
         .map(PathBuf::from)
         .filter(|path| path.is_absolute())
 }
 
-/// The absolute path without links. On Windows it is spelt as people and other programs do, without `\\?\`.
+/// The absolute path with symbolic links resolved. On Windows it has the usual form, without the `\\?\` prefix.
 pub fn real(path: &Path) -> io::Result<PathBuf> {
     let real = path.canonicalize()?;
     let usual = real
@@ -53,7 +54,8 @@ pub fn real(path: &Path) -> io::Result<PathBuf> {
     Ok(usual.map_or(real, PathBuf::from))
 }
 
-/// None if the path has no such prefix, or means something else without it. `std` adds it again to a path that is long.
+/// Removes the `\\?\` prefix from a Windows path. `None` if the path has no such prefix, or would mean something else without it. `std`
+/// adds it again to a long path.
 fn without_verbatim_prefix(path: &str) -> Option<String> {
     let rest = path.strip_prefix(r"\\?\")?;
     let (root, names) = rest.split_once('\\')?;
@@ -100,8 +102,8 @@ fn below_by(windows_rules: bool, dir: &Path, path: &str) -> Option<PathBuf> {
     Some(found)
 }
 
-/// Whether Windows takes this for the name of a file, as it is. It reads separators, drives, streams and wildcards in other names, drops dots
-/// and spaces at their end, or opens a device.
+/// Whether Windows treats `name` as an ordinary file name, unchanged. In other names it interprets separators, drives, streams and
+/// wildcards, drops trailing dots and spaces, or opens a device.
 fn is_plain_on_windows(name: &str) -> bool {
     let is_reserved = |letter| letter < ' ' || r#"\/:*?"<>|"#.contains(letter);
     let stem = name.split('.').next().unwrap_or(name).trim_end_matches(' ');
@@ -111,7 +113,8 @@ fn is_plain_on_windows(name: &str) -> bool {
     !(name.contains(is_reserved) || name.ends_with(['.', ' ']) || is_device)
 }
 
-/// `ENV~1` may be another name of `.env`. A listing has no such names, so a file that is really called `a~1.js` is told from them.
+/// Whether `name` may be a Windows 8.3 alias in `dir`, as `ENV~1` may be for `.env`. A directory listing has no such aliases, which tells
+/// them from a file that is really called `a~1.js`.
 fn is_short_name(dir: &Path, name: &str) -> bool {
     let is_listed = || {
         let mut entries = dir.read_dir().into_iter().flatten().flatten();

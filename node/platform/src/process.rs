@@ -1,4 +1,4 @@
-//! This process, its threads and its children.
+//! Controls this process, its threads and its child processes, on every operating system.
 
 use std::io::{self, IsTerminal};
 use std::process::{Command, ExitCode};
@@ -15,7 +15,8 @@ pub fn stderr_has_colours() -> bool {
     io::stderr().is_terminal() && system::enable_colours()
 }
 
-/// Keeps the terminal's Ctrl-C from a child, so that its parent decides when it ends. The parent tells it by closing its standard input.
+/// Keeps the terminal's Ctrl-C from reaching a child process, so that the parent decides when it ends. The parent signals that by closing
+/// the child's standard input.
 pub fn shield_from_ctrl_c(command: &mut Command) {
     system::shield_from_ctrl_c(command);
 }
@@ -25,7 +26,7 @@ pub fn start_again() -> io::Error {
     system::start_again()
 }
 
-/// Prepares a further process of this program. On Linux it is the same program even after its file was replaced.
+/// Returns a command that starts another process of this program. On Linux it is the same program even after its file was replaced.
 pub fn this_program() -> io::Result<Command> {
     let running = std::path::Path::new("/proc/self/exe");
     Ok(match cfg!(target_os = "linux") && running.exists() {
@@ -40,7 +41,7 @@ pub fn open_in_browser(url: &str) {
     let _ = std::thread::Builder::new().spawn(move || system::open_in_browser(&url));
 }
 
-/// Lowers the priority of the calling thread for good, by so much on the scale of `nice`. Windows has one step for all, and macOS none.
+/// Permanently lowers the priority of the calling thread by `nice`. Windows lowers it by one fixed step, and macOS not at all.
 pub fn lower_thread_priority(nice: i32) -> io::Result<()> {
     system::lower_thread_priority(nice)
 }

@@ -1,4 +1,4 @@
-//! Orders to this process from a terminal or a supervisor.
+//! Receives the signals that a terminal or a supervisor sends to this process.
 
 use std::io;
 use std::task::Poll;
@@ -13,7 +13,7 @@ pub enum Signal {
     Terminate,
     /// The terminal was closed: SIGHUP, or the console's window. Windows ends the process some seconds later.
     TerminalClosed,
-    /// SIGHUP, as a server understands it. It never comes on Windows.
+    /// SIGHUP as a request to reload, which is how servers use it. It never occurs on Windows.
     Reload,
 }
 
@@ -21,13 +21,13 @@ pub enum Signal {
 pub struct Signals(Vec<(Signal, system::Listener)>);
 
 impl Signals {
-    /// Must be called within a runtime of tokio.
+    /// Starts listening for these signals. Must be called within a tokio runtime.
     pub fn listen(signals: &[Signal]) -> io::Result<Self> {
         let listeners = signals.iter().map(|&signal| Ok((signal, system::listen(signal)?)));
         listeners.collect::<io::Result<_>>().map(Self)
     }
 
-    /// Waits for one of them. It is safe to cancel.
+    /// Waits for the next of the signals that are listened for. It is safe to cancel.
     pub async fn next(&mut self) -> Signal {
         std::future::poll_fn(|cx| {
             for (signal, listener) in &mut self.0 {

@@ -21,11 +21,11 @@ pub(crate) type Listener = tokio::signal::unix::Signal;
 
 #[cfg(target_os = "linux")]
 const SINCE_BOOT: ClockId = ClockId::Boottime;
-/// clock_gettime(3): on macOS this clock continues while the system is asleep.
+/// The clock that keeps running while the system is asleep. On macOS the monotonic clock does; see clock_gettime(3).
 #[cfg(not(target_os = "linux"))]
 const SINCE_BOOT: ClockId = ClockId::Monotonic;
 
-/// setrlimit(2): macOS may refuse an unlimited number of open files, and accepts `OPEN_MAX`.
+/// The fallback limit on open files. macOS may refuse an unlimited number, but accepts `OPEN_MAX`; see setrlimit(2).
 const OPEN_MAX: u64 = 10_240;
 
 #[inline]
@@ -91,7 +91,8 @@ pub(crate) fn lower_thread_priority(nice: i32) -> io::Result<()> {
     Ok(setpriority_process(thread, getpriority_process(thread)? + nice)?)
 }
 
-/// setpriority(2): on macOS `nice` is the whole process's, and a thread in the background also has its disk and network throttled.
+/// Does nothing on macOS. There `nice` applies to the whole process, and a background thread also has its disk and network throttled; see
+/// setpriority(2).
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn lower_thread_priority(_: i32) -> io::Result<()> {
     Ok(())

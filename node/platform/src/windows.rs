@@ -38,10 +38,10 @@ use crate::signals::Signal;
 
 pub(crate) type SystemError = io::Error;
 
-/// That of the main thread on Linux and macOS. Microsoft's linker gives it 1 MiB.
+/// The stack size of the main thread, the same as on Linux and macOS. Microsoft's linker would give it only 1 MiB.
 const MAIN_STACK_BYTES: usize = 8 << 20;
 
-/// The result of a call that returns false when it fails.
+/// Converts the return value of a Windows call that returns false on failure into an `io::Result`.
 fn succeeded(result: BOOL) -> io::Result<()> {
     if result == 0 {
         Err(io::Error::last_os_error())
@@ -50,12 +50,13 @@ fn succeeded(result: BOOL) -> io::Result<()> {
     }
 }
 
-/// With a zero at its end.
+/// Encodes text as null-terminated UTF-16.
 fn wide(text: impl AsRef<OsStr>) -> Vec<u16> {
     text.as_ref().encode_wide().chain([0]).collect()
 }
 
-/// The performance counter includes standby and hibernation. `GetTickCount64` does too, but moves in steps of 16 ms.
+/// The time since boot, from the performance counter, which includes standby and hibernation. `GetTickCount64` does too, but moves in steps
+/// of 16 ms.
 pub(crate) fn since_boot() -> Duration {
     let (mut count, mut per_s) = (0, 0);
     // SAFETY: each writes one number. Neither fails.
@@ -123,7 +124,7 @@ pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
     }
 }
 
-/// Waits otherwise end at multiples of 15.6 ms, which is a whole tick of a match at 60 a second.
+/// Requests a timer resolution of 1 ms. Waits otherwise end at multiples of 15.6 ms, which is a whole tick of a match at 60 ticks a second.
 fn use_fine_timers() {
     // Windows 11 ignores the request of a process whose window is hidden, unless that is turned off. Earlier versions refuse this call.
     let never_ignore = PROCESS_POWER_THROTTLING_STATE {
@@ -157,7 +158,8 @@ pub(crate) fn start_again() -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, "on Windows a process cannot replace itself")
 }
 
-/// Unlike `cmd /c start`, this reads no shell's syntax in the URL, and passes none of our pipes on to the browser.
+/// Opens a URL with `ShellExecuteW`. Unlike `cmd /c start`, this interprets no shell syntax in the URL, and passes none of our pipes on to
+/// the browser.
 pub(crate) fn open_in_browser(url: &str) {
     let (verb, url) = (wide("open"), wide(url));
     // SAFETY: both texts end in a zero, and the other pointers may be null. The thread is this call's own.

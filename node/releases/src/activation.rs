@@ -1,8 +1,8 @@
-//! Deploys and rollbacks. Each checks its release, has all nodes compile its modules, activates it in one transaction, and has all nodes
-//! load it.
+//! Performs deploys and rollbacks of game releases. Each checks its release, has all nodes compile its modules, activates it in one
+//! transaction, and has all nodes load it.
 //!
-//! Invariants: nothing but chunks is written before that transaction. A request's id is looked up after the state is read, and the
-//! transaction needs that very state, so a request takes effect once.
+//! Invariants: nothing but chunks is written before that transaction. A request's id is looked up after the state of the releases is read,
+//! and the transaction succeeds only if that state is unchanged, so a request takes effect once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use crate::deployer::{Candidate, Deployer};
 use crate::retained::Release;
 use crate::wire::{Activated, DeployRequest, ModuleChange, ReleaseRollback};
 
-/// How often an activation begins again because another change of the releases has come first.
+/// How many times an activation is attempted when concurrent changes to the game releases keep coming first.
 const TRIES: usize = 8;
 
-/// What an operator asks for.
+/// An operator's request to deploy a game release or to roll back.
 enum Order<'a> {
     Deploy { candidate: Candidate, author: &'a str },
     RollBack { from: Option<u64> },
@@ -110,7 +110,7 @@ impl Deployer {
         outcome.map(Some).ok_or_else(taken)
     }
 
-    /// Returns none if the releases are no longer those of the catalog.
+    /// Makes one attempt at a deploy or rollback. Returns `None` if the stored releases have changed since `catalog` was read.
     async fn activate(
         &self,
         id: &str,
@@ -190,8 +190,8 @@ impl Deployer {
         Ok(Some(outcome))
     }
 
-    /// Refuses a deploy with a queue that forms larger matches than its module takes. `seats` has the limits of the release's modules.
-    /// A rollback and the node's own queues get warnings, because the caller cannot edit them.
+    /// Refuses a deploy with a matchmaking queue that forms larger matches than its module accepts. `seats` has the player limits of the
+    /// release's modules. A rollback and the node's own queues only get warnings, because the caller cannot edit them.
     async fn check_queues(
         &self,
         order: &Order<'_>,
@@ -222,7 +222,8 @@ impl Deployer {
         Ok(warnings)
     }
 
-    /// Checks that a release is uploaded, stores its manifest, and returns the chunks of both.
+    /// Checks that all chunks of a game release are uploaded, and stores its manifest. Returns the digests of the content's and the
+    /// manifest's chunks.
     async fn complete(&self, candidate: &Candidate) -> Result<BTreeSet<Digest>, Refusal> {
         let wanted = BTreeMap::from_iter(candidate.manifest.chunks());
         let encoded = BTreeMap::from_iter(candidate.encoded.clone());
@@ -266,7 +267,7 @@ impl Deployer {
         Ok((checked, warnings))
     }
 
-    /// Returns false if another change has come first.
+    /// Runs the transaction that activates a game release. Returns `false` if another change to the releases came first.
     async fn commit(&self, activation: &Activation) -> Result<bool, Refusal> {
         let done = self.context.store().activate_release(activation).await;
         match done.map_err(|error| unavailable(&error))? {
@@ -297,7 +298,7 @@ impl Deployer {
 }
 
 impl Order<'_> {
-    /// The release to activate. An unchanged project is the active release again.
+    /// The game release to activate. Deploying an unchanged project selects the active release again.
     fn target(&self, catalog: &Catalog) -> Result<(ReleaseRow, Release), Refusal> {
         let (candidate, author) = match self {
             Self::Deploy { candidate, author } => (candidate, *author),
@@ -346,7 +347,8 @@ fn before(catalog: &Catalog, from: Option<u64>) -> Result<(ReleaseRow, Release),
     }
 }
 
-/// Adds the way out to the refusal of a rollback to this release, unless the release is not the cause. Nobody can edit a release.
+/// Adds advice to the error of a failed rollback to release `number`, unless that release is not the cause. A release cannot be edited, so
+/// the advice is to deploy again or remove it.
 fn with_way_past(number: u64, mut refusal: Refusal) -> Refusal {
     if !matches!(
         refusal.code,

@@ -10,11 +10,11 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 
 use crate::manifest::{CHUNK_BYTES, sha256};
 
-/// The largest body, with the chunks' heads.
+/// The maximum size of an upload's body, including the chunks' headers.
 pub const BATCH_BYTES_MAX: usize = 8 << 20;
 pub const BATCH_CHUNKS_MAX: usize = 2_000;
 
-/// What precedes each chunk.
+/// The size of the header before each chunk: its SHA-256 and its length.
 pub const HEAD_BYTES: usize = 36;
 
 /// Adds a chunk to a body.
@@ -24,7 +24,7 @@ pub fn append(batch: &mut Vec<u8>, digest: &Digest, chunk: &[u8]) {
     batch.extend_from_slice(chunk);
 }
 
-/// Takes a body apart, and checks each chunk against its digest.
+/// Splits an upload's body into its chunks, and checks each chunk against its digest.
 ///
 /// # Errors
 /// `bad_message`.

@@ -1,4 +1,4 @@
-//! One reading of all stored releases with their manifests, also of those that this node refuses to serve.
+//! A snapshot of all stored game releases with their manifests, including those that this node refuses to serve.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,14 +20,14 @@ use crate::wire::{ReleaseView, Signatures};
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub(crate) state: ReleaseState,
-    /// One for each release of the state.
+    /// One entry for each release in `state`.
     pub(crate) entries: Vec<Entry>,
 }
 
 #[derive(Clone)]
 pub(crate) struct Entry {
     pub(crate) row: ReleaseRow,
-    /// None if it is damaged, or of a later version.
+    /// The release's manifest. `None` if it is damaged, or was written by a later version of Rookery.
     pub(crate) manifest: Option<Arc<Manifest>>,
     pub(crate) verdict: Result<Release, Refusal>,
 }
@@ -86,8 +86,8 @@ impl Catalog {
         }
     }
 
-    /// The modules of which clients create no matches once `next` is active. A module that a release has dropped stays published, so
-    /// it keeps `create = "server"` until a release has it again.
+    /// The modules of which clients may not create matches once `next` is active. A module that a game release has dropped stays published,
+    /// so it keeps `create = "server"` until a release includes it again.
     pub(crate) fn guarded_under(&self, next: &Release) -> BTreeSet<String> {
         let mut guarded = self.state.guarded.clone();
         guarded.retain(|name| !next.manifest.modules.contains_key(name));
@@ -100,7 +100,7 @@ impl Catalog {
         &guarded | &next.settings.created_by_server
     }
 
-    /// The entry whose verdict holds for this row too.
+    /// The cached entry for this release, if its digest and signatures are unchanged, so that it need not be read and verified again.
     fn known(&self, row: &ReleaseRow) -> Option<&Entry> {
         let entry = self.get(row.number)?;
         let is_same = entry.row.digest == row.digest && entry.row.signatures == row.signatures;
@@ -146,7 +146,8 @@ pub(crate) fn signatures_of(row: &ReleaseRow) -> Option<Signatures> {
     serde_json::from_str(row.signatures.as_ref()?).ok()
 }
 
-/// Files that a `similar` manifest has too share its memory: most files are the same in a hundred releases.
+/// Parses a manifest. File entries that `similar` also has share their memory with it, since most files are the same across a hundred
+/// releases.
 fn decode(text: &[u8], similar: &Manifest) -> Result<Arc<Manifest>, Refusal> {
     let mut manifest: Manifest = serde_json::from_slice(text).map_err(|error| {
         let message = format!("the release's manifest cannot be read by this version: {error}");

@@ -1,4 +1,4 @@
-//! Tells how a release differs from what runs.
+//! Computes how a game release differs from what is running.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,7 +10,8 @@ use crate::wire::{Changes, ModuleChange, Names};
 
 const NAMES_MAX: usize = 20;
 
-/// `heads` are the versions that the names mean, which need not be those of the `old` release.
+/// Lists the changes from the `old` to the `new` manifest. Modules are compared with `heads`, the current version of each name, which need
+/// not be that of the `old` release.
 pub(crate) fn between(old: &Manifest, new: &Manifest, heads: &[ModuleRow]) -> Changes {
     let modules = new.modules.iter().map(|(name, module)| ModuleChange {
         name: name.clone(),

@@ -1,4 +1,5 @@
-//! Moves chunks to and from the store. Invariant: what is read has the hash that was asked for, whatever the store holds.
+//! Reads and writes the chunks of game releases in the database. Invariant: a chunk that is returned has the requested hash, whatever the
+//! database holds.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use rookery_store::releases::CHUNKS_AT_ONCE;
 
 use crate::manifest::{MODULES_BYTES_MAX, sha256};
 
-/// How many reads of one task are under way. The pool also serves the players.
+/// How many chunks one task reads concurrently. It is low because the connection pool also serves the players.
 pub(crate) const READS_AT_ONCE: usize = 2;
 
 pub(crate) async fn read(store: &Store, digest: Digest) -> Result<Option<Bytes>, Refusal> {
@@ -30,7 +31,7 @@ pub(crate) async fn read(store: &Store, digest: Digest) -> Result<Option<Bytes>,
     .await
 }
 
-/// Reads a module or a manifest.
+/// Reads and joins the chunks of a module or a manifest, and checks the result against `digest`.
 pub(crate) async fn read_whole(store: &Store, digest: Digest, chunks: Vec<Digest>) -> Result<Bytes, Refusal> {
     let wrong = move || {
         Refusal::new(
@@ -63,7 +64,8 @@ pub(crate) async fn write(store: &Store, chunks: BTreeMap<Digest, Bytes>, bytes_
     Ok(())
 }
 
-/// Takes chunks with their lengths, and returns those that are not stored. The others are safe from the next sweeps.
+/// Returns the chunks in `wanted` (digests with their lengths) that are not stored. The stored ones are marked as wanted, which protects
+/// them from the next sweeps.
 pub(crate) async fn missing(
     store: &Store,
     mut wanted: BTreeMap<Digest, u64>,
@@ -115,7 +117,7 @@ pub(crate) fn storage_full(bytes_max: u64) -> Refusal {
     Refusal::new(ErrorCode::StorageTooLarge, message).with("limit", bytes_max)
 }
 
-/// Runs work on megabytes, which would hold up a thread that serves players.
+/// Runs work on megabytes of data in the blocking pool, where it does not hold up a thread that serves players.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Refusal> + Send + 'static,
 ) -> Result<T, Refusal> {

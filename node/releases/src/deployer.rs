@@ -1,4 +1,4 @@
-//! Carries out the operators' requests about releases. Deploys and rollbacks continue in `activation`.
+//! Handles the operators' requests about game releases. The steps of deploys and rollbacks are in `activation`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,16 +23,16 @@ use crate::nodes::Nodes;
 use crate::wire::{Changes, Plan, PlanRequest, ReleasesView, Signatures};
 use crate::{batch, changes, sweep, verdict};
 
-/// How many batches are in memory. Further ones wait before their body is read.
+/// How many uploaded batches of chunks may be in memory at once. Further uploads wait before their body is read.
 const UPLOADS_MAX: usize = 4;
 
-/// Deploys, rolls back and removes releases for the whole cluster. Each method fails with `unavailable` if the store is away.
+/// Deploys, rolls back and removes game releases for the whole cluster. Each method fails with `unavailable` if the database is down.
 pub struct Deployer {
     pub(crate) context: Arc<NodeContext>,
     pub(crate) modules: Modules,
     pub(crate) releases: Releases,
     pub(crate) nodes: Nodes,
-    /// Held during an activation, so that a request that is repeated early waits for its first try.
+    /// Held during an activation, so that an early retry of a request waits for its first attempt.
     pub(crate) activating: Mutex<()>,
     pub(crate) sweep_due: Arc<Notify>,
     uploads: Semaphore,
@@ -40,7 +40,7 @@ pub struct Deployer {
     writing: Mutex<()>,
 }
 
-/// A release that an operator offers, after the checks that need no store.
+/// A game release that an operator has submitted, after the checks that need no database.
 pub(crate) struct Candidate {
     pub(crate) manifest: Arc<Manifest>,
     pub(crate) digest: Digest,
@@ -114,7 +114,8 @@ impl Deployer {
         self.write(blocking(move || batch::read(body)).await?).await
     }
 
-    /// Removes a release that is not active, and waits until the nodes no longer serve its files. Returns those that have not confirmed it.
+    /// Removes a release that is not active, and waits until the nodes no longer serve its files. Returns the nodes that have not confirmed
+    /// that.
     pub async fn remove(&self, number: u64) -> Result<Vec<String>, Refusal> {
         loop {
             let catalog = self.releases.read().await?;
@@ -161,8 +162,8 @@ impl Deployer {
         .await
     }
 
-    /// Tells what a release would change. It is refused if its settings need a module that would not be there, or if a node could not
-    /// read them.
+    /// Computes what a game release would change. Refuses the release if its settings need a module that would be missing, or if a node
+    /// could not read them.
     pub(crate) async fn compare(
         &self,
         catalog: &Catalog,

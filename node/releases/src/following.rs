@@ -1,6 +1,6 @@
-//! This node's copy of the releases, which follows the store. While the store is away the copy stays.
+//! Caches the game releases on this node, and keeps the cache current from the database. During a database outage the cache stays as it is.
 //!
-//! Invariant: a release's modules are in force on a node before its settings are, and those before its page is served.
+//! Invariant: a release's modules take effect on a node before its settings do, and those before its page is served.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,13 +23,13 @@ use crate::chunks;
 use crate::retained::Retained;
 use crate::wire::ReleaseView;
 
-/// The least time between two readings that clients can cause.
+/// The minimum time between two reads of the game releases from the database that clients can trigger.
 const READ_GAP: Duration = Duration::from_millis(100);
 
 /// How long [`Releases::refresh`] waits.
 const REFRESH_WITHIN: Duration = Duration::from_secs(3);
 
-/// The releases that this node serves. Cheap to clone.
+/// The game releases that this node serves. Cheap to clone.
 #[derive(Clone)]
 pub struct Releases(Arc<Inner>);
 
@@ -37,21 +37,21 @@ struct Inner {
     context: Arc<NodeContext>,
     modules: Modules,
     keys: Keys,
-    /// Held during a reading, so that an older one never replaces a newer one.
+    /// Held while the releases are read from the database, so that an older result never replaces a newer one.
     reading: Mutex<()>,
     catalog: watch::Sender<Arc<Catalog>>,
     retained: watch::Sender<Arc<Retained>>,
     wanted: Notify,
-    /// When the task's last reading began, and whether it has succeeded.
+    /// When the background task's last read of the releases began, and whether it succeeded.
     tried: watch::Sender<(Option<Instant>, bool)>,
 }
 
 #[boxed]
 impl Releases {
-    /// Loads the releases, puts the active one in force, and follows them until the node stops.
+    /// Loads the game releases, applies the active one, and keeps them up to date until the node stops.
     ///
     /// # Errors
-    /// `unavailable`, or `internal` if the store refuses.
+    /// `unavailable`, or `internal` if the database refuses the read.
     pub async fn start(context: &Arc<NodeContext>, modules: &Modules) -> Result<Self, Refusal> {
         let releases = Self(Arc::new(Inner {
             context: Arc::clone(context),
@@ -74,7 +74,8 @@ impl Releases {
         self.0.retained.subscribe()
     }
 
-    /// Waits for a reading that begins from now on, which callers share. Returns false if the store has not answered.
+    /// Waits for a read of the game releases that starts after this call; concurrent callers share it. Returns `false` if the database did
+    /// not answer.
     pub async fn refresh(&self) -> bool {
         self.0.next_reading().await
     }
@@ -87,7 +88,7 @@ impl Releases {
         chunks::read(self.0.context.store(), *digest).await
     }
 
-    /// Reads the releases at once, and returns what this node does not take from the active one.
+    /// Rereads the game releases now. Returns warnings about the parts of the active one that have no effect on this node.
     ///
     /// # Errors
     /// `unavailable`.
@@ -209,7 +210,8 @@ impl Inner {
 }
 
 impl GameSettingsSource for Inner {
-    /// A node that refuses the active release does not know its settings, and must not take its queues for removed.
+    /// Refreshes the game releases, and returns whether this node's game settings are current. They are not if it refuses the active
+    /// release: it then does not know that release's settings, and must not treat its queues as removed.
     fn catch_up(self: Arc<Self>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
             let is_current = self.next_reading().await;

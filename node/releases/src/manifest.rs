@@ -1,5 +1,5 @@
-//! What a release consists of, and the limits that it must keep. A manifest names content by its hashes, so its digest stands for every
-//! byte of the release.
+//! Defines the manifest of a game release, and the limits that a release must keep. A manifest names content by its hashes, so its digest
+//! stands for every byte of the release.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,7 +19,7 @@ pub const FILES_MAX: usize = 20_000;
 pub const PAGE_BYTES_MAX: u64 = 2 << 30;
 pub const PATH_BYTES_MAX: usize = 512;
 pub const MODULES_MAX: usize = 32;
-/// For all modules together, which are in memory while they are activated.
+/// The maximum total size of a game release's modules, which are all in memory while it is activated.
 pub(crate) const MODULES_BYTES_MAX: u64 = 128 << 20;
 
 /// The content of a release.
@@ -27,9 +27,9 @@ pub(crate) const MODULES_BYTES_MAX: u64 = 128 << 20;
 #[serde(default, deny_unknown_fields)]
 #[schemars(rename = "ReleaseManifest")]
 pub struct Manifest {
-    /// By the names that the components give themselves.
+    /// The release's modules, by the name that each component declares.
     pub modules: BTreeMap<String, Component>,
-    /// The page, by paths such as `assets/main.js`, which are not percent-encoded.
+    /// The files of the game's web page, by paths such as `assets/main.js`, which are not percent-encoded.
     pub files: BTreeMap<Arc<str>, Blob>,
     /// The game's settings, as TOML.
     pub settings: String,
@@ -44,7 +44,7 @@ pub struct Component {
     pub content: Blob,
 }
 
-/// The bytes of a file, cut into chunks of 1 MiB. An empty file has none.
+/// The content of a file, given as its length and the hashes of its 1 MiB chunks. An empty file has no chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Blob {
@@ -54,7 +54,8 @@ pub struct Blob {
 }
 
 impl Manifest {
-    /// The form that is stored and signed. A field that is added later must be left out where it has its default.
+    /// Serializes the manifest in the form that is stored and signed. A field that is added later must be omitted when it has its default
+    /// value.
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a manifest is plain values")
     }
@@ -151,7 +152,7 @@ impl Blob {
 /// Checks that a file's path stays within the page, and that nodes would serve it.
 ///
 /// # Errors
-/// Why not.
+/// The reason why the path is not allowed.
 pub fn check_path(path: &str) -> Result<(), &'static str> {
     let has_part = |fits: fn(&str) -> bool| path.split('/').any(fits);
     if path.len() > PATH_BYTES_MAX {

@@ -1,4 +1,5 @@
-//! What an activation asks of the cluster's nodes. A node that does not answer holds nothing up: it follows the store by itself.
+//! Asks the cluster's nodes to compile and load a game release during its activation. A node that does not answer holds nothing up: it
+//! picks the release up from the database by itself.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 
 use crate::manifest::Component;
 
-/// A script with a large package takes some 25 s on a slow node.
+/// How long an activation waits for another node to compile a module. A script with a large package takes some 25 s on a slow node.
 const COMPILED_WITHIN: Duration = Duration::from_secs(60);
 const LOADED_WITHIN: Duration = Duration::from_secs(5);
 
@@ -36,7 +37,7 @@ impl Nodes {
         own?.facts.get("ep").cloned()
     }
 
-    /// Has the other nodes compile a module, and returns why some have not.
+    /// Has the other nodes compile a module. Returns those that did not, each with the reason.
     pub(crate) async fn prepare(&self, module: &Component, signature: Option<String>) -> Vec<(NodeName, Refusal)> {
         let request = PeerRequest::PrepareRelease {
             digest: module.digest,
@@ -51,7 +52,7 @@ impl Nodes {
             .collect()
     }
 
-    /// Has all nodes load the releases, and returns their remarks.
+    /// Has all nodes load the game releases, and returns their warnings for the operator.
     pub(crate) async fn load(&self) -> Vec<String> {
         let mut said = BTreeMap::<String, Vec<NodeName>>::new();
         for (node, answer) in self.ask(self.live(), &PeerRequest::LoadReleases, LOADED_WITHIN).await {
@@ -82,7 +83,7 @@ impl Nodes {
         left.iter().map(NodeName::to_string).collect()
     }
 
-    /// Nodes that die meanwhile are left out of the answers.
+    /// Sends a request to these nodes concurrently, and returns their answers. Nodes that die meanwhile are left out.
     async fn ask(
         &self,
         nodes: Vec<NodeName>,

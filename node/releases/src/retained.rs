@@ -1,4 +1,4 @@
-//! The releases as a node has loaded them.
+//! The game releases that a node has loaded and serves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,12 +12,12 @@ use crate::manifest::{Blob, Manifest};
 /// A release whose manifest this node has verified.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Release {
-    /// A database that has lost writes may give a number twice, so caches go by `digest`.
+    /// The release's number. A database that has lost writes may assign a number twice, so caches use `digest` as their key.
     pub number: u64,
     pub digest: Digest,
     pub manifest: Arc<Manifest>,
     pub settings: Arc<GameSettings>,
-    /// The paths of files that are not in NFC, by their spelling in NFC.
+    /// Maps the Unicode NFC form of a file's path to its actual path, for the paths that are not in NFC.
     respelled: Arc<BTreeMap<String, Arc<str>>>,
 }
 
@@ -46,9 +46,9 @@ impl Release {
 /// The releases that a node serves.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Retained {
-    /// None before the first deploy, and if this node refuses the active release.
+    /// The active game release. `None` before the first deploy, and if this node refuses it.
     pub active: Option<Release>,
-    /// The others, beginning with the one that was active last.
+    /// The inactive releases, the most recently active first.
     pub earlier: Vec<Release>,
 }
 

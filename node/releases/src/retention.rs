@@ -1,4 +1,4 @@
-//! Decides which releases stay: those that rollbacks reach, and those that open pages may still need.
+//! Decides which game releases are kept: those that rollbacks can reach, and those that pages still open in browsers may need.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use rookery_config::ReleasesSection;
 use rookery_store::releases::{ReleaseRow, ReleaseState};
 
-/// Every node has the manifests of all retained releases in memory.
+/// The maximum number of retained game releases. Every node keeps all their manifests in memory.
 pub(crate) const RETAINED_MAX: usize = 100;
 
 /// The numbers of the releases to remove, beginning with the one that was active longest ago.

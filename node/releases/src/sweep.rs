@@ -1,5 +1,5 @@
-//! Removes the releases that have expired, and the chunks and versions of modules that nothing needs. Any node may do it at any time:
-//! the store refuses each step once the releases have changed.
+//! Removes expired game releases, and the chunks and module versions that nothing needs. Any node may do this at any time, because the
+//! database refuses each step if the releases have changed since they were read.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,17 +20,17 @@ use crate::retention;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 
-/// The least time that a deploy has between its plan and its activation.
+/// The minimum time for which unused chunks are kept, so that a deploy has this long between its plan and its activation.
 const UPLOAD_WITHIN: Duration = Duration::from_secs(3_600);
 
-/// The grace of unused chunks while the storage is full. A deploy that loses some uploads them again.
+/// How long unused chunks are kept while the storage is full. A deploy that loses some uploads them again.
 pub(crate) const GRACE_WHEN_FULL: Duration = Duration::from_secs(60);
 
-/// What one transaction removes.
+/// The maximum number of game releases that one transaction removes.
 const RELEASES_AT_ONCE: usize = 4;
 const BYTES_AT_ONCE: u64 = 4 << 20;
 
-/// Sweeps when it is `due` and in this node's turns, until the node stops.
+/// Sweeps unused releases and chunks whenever `due` is notified, and periodically when it is this node's turn, until the node stops.
 pub(crate) async fn run(context: Arc<NodeContext>, releases: Releases, due: Arc<Notify>) {
     let grace = context.config().releases.keep_for.max(UPLOAD_WITHIN);
     let mut turns = Turns::new(SWEEP_EVERY);
@@ -44,7 +44,8 @@ pub(crate) async fn run(context: Arc<NodeContext>, releases: Releases, due: Arc<
     }
 }
 
-/// An unused chunk stays if a deploy has wanted it within `grace`.
+/// Removes expired game releases, and unused chunks and module versions. An unused chunk is kept if a deploy has asked for it within
+/// `grace`.
 pub(crate) async fn sweep(context: &NodeContext, releases: &Releases, grace: Duration) -> Result<(), Refusal> {
     loop {
         let catalog = releases.read().await?;
@@ -100,7 +101,7 @@ fn chunks_in_use(catalog: &Catalog) -> Option<BTreeSet<Digest>> {
     Some(used)
 }
 
-/// The versions that a release has, or that a setting names as `name@digest`.
+/// The module versions that a game release includes, or that a setting names as `name@digest`.
 fn modules_in_use(context: &NodeContext, catalog: &Catalog) -> BTreeSet<Digest> {
     let (retained, in_force) = (catalog.retained(), context.game_settings());
     let settings = retained.iter().map(|release| &release.settings).chain([&in_force]);

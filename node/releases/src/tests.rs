@@ -1,4 +1,4 @@
-//! The rules of releases. The suite of the store and `tests/tests/services/releases.rs` cover the drivers.
+//! Tests of the pure rules of game releases. The store's test suite and `tests/tests/services/releases.rs` cover the code that does IO.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -78,7 +78,7 @@ fn a_signature_holds_for_the_whole_manifest_and_one_of_a_module_does_not_count()
     assert_eq!(refusal(&signed, &signatures), Some(ErrorCode::ModuleUnsigned));
 }
 
-/// Deploys or rolls back as the store does.
+/// Activates game release `number` as the database would: a deploy if the number is new, otherwise a rollback.
 fn activate(state: &mut ReleaseState, number: u64) {
     if number > state.last {
         state.last = number;

@@ -1,4 +1,4 @@
-//! Decides whether a node takes a release. The same checks run before a deploy, and on each node that loads the release.
+//! Decides whether a node accepts a game release. The same checks run before a deploy, and on each node that loads the release.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,7 +10,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use crate::manifest::Manifest;
 use crate::wire::Signatures;
 
-/// Returns the settings of a release that may be served. `digest` is that of `manifest`.
+/// Verifies a game release's signatures, limits and settings, and returns the parsed settings. `digest` is that of `manifest`.
 pub(crate) fn admit(
     manifest: &Manifest,
     digest: &Digest,

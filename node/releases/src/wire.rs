@@ -1,4 +1,4 @@
-//! The requests and answers of the routes of releases. Each request may be repeated, on any node.
+//! The request and response bodies of the HTTP routes for game releases. Each request may be repeated, on any node.
 //!
 //! | route | body | answer |
 //! | --- | --- | --- |
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::manifest::Manifest;
 
-/// The largest body that has a manifest.
+/// The maximum size of a request body that contains a manifest.
 pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 
 /// The signatures of a release in base64, which are needed where `modules.keys` is set.
@@ -25,7 +25,7 @@ pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 pub struct Signatures {
     /// The signature of the manifest.
     pub release: String,
-    /// The signature of each module by its name. A match outlives its release, so nodes check its module by itself.
+    /// The signature of each module by its name. A match outlives its release, so nodes verify each module separately.
     pub modules: BTreeMap<String, String>,
 }
 
@@ -63,7 +63,7 @@ pub struct Plan {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
-    /// 8 to 64 random ASCII letters, digits, `-` or `_`. A request that repeats them gets the first one's outcome.
+    /// The idempotency key: 8 to 64 random ASCII letters, digits, `-` or `_`. A request that repeats it gets the first one's outcome.
     pub id: String,
     pub manifest: Manifest,
     pub signatures: Option<Signatures>,
@@ -73,9 +73,9 @@ pub struct DeployRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseRollback {
-    /// 8 to 64 random ASCII letters, digits, `-` or `_`. A request that repeats them gets the first one's outcome.
+    /// The idempotency key: 8 to 64 random ASCII letters, digits, `-` or `_`. A request that repeats it gets the first one's outcome.
     pub id: String,
-    /// The release to leave. If another is active, the request is refused with `storage.conflict`.
+    /// The release that the caller expects to be active. If another one is, the request is refused with `storage.conflict`.
     pub from: Option<u64>,
 }
 
@@ -92,15 +92,15 @@ pub struct Activated {
     pub warnings: Vec<String>,
 }
 
-/// How a release differs from what runs.
+/// How a game release differs from what is running.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Changes {
     /// All modules of the release, also the unchanged ones.
     pub modules: Vec<ModuleChange>,
-    /// Modules that only the release before has. They stay published.
+    /// Modules that the previous release has and this one lacks. They stay published.
     pub dropped_modules: Vec<String>,
     pub files: Difference,
-    /// By tables, such as `queues.duel`.
+    /// The changes to the settings, by TOML table, such as `queues.duel`.
     pub settings: Difference,
 }
 
@@ -109,7 +109,7 @@ pub struct Changes {
 pub struct ModuleChange {
     pub name: String,
     pub digest: Digest,
-    /// The version that the name meant before.
+    /// The version that this module's name referred to before.
     pub from: Option<Digest>,
 }
 
@@ -134,10 +134,10 @@ pub struct ReleasesView {
     pub active: Option<u64>,
     /// The retained releases, beginning with the highest number.
     pub releases: Vec<ReleaseView>,
-    /// What all chunks take of `releases.storage`.
+    /// How much of `releases.storage` all chunks use.
     pub stored_bytes: u64,
     pub stored_bytes_max: u64,
-    /// Where players reach the node that answers.
+    /// The URL at which players reach the node that answers this request.
     pub url: Option<String>,
 }
 
@@ -154,6 +154,6 @@ pub struct ReleaseView {
     pub modules: BTreeMap<String, Digest>,
     pub files: u64,
     pub page_bytes: u64,
-    /// Why the node that answers does not serve it.
+    /// Why the answering node does not serve this release, if it refuses it.
     pub refused: Option<String>,
 }

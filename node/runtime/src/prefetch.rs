@@ -1,11 +1,12 @@
-//! Asks the processor for memory that is about to be used.
+//! Prefetches memory into the CPU cache shortly before it is used.
 //!
-//! With thousands of matches, each one's state has left the caches by the time of its next event, and most of a brief event is
-//! waiting for one line after the other. Asked for together, the lines arrive side by side. Only x86-64 has a stable way to ask.
+//! With thousands of matches, a match's state has been evicted from the caches by the time of its next event. A short event then spends
+//! most of its time on one cache miss after another. Prefetching loads the cache lines in parallel. Only x86-64 has a stable intrinsic for
+//! it.
 
 const LINE_BYTES: usize = 64;
 
-/// Addresses. Nothing is read through them, so they may have been freed.
+/// A range of addresses to prefetch. It is never dereferenced, so the memory may have been freed.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Region {
     start: usize,
@@ -26,7 +27,7 @@ impl Region {
         }
     }
 
-    /// With so many bytes before it.
+    /// Returns this region with its start moved back by `before` bytes.
     #[inline]
     pub fn widened(self, before: usize) -> Self {
         Self {

@@ -30,7 +30,7 @@ pub(super) fn auth_options(config: &Config, metrics: &Metrics) -> anyhow::Result
     })
 }
 
-/// None unless registration is external.
+/// The settings of the external token issuer. `None` unless `auth.registration` is `external`.
 pub(super) fn issuer(config: &Config) -> anyhow::Result<Option<ExternalOptions>> {
     let auth = &config.auth;
     if auth.registration != Registration::External {

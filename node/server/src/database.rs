@@ -1,4 +1,4 @@
-//! Opens the store as configured. While the node waits for its database or migrates it, the operators' listener answers that it does.
+//! Opens the configured database. While the node waits for the database or migrates it, the operators' HTTP listener reports that status.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,13 +17,13 @@ use rookery_store::{OPERATIONS, Store, StoreError, StoreOptions};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// An available database is open before this, and the listener need not answer yet.
+/// How long opening the database may take before the operators' listener starts to report the wait. An available database opens sooner.
 const ANSWER_AFTER: Duration = Duration::from_secs(2);
 
-/// Requests that arrived while the node waited are answered within this time.
+/// How long requests that arrived during the wait for the database get to finish once it is open.
 const FINISH_WITHIN: Duration = Duration::from_millis(500);
 
-/// Takes a step of the node's start, and takes it again while the database is away, for as long as `store.wait` allows.
+/// Runs a startup step, and retries it with backoff while the database is unavailable, for as long as `store.wait` allows.
 pub(super) async fn patiently<T, F>(
     config: &Config,
     stop: &CancellationToken,

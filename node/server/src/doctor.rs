@@ -1,7 +1,7 @@
 //! Checks a node's settings against its surroundings, for `rookery doctor`: the machine, the database and the other nodes.
 //!
-//! Invariants: it migrates, registers and creates nothing, and it ends in time however much is silent. Where a starting node would say
-//! something about the same fault, the words are the same.
+//! Invariants: it migrates, registers and creates nothing, and it finishes by its deadline even if nothing responds. A fault that a
+//! starting node would also report gets the same message.
 
 mod database;
 mod machine;
@@ -20,10 +20,11 @@ pub use self::offline::offline;
 pub use self::report::{Check, Finding, Passed, Report};
 use crate::{NameTaken, life_file};
 
-/// What has not answered by then is reported as silent. The mesh takes up to 9 s, and then the rows of its nodes are read.
+/// The deadline for all checks. Anything that has not answered by then is reported as unresponsive. The mesh check takes up to 9 s, and
+/// then the peers' rows are read from the database.
 const WITHIN: Duration = Duration::from_millis(9_400);
 
-/// Whether the node of these settings runs now. If it does, its name and its ports are rightly in use.
+/// Whether the node that this configuration describes is running. If so, its name and ports are expected to be in use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum OwnNode {
     Running,

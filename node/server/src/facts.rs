@@ -1,4 +1,4 @@
-//! States this node's load, its distance from the database and its compiled modules in gossip.
+//! Publishes this node's load, its latency to the database and its compiled modules through gossip.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use rookery_cluster::facts::{
 use rookery_cluster::member::node_id;
 use rookery_hosting::matches::Matches;
 
-/// How often they are updated.
+/// How often this node updates the facts that it publishes through gossip.
 const STATE_EVERY: Duration = Duration::from_secs(2);
 
-/// Runs until the node stops.
+/// Periodically publishes this node's load, database latency and compiled modules through gossip, until the node stops.
 pub(super) async fn keep_stating(context: Arc<NodeContext>, matches: Arc<Matches>) {
     loop {
         state(&context, &matches);

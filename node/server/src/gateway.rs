@@ -52,7 +52,7 @@ pub(super) fn certificate(config: &Config, metrics: &Metrics) -> anyhow::Result<
     Ok(Some(renewal.with_lifetime(metrics.tls_certificate_lifetime.clone())))
 }
 
-/// The certificates for clients, if they are got by ACME.
+/// The certificates for clients, if they are obtained through ACME.
 pub(super) async fn acme(
     context: &Arc<NodeContext>,
     http: Option<SocketAddr>,
@@ -64,7 +64,7 @@ pub(super) async fn acme(
     Ok(Some(Certificates::open(Arc::clone(context), keys, http).await?))
 }
 
-/// What `listen.http` answers on a node whose client listener is advertised as `url`.
+/// Builds the HTTP-to-HTTPS redirect that `listen.http` serves. `url` is the advertised address of the node's client listener.
 pub(super) fn redirect(config: &Config, url: &str, acme: Option<Arc<Certificates>>) -> anyhow::Result<Redirect> {
     let target = url
         .parse::<axum::http::Uri>()

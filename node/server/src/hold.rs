@@ -12,11 +12,14 @@ const FILE: &str = "players-wait";
 
 const CHECK_EVERY: Duration = Duration::from_millis(10);
 
-/// Until this is dropped, a node with the playground that starts in its directory accepts no client.
+/// A guard that keeps players waiting. Until it is dropped, a node that starts in this data directory with the playground enabled accepts
+/// no clients.
 #[derive(Debug)]
 pub struct PlayerHold(PathBuf);
 
 impl PlayerHold {
+    /// Creates the hold file in `data_dir`, which keeps players waiting until the result is dropped.
+    ///
     /// # Errors
     /// The directory cannot be written.
     pub fn new(data_dir: &Path) -> io::Result<Self> {

@@ -80,11 +80,11 @@ const REFUSED_POLL: Duration = Duration::from_millis(500);
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long a stop that is given up waits for the rows of its matches.
+/// How long an aborted shutdown waits for the database rows of its matches, to find out which are lost.
 const ABORT_WITHIN: Duration = Duration::from_secs(1);
 
-/// The database was replaced by an earlier state on purpose. Nothing that the node holds in memory can be relied on any more, so it stops
-/// without writing anything, and should be started again.
+/// The error for a database that was deliberately restored to an earlier state. Nothing that the node holds in memory can be trusted any
+/// more, so it stops without writing anything and should be restarted.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the database has lost writes: it was restored from a backup")]
 pub struct DatabaseWentBack;
@@ -140,11 +140,11 @@ impl Listeners {
 pub struct Orders {
     /// Leave the cluster within `drain.deadline`, then stop.
     pub drain: CancellationToken,
-    /// Park the matches and stop, without moving any or waiting for players to leave.
+    /// Stops the node at once: it parks its matches (saves them to resume later), without moving any or waiting for players to leave.
     pub end: CancellationToken,
-    /// Give up a stop that is under way, and only find out which matches that loses. It takes 2 s at most.
+    /// Aborts a shutdown that is in progress. The node then only determines which matches are lost, which takes at most 2 s.
     pub abort: CancellationToken,
-    /// Reload what can change while the node runs: certificate files. Each change of the number is one order.
+    /// Reloads the certificate files while the node runs. Each change of the number requests one reload.
     pub reload: watch::Sender<u64>,
 }
 
@@ -486,7 +486,7 @@ impl Node {
         });
     }
 
-    /// Marks matches of this node's earlier life as lost, waits until another node answers or [`JOIN_WITHIN`] has
+    /// Marks matches of this node's previous run as lost, waits until another node answers or [`JOIN_WITHIN`] has
     /// passed, compiles the modules in use, and reports the node ready.
     async fn become_ready(&self, cluster: &Cluster, config: &Config) -> anyhow::Result<()> {
         let Parts {
@@ -566,8 +566,8 @@ impl Node {
         }
     }
 
-    /// Stops the node: notifies players, parks its matches or hands them back, leaves the cluster, and ends all tasks. Without a
-    /// `tally` it writes nothing, because the store has gone back.
+    /// Stops the node: notifies players, parks its matches or hands them back, leaves the cluster, and ends all tasks. `tally` is `None` if
+    /// the database was restored to an earlier state, and then nothing is written.
     async fn stop(mut self, tally: Option<&Arc<Tally>>, is_by_command: bool) {
         let is_store_current = tally.is_some();
         let Parts {

@@ -1,7 +1,7 @@
-//! The file `NAME.life` in the data directory, by which a node sees that its previous life is over.
+//! Manages the lock file `NAME.life` in the data directory, which tells a starting node that its previous process has ended.
 //!
-//! A running node holds a lock on it, which the system releases when the process ends, however it ends. But nobody holds the lock of a
-//! copy either. So the file says which file on which machine was locked, and a free lock proves something only there.
+//! A running node holds a lock on the file, which the OS releases when the process ends, however it ends. But a copy of the file is
+//! unlocked too. So the file records which file on which machine was locked, and a free lock is proof only for that same file.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -10,16 +10,16 @@ use std::path::{Path, PathBuf};
 use rookery_platform::instance;
 use rookery_protocol::NodeName;
 
-/// What a life has left in its file.
+/// What a previous run of the node wrote into its lock file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mark {
-    /// The life of this generation has locked this very file, so it is over.
+    /// The run with this generation had locked this very file, so it has ended.
     Ended(u64),
-    /// Release 0.4.0 wrote only the generation, so the file may be a copy.
+    /// The file holds only a generation, as version 0.4.0 wrote it, so it may be a copy.
     Bare(u64),
 }
 
-/// The locked file.
+/// The lock file `NAME.life`, which this process keeps locked while the node runs.
 #[derive(Debug)]
 pub(super) struct LifeFile {
     file: File,
@@ -27,8 +27,8 @@ pub(super) struct LifeFile {
 }
 
 impl LifeFile {
-    /// None if another process holds the lock, or the file system does not support locks. Then only the row in the
-    /// store can show whether the earlier life is over.
+    /// Opens and locks the node's lock file. `None` if another process holds the lock, or the file system does not support locks. Then only
+    /// the node's row in the database can show whether its previous run has ended.
     pub(super) fn take(data_dir: &Path, name: &NodeName) -> Option<Self> {
         let path = path(data_dir, name);
         let file = OpenOptions::new()
@@ -43,7 +43,7 @@ impl LifeFile {
         Some(Self { file, instance })
     }
 
-    /// The mark of the last life that used this file. None in a new file, and in a copy.
+    /// Reads what the previous run of the node wrote into this file. `None` if the file is new or is a copy.
     pub(super) fn mark(&self) -> Option<Mark> {
         let (mut file, mut text) = (&self.file, String::new());
         file.rewind().and_then(|()| file.read_to_string(&mut text)).ok()?;

@@ -50,11 +50,11 @@ pub(super) fn config(
     })
 }
 
-/// Tries the seeds and names, and has a peer dial this node, within 9 s and without joining. A node that runs answers at `listen.peer`
-/// itself; otherwise that port is held meanwhile.
+/// Tests the connections to peers within 9 s, without joining the cluster: tries the seeds and DNS names, and asks a peer to dial back. If
+/// the node is running, it answers at `listen.peer` itself. Otherwise the test binds that port meanwhile.
 ///
 /// # Errors
-/// What would keep the mesh from starting.
+/// Any error that would keep the mesh from starting.
 pub(super) async fn examine(config: &Config) -> anyhow::Result<Examination> {
     let own = sockets::udp(config.listen.peer).ok();
     let mut bound = config.listen.peer;

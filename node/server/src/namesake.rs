@@ -1,9 +1,9 @@
-//! Decides whether another process runs under this node's name. A wrong configuration must not stop a running node, and two nodes of
-//! one name must not stop each other forever, restarted by their supervisors: the one that starts later gives way.
+//! Decides whether another process is running under this node's name. The process that starts later exits. That way a wrong configuration
+//! cannot stop a running node, and two nodes with one name do not stop each other forever as their supervisors restart them.
 //!
-//! Pure. A running node renews its row every few seconds, and a node that stops in order clears its row. Only
-//! after a crash is it unclear for some seconds whether the node still runs. A node need not wait if its life file
-//! proves that the previous life is over.
+//! This file does no IO. A running node renews its database row every few seconds, and clears it on a clean shutdown. Only after a crash is
+//! it unclear for some seconds whether the node still runs. A starting node need not wait if its lock file proves that the previous run has
+//! ended.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,7 +11,7 @@ use rookery_config::LeaseTimes;
 use rookery_store::NodeRow;
 
 /// A node whose row was not renewed for this long counts as dead. If it is alive after all (two renewals failed), it
-/// notices that it was replaced, stops, and gives way when it is restarted.
+/// notices that it was replaced, stops, and leaves the name to its replacement when it is restarted.
 const SILENT_MS: u64 = 2 * LeaseTimes::NODE.renew_every_ms;
 
 /// Whether the name is in use.
@@ -25,13 +25,13 @@ pub(super) enum NameStatus {
     Taken,
 }
 
-/// What the life file says about the previous life.
+/// What the node's lock file shows about its previous run.
 #[derive(Debug)]
 pub(super) enum Predecessor {
-    /// The life of this generation is over.
+    /// The run with this generation has ended.
     Ended(u64),
-    /// The file may be a copy. Its life is over all the same if it had the peer address that this node has `bound`. That is known only on
-    /// SQLite, whose nodes share a machine: on two machines, containers often have the same address.
+    /// The lock file names this generation, but may be a copy. That run has still ended if it had the peer address that this node has
+    /// `bound`. This is certain only on SQLite, whose nodes share a machine: containers on two machines often have the same address.
     Named { generation: u64, bound: Option<String> },
 }
 
@@ -46,7 +46,7 @@ impl Predecessor {
     }
 }
 
-/// What one starting node has seen of the row of its name.
+/// Watches the database row with a starting node's name, to find out whether another process still renews it.
 #[derive(Debug)]
 pub(super) struct NameWatch {
     predecessor: Option<Predecessor>,
@@ -63,7 +63,7 @@ impl NameWatch {
         }
     }
 
-    /// Judges the row as it is now.
+    /// Decides from the current state of the node's database row whether its name is in use.
     pub(super) fn look(&mut self, now_ms: u64, row: Option<&NodeRow>) -> NameStatus {
         let Some(row) = row.filter(|row| row.renewed_at_ms > 0) else {
             return NameStatus::Free;

@@ -1,11 +1,12 @@
 //! Decides whether a peer uses the same database as this node. `one_database/task.rs` reads the rows.
 //!
-//! Each life registers before its mesh starts, under a generation from the database's clock. So a node finds the row of every peer that
-//! has started after it, unless that peer has another database. A copy is another one too: what registers there is not in the original.
+//! Each run of a node registers in the database before its mesh starts, with a generation taken from the database's clock. So a node finds
+//! the row of every peer that started after it, unless that peer uses another database. A copy counts as another database: what registers
+//! there is not in the original.
 //!
-//! The row of a peer that started earlier proves less, because the younger node may have started on a restored backup or a promoted
-//! standby that the elder has not noticed yet. So on PostgreSQL only the elder judges, which is enough to keep the two apart. In doubt a
-//! peer is admitted, and judged again later, unless it was refused before or would replace a node that runs.
+//! The row of a peer that started earlier proves less, because the newer node may have started on a restored backup or a promoted standby
+//! that the older node has not noticed yet. So on PostgreSQL only the older node checks, which is enough to keep the two apart. If the
+//! result is unclear, the peer is admitted and checked again later, unless it was refused before or would replace a running node.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -15,17 +16,18 @@ mod task;
 
 pub(super) use self::task::Admission;
 
-/// What an operator should do about two databases.
+/// The advice for an operator whose nodes use different databases.
 pub(super) const REMEDY: &str = "set store.url of all nodes to the same database, and to no copy of it";
 
-/// How long a peer has to write its row again after a failover has lost it. It does so within a lease, or its matches are taken over.
+/// How long a peer gets to rewrite its node row after a database failover has lost it. It does so within one lease, or its matches are
+/// taken over.
 const MENDED_WITHIN_MS: u64 = 30_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Admit,
     Refuse,
-    /// Admit, and judge again.
+    /// It is not yet clear which database the peer uses. Admit it, and check again later.
     Undecided,
 }
 
@@ -38,21 +40,21 @@ pub(super) enum Kind {
 /// What this node's database shows of a peer. Times are by its clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading {
-    /// The generation in the row of the peer's name.
+    /// The generation in the peer's row in the table of nodes. `None` if there is no row.
     pub(super) registered: Option<u64>,
-    /// False for what may be a standby, and so be behind.
+    /// Whether the database accepts writes. If not, it may be a standby whose data lags behind.
     pub(super) takes_writes: bool,
     pub(super) now_ms: u64,
-    /// When this node last reached another server, or found writes missing.
+    /// When this node last found itself connected to a different database server, or found writes missing.
     pub(super) changed_ms: Option<u64>,
 }
 
-/// Whether the life of generation `own` judges that of generation `peer` at all.
+/// Whether a node of generation `own` checks the database of a peer of generation `peer` at all. On PostgreSQL only the older node checks.
 pub(super) fn judges(kind: Kind, own: u64, peer: u64) -> bool {
     kind == Kind::Sqlite || own <= peer
 }
 
-/// Judges the life of this generation. There is no reading while the database does not answer.
+/// Decides whether the peer with this generation uses this node's database. `reading` is `None` while the database does not answer.
 pub(super) fn judge(generation: u64, reading: Option<Reading>) -> Verdict {
     let Some(reading) = reading else {
         return Verdict::Undecided;
@@ -68,7 +70,8 @@ pub(super) fn judge(generation: u64, reading: Option<Reading>) -> Verdict {
     }
 }
 
-/// What a verdict comes to. `before` is the last one on this life, and `would_replace` says that a node of its name runs.
+/// Returns the final verdict on a peer. `Undecided` becomes `Refuse` if this run of the peer was refused `before`, or if it `would_replace`
+/// a running node of the same name.
 pub(super) fn settle(verdict: Verdict, before: Option<Verdict>, would_replace: bool) -> Verdict {
     match verdict {
         Verdict::Undecided if would_replace || before == Some(Verdict::Refuse) => Verdict::Refuse,
@@ -76,7 +79,7 @@ pub(super) fn settle(verdict: Verdict, before: Option<Verdict>, would_replace: b
     }
 }
 
-/// Both nodes log this, so it names both.
+/// Formats the message that two nodes use different databases. Both nodes log it, so it names both.
 pub(super) fn problem(one: &str, other: &str, evidence: &str) -> String {
     format!("{one} and {other} use different databases: {evidence}")
 }

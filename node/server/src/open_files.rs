@@ -37,7 +37,7 @@ pub(super) fn room_now() -> u64 {
     room(open_files_max())
 }
 
-/// How many clients fit into so many open files. If the limit is small, half of it is reserved.
+/// How many clients fit within a limit of `open_files`. If the limit is small, half of it is reserved for other files.
 fn room(open_files: Option<u64>) -> u64 {
     open_files.map_or(u64::MAX, |files| files - RESERVED.min(files / 2))
 }

@@ -1,4 +1,5 @@
-//! Tells `rookery drain` how a stop has gone. The outcome is a fact in gossip, so the command can read it from any node.
+//! Reports the outcome of a node's shutdown to `rookery drain`. The outcome is published through gossip, so the command can read it from
+//! any node.
 
 use std::time::Duration;
 
@@ -8,13 +9,15 @@ use rookery_cluster::member::LocalMember;
 use rookery_hosting::losses::Losses;
 use tokio::time::{sleep, timeout};
 
-/// How long the node stays for a command that asks the node itself.
+/// How long a stopping node waits for a `rookery drain` that polls it directly to read the outcome.
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
-/// How long it stays for a command that asks another node. A supervisor may start the next life at once, which replaces this one there.
+/// How long a stopping node lingers so that `rookery drain` can read the outcome from another node. A supervisor may restart the node at
+/// once, which replaces its gossiped state there.
 const SHOWN_FOR: Duration = Duration::from_millis(600);
 
-/// States the outcome. If a command has ordered the stop, this returns when that has had the time to read it.
+/// Publishes the shutdown's outcome through gossip. If a command ordered the shutdown, returns only after that command has had time to read
+/// it.
 pub(super) async fn tell(context: &NodeContext, member: &LocalMember, losses: Option<&Losses>, is_by_command: bool) {
     let outcome = losses.map_or_else(|| STOP_CLEAN.to_owned(), Losses::to_string);
     if let Err(error) = context.cluster().set_fact(STOP, &outcome) {

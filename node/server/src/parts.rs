@@ -2,8 +2,8 @@
 //! was built before it.
 //!
 //! The order follows the layers, with two exceptions. The services come before the players' hub, which calls them through a trait. And
-//! three parts are created early but started last, because they call parts above them: the executor's threads, the lanes to this node's own
-//! gateway, and the mesh's [`PeerHandler`]. Stopping is in `node.rs`.
+//! three parts are created early but started last, because they call parts above them: the executor's threads, the queues to this node's
+//! own gateway, and the mesh's [`PeerHandler`]. Stopping is in `lib.rs`.
 
 use std::sync::Arc;
 

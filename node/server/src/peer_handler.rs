@@ -40,7 +40,7 @@ use crate::one_database::Admission;
 /// The most matches in one answer to an operator's list.
 const VIEWS_MAX: u32 = 1_000;
 
-/// How long an operator's signal waits for a match that is paused. The node that asks waits 3 s.
+/// How long an operator's signal waits for a paused match. The requesting node times out after 3 s.
 const SIGNAL_WITHIN: Duration = Duration::from_secs(2);
 
 /// The parts of the node that handle messages and requests of other nodes.
@@ -85,7 +85,7 @@ impl PeerHandler {
         self.node.get_or_init(|| Arc::new(node));
     }
 
-    /// Passes bans and erasures on to the accounts from now on. They read earlier ones from the store.
+    /// Starts forwarding bans and erasures from other nodes to `accounts`, which reads earlier ones from the database.
     pub(super) fn tell_of_access(&self, accounts: Arc<Accounts>) {
         self.accounts.get_or_init(|| accounts);
     }
@@ -468,7 +468,7 @@ fn found(found: bool) -> PeerAnswer {
     if found { PeerAnswer::Done } else { PeerAnswer::NotHere }
 }
 
-/// Starts a match whose row names this node as the owner, if it still does.
+/// Starts a match on this node, if its database row still names this node as the owner.
 async fn start(matches: &Arc<Matches>, match_id: MatchId) -> PeerAnswer {
     match matches.start_ordered(match_id).await {
         Ok(true) => PeerAnswer::Done,

@@ -1,4 +1,4 @@
-//! Registers this node's new life in the store, once no other process runs under its name (`namesake` decides that).
+//! Registers this run of the node in the database, once no other process runs under its name (`namesake` decides that).
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::life_file::{LifeFile, Mark};
 use super::namesake::{NameStatus, NameWatch, Predecessor};
 
-/// The pause between two reads of the row of a node that may still run.
+/// The interval for polling the database row of a node that may still be running.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// Another process runs under this node's name.
@@ -33,7 +33,7 @@ impl NameTaken {
     }
 }
 
-/// A registered life of this node.
+/// The result of registering this run of the node in the database.
 pub(super) struct Registered {
     pub(super) local: NodeLife,
     /// When the lease was requested, by [`boot_ms`]. The lease counts from here.

@@ -8,7 +8,8 @@ use rookery_config::Config;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::TcpListener;
 
-/// Connections that may wait to be accepted, if the system allows so many. With Tokio's 128, a part of a crowd connects a second late.
+/// The listen backlog: how many connections may wait to be accepted, if the system allows that many. With Tokio's default of 128, part of a
+/// burst of clients connects a second late.
 const BACKLOG: i32 = 4_096;
 
 /// The sockets that only some nodes have.
@@ -18,7 +19,8 @@ pub(super) struct Optional {
 }
 
 impl Optional {
-    /// `client` is where the client listener is bound.
+    /// Binds the optional sockets that are configured: datagrams and plain HTTP. `client` is the address to which the client listener is
+    /// bound.
     pub(super) async fn bind(config: &Config, client: SocketAddr) -> anyhow::Result<Self> {
         let datagrams = config.listen.datagrams.map(|address| {
             // The two differ only if the system has chosen the client listener's port.
@@ -69,7 +71,7 @@ pub(super) fn udp(address: SocketAddr) -> io::Result<UdpSocket> {
     }
 }
 
-/// Returns the address to bind, and an unbound socket for both families if it stands for both.
+/// Returns the address to bind. For `[::]` it also returns an unbound dual-stack socket, or falls back to `0.0.0.0` if the system has none.
 fn plan(address: SocketAddr, kind: Type) -> (SocketAddr, Option<Socket>) {
     if address.ip() != Ipv6Addr::UNSPECIFIED {
         return (address, None);

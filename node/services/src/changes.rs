@@ -1,5 +1,5 @@
-//! Players whose rows in the store have changed and are to be read again: a
-//! set that can be waited for. Adding a player twice has no further effect.
+//! A set of players whose database rows have changed and must be re-read. A task can wait for the set to become non-empty. Adding a player
+//! twice has no further effect.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use tokio::sync::Notify;
 
-/// Players whose rows are to be read. It holds no more players than have a socket here.
+/// The set of players whose database rows must be re-read. It never holds more players than are connected to this node.
 #[derive(Debug, Default)]
 pub struct Changes {
     players: Mutex<BTreeSet<PlayerId>>,

@@ -1,16 +1,18 @@
-//! Chat: channels whose lines are numbered by the store. On every node the members of a channel receive each line once and in order.
+//! Implements chat channels, whose lines (messages) are numbered by the database. On every node, the members of a channel receive each line
+//! once and in order.
 //!
 //! A line is sent only after it is committed: to the members on this node, and one copy to each node that subscribes to the channel. Each
-//! node sends the others what it subscribes to, and a client's join is answered when they have acknowledged it. Gossip does not carry
-//! subscriptions: it would send every name to every node, and has room for some hundred. Lines that are lost are found by comparing with
-//! the store, after a lost connection and every five seconds.
+//! node sends its subscriptions directly to the others, and a client's join is answered once they have acknowledged. Gossip does not carry
+//! subscriptions: it would send every name to every node, and has room for only a few hundred. Lost lines are found by comparing with the
+//! database, after a lost connection and every five seconds.
 //!
-//! A `dm:` needs no join: all sessions of its two players receive it. Its
-//! lines go to the nodes that have such sessions according to the directory.
+//! A direct conversation (`dm:`) needs no join: all sessions of its two players receive it. Its lines go to the nodes that have such
+//! sessions according to the directory.
 //!
-//! Parts: `name`* what channels are called, `order`* lines in order, `members`* who is in a channel, `channels`* what is open here and
-//! which nodes subscribe to it, `conversations`* where the lines of a `dm:` go, `history`* how many past lines an answer has, `requests`
-//! what clients ask for, `groups` who may stay in a `group:`, `task` what happens by the clock.
+//! Parts (* marks those without IO): `name`* parses channel names, `order`* orders lines, `members`* tracks who is in a channel,
+//! `channels`* tracks the open channels and which nodes subscribe to them, `conversations`* routes the lines of a `dm:`, `history`* limits
+//! the past lines in an answer, `requests` serves clients' requests, `groups` removes former members from a `group:`, and `task` does the
+//! periodic work.
 
 mod channels;
 mod conversations;
@@ -49,10 +51,10 @@ use self::conversations::Routes;
 use self::name::ChannelName;
 use crate::changes::Changes;
 
-/// Requests of one session that may wait. They are served one after the other.
+/// The most chat requests that one session may have queued. They are served one after the other.
 const WAITING_MAX: usize = 64;
 
-/// Why a match's line is not written.
+/// Why a chat line that a match wants to post is rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SayError {
     #[error("a match may write to rooms, to worlds and to its own channel")]
@@ -61,7 +63,7 @@ pub(crate) enum SayError {
     Text { max: usize },
 }
 
-/// What chat is made of.
+/// The dependencies with which the chat service is started.
 pub struct ChatParts {
     pub context: Arc<NodeContext>,
     pub member: Arc<LocalMember>,
@@ -80,13 +82,13 @@ pub struct Chat {
     directory: Arc<ClusterDirectory>,
     channels: SharedChannels,
     routes: Mutex<Routes>,
-    /// Another node has acknowledged our subscriptions, or is gone.
+    /// Notified when another node has acknowledged this node's subscriptions, or has left the cluster.
     acknowledged: Notify,
-    /// Lines may have been missed: compare with the store at once.
+    /// Notified when lines may have been missed, to trigger an immediate comparison with the database.
     compare_now: Notify,
-    /// Lines of a conversation wait for the location of a player.
+    /// Notified when lines of a direct conversation are waiting for the directory to locate a player.
     line_unrouted: Notify,
-    /// Players who may be in the channel of a group that they are no member of.
+    /// Players whose group memberships must be rechecked, because they may be in the channel of a group that they have left.
     unchecked: Changes,
 }
 
@@ -121,9 +123,9 @@ impl Chat {
 
     // Sessions
 
-    /// A session is about to be opened here whose client was in these channels before, and has
-    /// their lines up to these numbers. This is called before the session can receive anything:
-    /// the lines of a conversation are withheld until it was served the ones that it missed.
+    /// Queues the rejoining of a reconnecting client's channels. `channels` has each channel with the number of the last line that the
+    /// client has. This is called before the session can receive anything, so that new lines of a direct conversation are withheld until
+    /// the missed ones have been sent.
     pub(crate) fn session_opening(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
         // Joins beyond the limit would be refused one by one.
         let joined_max = self.context.config().limits.channels_per_session as usize;
@@ -137,18 +139,18 @@ impl Chat {
         });
     }
 
-    /// The session is open, and can receive what it missed.
+    /// Starts serving the queued channel rejoins of a session that has just opened, so that it receives the lines that it missed.
     pub fn session_opened(self: &Arc<Self>, session: &Arc<Session>) {
         self.begin_serving(session);
     }
 
-    /// A session's socket is closed.
+    /// Removes a session whose socket has closed from all its channels.
     pub fn session_closed(&self, session: &Session) {
         self.channels
             .step(|channels, now_ms, out| channels.remove_session(now_ms, session.id(), out));
     }
 
-    /// A session has no seat in a match any more, so it leaves the match's channel.
+    /// Removes a session from a match's chat channel, because it no longer has a seat in that match.
     pub fn match_left(&self, session: &Session, match_id: MatchId) {
         let name = ChannelName::Match(match_id);
         self.channels
@@ -175,7 +177,7 @@ impl Chat {
         }
     }
 
-    /// Serves a session's requests, unless a task does so already.
+    /// Spawns a task that serves a session's queued requests, unless one is already running.
     fn begin_serving(self: &Arc<Self>, session: &Arc<Session>) {
         let begins = self
             .channels
@@ -188,7 +190,7 @@ impl Chat {
 
     // Lines
 
-    /// Checks a line that a match wants to say, and returns its channel.
+    /// Validates a chat line that a match wants to post, and returns its channel.
     pub(crate) fn check_line(&self, match_id: MatchId, channel: &str, text: &str) -> Result<ChannelName, SayError> {
         let name = ChannelName::parse(channel).ok_or(SayError::Channel)?;
         let may = match &name {
@@ -205,7 +207,7 @@ impl Chat {
         Ok(name)
     }
 
-    /// A match's line is written, as one of its effects.
+    /// Delivers a chat line that a match posted, after its effect has been committed to the database.
     pub(crate) fn said(self: &Arc<Self>, line: &Line, written: WrittenLine) {
         if let Some(name) = ChannelName::parse(&line.channel) {
             self.send_written(&name, line.sender.as_str().into(), line.text.as_str().into(), written);
@@ -258,7 +260,7 @@ impl Chat {
         }
     }
 
-    /// Takes a line that another node has committed.
+    /// Delivers a line that another node has committed to the sessions on this node.
     fn receive(self: &Arc<Self>, name: &ChannelName, line: &ChatLine) {
         let must_open = self.channels.step(|channels, now_ms, out| {
             let local = self.channels.sessions_of(name);
@@ -275,7 +277,7 @@ impl Chat {
         }
     }
 
-    /// Takes lines that another node has committed.
+    /// Delivers lines that another node has committed to the sessions on this node.
     pub fn lines(self: &Arc<Self>, channel: &str, lines: Vec<ChatLine>) {
         if let Some(name) = ChannelName::parse(channel) {
             lines.iter().for_each(|line| self.receive(&name, line));
@@ -284,7 +286,7 @@ impl Chat {
 
     // Other nodes
 
-    /// Takes a message of another node's chat.
+    /// Handles a message from another node's chat service.
     pub fn message(self: &Arc<Self>, from: &NodeLife, bytes: &Bytes) {
         let Ok(message) = peer::decode::<ChatWord>(bytes) else {
             self.context.metrics().peer_undecodable.inc();
@@ -309,19 +311,20 @@ impl Chat {
             .step(|channels, _, out| channels.receive_state(&from.name, message, out));
     }
 
-    /// There is a new connection to a node, or messages of the old one may be lost.
+    /// Resends all chat state to a node and checks for missed lines. Called when there is a new connection to it, or messages on the old
+    /// one may have been lost.
     pub(crate) fn link_broken(&self, node: &NodeName) {
         self.channels.step(|channels, _, out| channels.resync(node, out));
         self.compare_soon();
     }
 
-    /// The queue to a node has room again.
+    /// Called when the send queue to a node has room again. Resends all chat state if a message to that node was dropped.
     pub fn link_writable(&self, node: &NodeName) {
         self.channels
             .step(|channels, _, out| channels.queue_writable(node, out));
     }
 
-    /// A life of a node is over. It may not have sent the last lines that it committed.
+    /// Forgets a node whose process has ended, and checks the database for lines that it committed but may not have sent.
     pub fn node_gone(&self, node: &NodeLife) {
         self.channels.step(|channels, _, _| channels.remove_node(node));
         self.acknowledged.notify_waiters();

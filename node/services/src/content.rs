@@ -1,9 +1,9 @@
 //! Shared content: items, skills or help texts that matches read at any moment and operators write now and then. Each node keeps a full
 //! replica of the store's rows (`store::content`) in memory.
 //!
-//! [`Replica`] is pure and decides when to read the store; `task` does it. Invariants: while the replica grows, no value goes back to an
-//! older version; and a replica that has read up to a version lacks nothing below it. A write is announced to all nodes, and a node that
-//! misses the announcement finds the new version within [`COMPARE_EVERY_MS`].
+//! [`Replica`] does no IO and decides when to read the database; `task` does the reading. Invariants: while the replica is updated
+//! incrementally, no value goes back to an older version; and a replica that has read up to a version lacks nothing below it. A write is
+//! announced to all nodes, and a node that misses the announcement finds the new version within [`COMPARE_EVERY_MS`].
 
 #![deny(clippy::disallowed_methods)]
 
@@ -22,13 +22,13 @@ use bytes::Bytes;
 pub use self::task::{Content, GROUP};
 use rookery_store::{ContentPage, ContentRow, content_cost};
 
-/// How often a node compares its replica with the store. A missed announcement must be made up for within 10 s.
+/// How often a node compares its replica of the content with the database. It must catch up on a missed announcement within 10 s.
 pub(crate) const COMPARE_EVERY_MS: u64 = 5_000;
 
-/// The pause after a read that failed.
+/// The delay before retrying a failed read of content from the database.
 pub const AGAIN_MS: u64 = 500;
 
-/// Values in one read. With the default limit of 256 KiB for a value, a page has at most 16 MiB.
+/// The most content values in one database read. With the default limit of 256 KiB for a value, a page has at most 16 MiB.
 pub const PAGE_LEN: u32 = 64;
 
 /// A value of shared content.
@@ -46,7 +46,7 @@ pub struct Snapshot {
     collections: BTreeMap<String, BTreeMap<String, Item>>,
     /// Everything up to this version is included.
     version: u64,
-    /// Deletions up to this version had been dropped from the store when the first page was read.
+    /// The version up to which the database had purged its records of deletions when this snapshot's first page was read.
     swept_at_start: u64,
     bytes: u64,
     items: u64,
@@ -106,7 +106,7 @@ impl Snapshot {
             .map(|(key, item)| (key.as_str(), item))
     }
 
-    /// Applies one row. True if the value has changed.
+    /// Applies one database row to the snapshot. Returns whether the value changed.
     fn apply(&mut self, row: ContentRow) -> bool {
         self.version = self.version.max(row.version);
         let present = self.get(&row.collection, &row.key);
@@ -142,7 +142,7 @@ impl Snapshot {
         true
     }
 
-    /// The keys whose values differ.
+    /// The collection and key of every value that differs between the two snapshots.
     fn differences(&self, other: &Self) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for (one, another) in [(self, other), (other, self)] {
@@ -161,7 +161,7 @@ impl Snapshot {
     }
 }
 
-/// What happens to a replica.
+/// An event that drives the content replica's state machine.
 #[derive(Debug)]
 pub enum Input {
     Wake,
@@ -171,7 +171,7 @@ pub enum Input {
     },
     /// The answer to [`Effect::Read`].
     Page(ContentPage),
-    /// The store did not answer [`Effect::Read`].
+    /// The database read for [`Effect::Read`] failed.
     Failed,
 }
 
@@ -184,20 +184,20 @@ pub enum Effect {
     Changed { collection: String, key: String },
 }
 
-/// Keeps a snapshot equal to the store's content.
+/// A state machine that keeps this node's in-memory snapshot of shared content in sync with the database.
 #[derive(Debug, Default)]
 pub struct Replica {
     snapshot: Snapshot,
-    /// A second snapshot that is read from the beginning and replaces the first when it is complete. It is needed when the store has
-    /// dropped deletions that this node has not read, or when an older database was restored.
+    /// A second snapshot that is read from the beginning and replaces the first when it is complete. It is needed when the database has
+    /// purged records of deletions that this node has not read, or when an older database was restored.
     replacement: Option<Snapshot>,
     is_loaded: bool,
     is_reading: bool,
-    /// The highest version that was announced, and the same when the present read began.
+    /// The highest content version that any node has announced.
     announced: u64,
     announced_at_read: u64,
     due_ms: u64,
-    /// The last read failed. Announcements do not start a read then, so that they cannot shorten the pause.
+    /// Whether the last read failed. Announcements then start no read, so that they cannot shorten the retry delay.
     is_failing: bool,
 }
 
@@ -206,7 +206,7 @@ impl Replica {
         &self.snapshot
     }
 
-    /// Whether the snapshot has been complete once.
+    /// Whether all content has been loaded at least once.
     pub fn is_loaded(&self) -> bool {
         self.is_loaded
     }
@@ -243,7 +243,8 @@ impl Replica {
         (!self.is_reading).then_some(self.due_ms)
     }
 
-    /// The store has lost writes, so a version may mean another value now. No read may be under way; the next [`Input::Wake`] begins one.
+    /// Schedules a full reload because the database has lost writes, so a version number may now refer to another value. No read may be in
+    /// progress; the next [`Input::Wake`] starts one.
     fn start_over(&mut self) {
         (self.replacement, self.due_ms) = (Some(Snapshot::default()), 0);
     }

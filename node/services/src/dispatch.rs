@@ -1,7 +1,7 @@
-//! All services of a node, and the one place that passes events to them: sessions and
-//! nodes that come and go, messages of other nodes' services, and clients' requests.
+//! Holds all services of a node, and dispatches events to them: sessions and nodes that come and go, messages from other nodes' services,
+//! and clients' requests.
 //!
-//! No rules here: each line below calls one service. A match's messages do not pass through services.
+//! It contains no rules: each line below calls one service. A match's messages do not pass through services.
 
 use std::sync::Arc;
 
@@ -48,26 +48,26 @@ pub struct Services {
 }
 
 impl Services {
-    /// There is a new connection to a node. Messages that were sent over the old one may be lost.
+    /// Tells the services that there is a new connection to a node. Messages sent over the old one may be lost.
     pub fn link_connected(&self, node: &NodeName) {
         self.chat.link_broken(node);
     }
 
-    /// The last messages that were sent to a node on this channel may be lost.
+    /// Tells the services that the last messages sent to a node on this channel may be lost.
     pub fn link_lost(&self, node: &NodeName, channel: Channel) {
         if channel == CHAT {
             self.chat.link_broken(node);
         }
     }
 
-    /// A channel to a node accepts messages again after it was full.
+    /// Tells the services that a channel to a node, which was full, accepts messages again.
     pub fn link_writable(&self, node: &NodeName, channel: Channel) {
         if channel == CHAT {
             self.chat.link_writable(node);
         }
     }
 
-    /// Takes a message that was broadcast to a group.
+    /// Passes a message that another node broadcast to a group on to the service that uses that group.
     pub fn broadcast(&self, group: &str, bytes: &Bytes) {
         match group {
             super::content::GROUP => self.content.announced(bytes),

@@ -1,6 +1,6 @@
-//! Performs the effects that matches request of services: durable values of their module, claims of names, reads of shared content,
-//! lines of chat, and requests of the backend. Each is repeated under its id until its answer is definite, and the store applies it once. This is the driver;
-//! `effects/queue.rs` decides what is attempted when.
+//! Performs the effects that matches request of services: durable values of their module, claims of names, reads of shared content, lines
+//! of chat, and requests of the backend. Each is retried with the same id until it has a definite answer, and the database applies it only
+//! once. This is the driver; `effects/queue.rs` decides what is attempted when.
 //!
 //! Not here: mail and transfers, which `hosting::mail` sends. An effect for a service that this node runs without (`node.without`) is
 //! answered `unavailable`: it has certainly not happened, and the match may try again later.
@@ -41,17 +41,17 @@ use self::work::{Job, Work};
 use super::chat::Chat;
 use super::content::Content;
 
-/// Effects that are taken from the executor before the next attempt begins.
+/// The most effects that are taken from the executor's channel before the next batch is started.
 const RECEIVED_AT_ONCE: usize = 1_024;
 
-/// Connections to the database that effects leave to others where there are enough: attempts that wait for locks must not keep the
-/// node from renewing its lease.
+/// How many database connections are kept free of effects, if the pool is large enough. Effects that wait for locks must not keep the node
+/// from renewing its lease.
 const CONNECTIONS_LEFT: u32 = 2;
 
-/// What the match is told.
+/// The result of an effect as the match receives it: entries, or an error code.
 type Answer = Result<Vec<Entry>, &'static str>;
 
-/// The answers of an attempt, in the order of its effects.
+/// The results of one batch of effects, in the batch's order. `Fenced` means that the match's epoch is out of date.
 type Answers = Vec<Result<Answer, Fenced>>;
 
 /// Performs the effects of matches until the node stops.
@@ -90,7 +90,8 @@ impl Effects {
         self.run(wanted, sort, &connections, None).await;
     }
 
-    /// Drives one queue: the game's, or with `pace` a modder's. `sort` returns what belongs into it.
+    /// Runs one queue of effects: the game's, or a modder's if `pace` is given. `sort` turns a received item into a queue entry, or returns
+    /// `None` if it is handled elsewhere.
     async fn run<T: Send>(
         &self,
         mut wanted: mpsc::UnboundedReceiver<T>,
@@ -142,7 +143,8 @@ impl Effects {
         }
     }
 
-    /// Performs a request to an endpoint. It passes the match's other effects, and they do not wait for it.
+    /// Performs a match's HTTP request to an endpoint. It runs outside the queue, so it is not ordered with the match's other effects and
+    /// does not delay them.
     async fn ask_endpoint(self: Arc<Self>, wanted: EffectOf) {
         let (match_id, id) = (wanted.match_id, wanted.id);
         let Effect::Backend { request, json, .. } = wanted.effect else {
@@ -232,7 +234,7 @@ impl Effects {
             .collect())
     }
 
-    /// Returns the answer to a write. A line is sent to those who listen.
+    /// Converts the result of a database write into the match's answer. A chat line is also delivered to its channel.
     fn written(&self, match_id: MatchId, change: Change, changed: Changed) -> Answer {
         match (change, changed) {
             (Change::Value(change), Changed::Value(outcome)) => match outcome {

@@ -4,12 +4,12 @@
 //! that holds a queue's lease forms its matches. Everything that must survive is in the store:
 //! when a node dies, another one takes the lease within seconds and continues from the rows.
 //!
-//! This file serves clients' requests. `form`* finds matches in a pool of tickets, and `worker` runs it
-//! for one queue and claims the tickets. `formers` keeps the leases. `watch` reads the rows of the players here, and
+//! This file serves clients' requests. Parts marked * do no IO. `form`* finds matches in a pool of tickets, and `worker` runs it
+//! for one queue and claims the tickets. `formers` keeps the queues' leases. `watch` reads the rows of the players here, and
 //! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
 //! `pool` adds ratings and blocks to tickets, and `regions`* says where they may play. `vacancies` and `backfill` are the two sides of
-//! sending players to a running match. `coming_back` finds what a player has already. `queues` follows the game's settings, and
-//! `closing` ends the tickets that a change leaves behind.
+//! sending players to a running match. `coming_back` finds a player's existing seats and tickets. `queues` follows the game's settings, and
+//! `closing` expires the tickets that a change of settings makes unmatchable.
 
 mod absent;
 mod backfill;
@@ -59,13 +59,13 @@ use self::vacancies::Announced;
 use self::view::{QueueView, QueuesView};
 use crate::changes::Changes;
 
-/// The group of the nodes that serve queues. Changes of tickets are announced to it.
+/// The name of the broadcast group of the nodes that serve queues. Ticket changes are announced to it.
 pub const GROUP: &str = "tickets";
 
-/// Players in one message to other nodes. 500 of them are 14 KB.
+/// The most player ids in one announcement to other nodes. 500 of them are 14 KB.
 const NEWS_MAX: usize = 500;
 
-/// What the matchmaker uses of the node.
+/// The dependencies with which the matchmaker is started.
 pub struct MatchmakerParts {
     pub context: Arc<NodeContext>,
     pub member: Arc<LocalMember>,
@@ -85,10 +85,10 @@ pub struct Matchmaker {
     formers: Formers,
     notifications: Mutex<Notifications>,
     changes: Changes,
-    /// Players who took their seat in a match that was formed, until the store
-    /// has deleted their tickets. At most one entry for each seat on this node.
+    /// Players who have taken their seat in a formed match, and whose tickets are still to be deleted from the database. There is at most
+    /// one entry for each seat on this node.
     used_tickets: Mutex<Vec<(PlayerId, MatchId)>>,
-    /// Players who closed their last session here, until that is written.
+    /// Players who have closed their last session on this node, and are still to be marked absent in the database.
     absent: Mutex<Vec<PlayerId>>,
     announced: Mutex<Announced>,
 }
@@ -98,7 +98,7 @@ struct Queue {
     name: String,
     module: String,
     rules: Rules,
-    /// The leaderboard that has the skills.
+    /// The leaderboard from which players' skill ratings are read, if any.
     board: Option<String>,
     rtt: RttRule,
     waiting_max: u64,
@@ -139,7 +139,7 @@ impl Queue {
         }
     }
 
-    /// The name of its lease: the holder forms its matches.
+    /// The name of this queue's lease. The node that holds it forms the queue's matches.
     fn lease(&self) -> String {
         lease_of(&self.name)
     }
@@ -187,7 +187,7 @@ impl Matchmaker {
         self.used_tickets.lock()
     }
 
-    /// A session was opened here: it is sent the state of its player's tickets.
+    /// Registers a newly opened session, which is then sent the state of its player's tickets.
     pub fn session_opened(&self, session: &Session) {
         if self.is_serving() {
             self.notifications().opened(session.player(), session.id());
@@ -195,8 +195,8 @@ impl Matchmaker {
         }
     }
 
-    /// A session's socket is closed. Its player's tickets keep waiting. If the
-    /// client has closed the session, they are not matched until the player is back.
+    /// Unregisters a session whose socket has closed. Its player's tickets stay in their queues. If the client or an operator closed the
+    /// session, they are not matched until the player is back.
     pub fn session_closed(self: &Arc<Self>, session: &Session) {
         if self.is_serving() {
             self.notifications().closed(session.player(), session.id());
@@ -214,7 +214,7 @@ impl Matchmaker {
         }
     }
 
-    /// Another node has changed the tickets of these players.
+    /// Handles another node's announcement that some players' tickets have changed.
     pub fn announced(&self, bytes: &bytes::Bytes) {
         match peer::decode::<PlayersNews>(bytes) {
             Ok(news) => self.reread(&news.players),
@@ -405,8 +405,8 @@ impl Matchmaker {
         }
     }
 
-    /// A player's properties with their rating, if the queue has a board. The node that forms the matches reads the rating of each
-    /// member again.
+    /// Returns a player's ticket properties with their rating added, if the queue has a leaderboard. The node that forms the matches later
+    /// re-reads each member's rating.
     async fn own_properties(&self, queue: &Queue, player: PlayerId, stated: &str) -> Result<String, Refusal> {
         let rated = self.with_ratings(queue, &[(player, stated)]).await;
         let rated = rated.map_err(|error| unavailable(&error))?;

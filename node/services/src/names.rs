@@ -1,4 +1,5 @@
-//! Serves `player.*`: a player changes their name, or finds others by theirs. A new name meets the rules and the gate of a sign-up.
+//! Serves the `player.*` requests to change one's name and to find players by name. A new name must pass the same rules and gate function
+//! as at sign-up.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_store::{Namesakes, Rename, RenameLimit, RenameOutcome};
 
-/// The names of players.
+/// The service that renames players and finds them by name.
 pub struct Names {
     backend: Arc<Backend>,
     searches: Rates<PlayerId>,
@@ -92,7 +93,7 @@ impl Names {
         store.rename_player(rename).await.map_err(|error| unavailable(&error))
     }
 
-    /// How often players may change their names here, or why they may not.
+    /// The configured rate limit for renaming, or a refusal if players may not change their names on this server.
     fn limit(&self) -> Result<RenameLimit, Refusal> {
         let auth = &self.backend.context().config().auth;
         let refused = |why| Err(Refusal::new(ErrorCode::Forbidden, why));

@@ -1,12 +1,13 @@
-//! Parties: players who queue together, on any nodes.
+//! Implements parties: groups of players, on any nodes, who queue together.
 //!
-//! A party is a row and its members (`store::parties`). This file serves clients' requests, and notifies sessions when their party changes.
-//! A node that changes a party announces it to all nodes, and each reads the rows of its players; it also reads them every few seconds, in
-//! case that an announcement was lost. A session is sent each version of its party at most once, and none older than the last.
+//! A party is stored as a database row with its members (`store::parties`). This file serves clients' requests, and notifies sessions when
+//! their party changes. A node that changes a party announces it to all nodes, and each re-reads the parties of its players. Each also
+//! reads them every few seconds, in case an announcement was lost. A session is sent each version of its party at most once, and never one
+//! older than the last.
 //!
-//! Rules: a player is in one party. When the leader leaves, the member who joined next leads. A player without a session for five minutes
-//! has left. When a player joins or leaves, the party's waiting tickets leave their queues. Two players between whom there is a block are not
-//! in one party: see `must_leave`.
+//! Rules: a player is in at most one party. When the leader leaves, the member who joined next becomes leader. A player who has had no
+//! session for five minutes is removed. When a player joins or leaves, the party's waiting tickets leave their queues. Two players of whom
+//! one blocks the other are not kept in one party: see `must_leave`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ use tokio::time::Instant;
 use crate::changes::Changes;
 use crate::matchmaker::Matchmaker;
 
-/// The group of all nodes. Changes of parties are announced to it.
+/// The name of the broadcast group, joined by all nodes, to which party changes are announced.
 pub const GROUP: &str = "parties";
 
 /// The most players in a party. A queue may accept fewer, as a party must fit into a team.
@@ -41,14 +42,14 @@ pub const MEMBERS_MAX: usize = 16;
 /// A player without a session for this long is removed from the party.
 const UNSEEN_FOR_MS: u64 = 300_000;
 
-/// How often the members here are reported as present, and their parties read.
+/// How often this node reports its party members as present, and re-reads their parties.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 
 /// How often absent players are removed from parties. The store must have been reachable
 /// for as long without an interruption, so that the other nodes could report their players.
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 
-/// Players in one statement.
+/// The most players whose parties one statement covers.
 const PLAYERS_MAX: usize = 1_000;
 
 /// How long further changes are collected before the rows are read, so that many players need one read.
@@ -58,7 +59,7 @@ const GATHER_FOR: Duration = Duration::from_millis(20);
 const CODE_ALPHABET: &[u8; 32] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 const CODE_LEN: usize = 6;
 
-/// Codes tried for a new party. There are 2^30 codes, so the second is rarely needed.
+/// How many random join codes are tried for a new party. There are 2^30 codes, so a second try is rarely needed.
 const CODES_TRIED: usize = 8;
 
 /// The parties of the players on this node.
@@ -68,14 +69,15 @@ pub struct Parties {
     matchmaker: Arc<Matchmaker>,
     players: Mutex<BTreeMap<PlayerId, Known>>,
     changes: Changes,
-    /// Keeps this node in the group. None if the mesh refused the group: changes are then found by reading the rows periodically.
+    /// This node's membership in the broadcast group for party changes. `None` if the mesh refused it: changes are then found by reading
+    /// the rows periodically.
     _group: Option<Membership>,
 }
 
 /// A player with a session here.
 #[derive(Debug, Default)]
 struct Known {
-    /// The party as last read.
+    /// The player's party as last read from the database.
     party: Option<PartyRow>,
     /// The version of a party that each session was sent last.
     sessions: BTreeMap<SessionId, Option<(PartyId, u64)>>,
@@ -103,7 +105,7 @@ impl Parties {
         self.players.lock()
     }
 
-    /// A session was opened here: it is sent its player's party.
+    /// Registers a newly opened session, which is then sent its player's party.
     pub fn session_opened(&self, session: &Session) {
         let mut players = self.players();
         let known = players.entry(session.player()).or_default();
@@ -112,7 +114,7 @@ impl Parties {
         self.changes.add([session.player()]);
     }
 
-    /// A session's socket is closed.
+    /// Unregisters a session whose socket has closed.
     pub fn session_closed(&self, session: &Session) {
         let mut players = self.players();
         if let Some(known) = players.get_mut(&session.player()) {
@@ -123,7 +125,7 @@ impl Parties {
         }
     }
 
-    /// Another node has changed the party of these players.
+    /// Handles another node's announcement that some players' party has changed.
     pub fn announced(&self, bytes: &bytes::Bytes) {
         match peer::decode::<PlayersNews>(bytes) {
             Ok(news) => self.reread(&news.players),
@@ -131,7 +133,7 @@ impl Parties {
         }
     }
 
-    /// Has the parties of these players read, as far as they are here.
+    /// Schedules a re-read of these players' parties, for those who have a session on this node.
     pub(crate) fn reread(&self, players: &[PlayerId]) {
         let here: Vec<PlayerId> = {
             let known = self.players();
@@ -233,7 +235,7 @@ impl Parties {
         Ok(left.party)
     }
 
-    /// A player left a party: announces the change, and that the party's tickets are gone.
+    /// Announces that a player has left a party, and that the party's tickets are gone.
     fn left(&self, left: &LeftParty) {
         self.announce(left.players.clone());
         self.matchmaker.announce(&left.players);
@@ -296,7 +298,7 @@ impl Parties {
         }
     }
 
-    /// The store has lost writes: each session is sent its party again, whatever the version.
+    /// Makes every session receive its party again, whatever version it was sent. Called after the database has lost writes.
     fn forget_versions(&self) {
         let mut players = self.players();
         for (_, version) in players
@@ -334,7 +336,7 @@ impl Parties {
         }
     }
 
-    /// Reads each player by themselves, because a row of one of them cannot be read.
+    /// Reads each player's party separately, after a batch failed because one player's row cannot be read.
     async fn read_singly(&self, players: &[PlayerId]) {
         for player in players {
             if let Err(error) = self.read_parties(&[*player]).await {
@@ -360,7 +362,7 @@ impl Parties {
         self.part_blocked(&parties).await
     }
 
-    /// Removes one player from each of these parties in which there is a block. The party is then read again.
+    /// Removes one player from each of these parties in which a member blocks another. The party is then read again.
     async fn part_blocked(&self, parties: &[PartyRow]) -> Result<(), StoreError> {
         let members = parties
             .iter()
@@ -423,8 +425,8 @@ impl Parties {
     }
 }
 
-/// The player who leaves a party because of a block in it: one whom the leader blocks, or else one who blocks another. So nobody but the
-/// leader can put a player out by blocking them.
+/// Chooses who must leave a party in which one member blocks another: a player whom the leader blocks, or else the blocker. So only the
+/// leader can remove somebody by blocking them.
 fn must_leave(party: &PartyRow, blocks: &[(PlayerId, PlayerId)]) -> Option<PlayerId> {
     let mut within = blocks
         .iter()

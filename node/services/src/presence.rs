@@ -1,6 +1,6 @@
-//! Presence: which players are online, with which status and in which match, and which sessions watch them.
+//! Tracks presence: which players are online, with which status and in which match, and which sessions watch them.
 //!
-//! [`PresenceTracker`] has the rules and is pure: it derives one directory entry for each player with sessions on this node, and knows
+//! [`PresenceTracker`] has the rules and does no IO: it derives one directory entry for each player with sessions on this node, and knows
 //! which session watches which player. The entries of other nodes come from the directory.
 //!
 //! A player is online while any node has an entry for them. A node keeps it from the opening of the first session until [`LINGER_MS`] after
@@ -8,11 +8,11 @@
 //! and every node with a session of the player keeps it. Each change gets a time above all times known for the player, so that a change on
 //! a node whose clock is behind counts as later, too.
 //!
-//! Two players between whom there is a block see each other as offline.
+//! Two players of whom one blocks the other see each other as offline.
 //!
-//! A match's id admits its holder, so only seats in public matches are tracked.
+//! Anyone who knows a match's id can join it, so only seats in public matches are tracked.
 //!
-//! The invariant of a watch: the answer to it and the pushes that follow have every change, without a gap.
+//! Invariant: the answer to a watch request and the pushes that follow it cover every change, without a gap.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -60,7 +60,7 @@ impl PlayerStatus {
         }
     }
 
-    /// Whether a push for both would be the same. It does not include the match.
+    /// Whether both statuses would produce the same push to watchers. A push does not include the match.
     fn has_same_push(&self, other: &PlayerStatus) -> bool {
         self.online == other.online && self.status == other.status
     }
@@ -89,7 +89,7 @@ pub enum Effect {
     },
 }
 
-/// The session would watch more players than allowed. Nothing was changed.
+/// The error when a session would watch more players than allowed. Nothing was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a session watches at most {max} players")]
 pub struct TooMany {
@@ -105,7 +105,7 @@ pub(crate) struct PresenceTracker {
     watched: BTreeMap<PlayerId, Watched>,
     watching: BTreeMap<SessionId, BTreeSet<PlayerId>>,
     watches: usize,
-    /// The sessions of players who are kept apart from somebody.
+    /// The sessions whose player blocks or is blocked by somebody, each with that player. The presence that they see is filtered.
     screened: BTreeMap<SessionId, PlayerId>,
 }
 
@@ -113,16 +113,16 @@ pub(crate) struct PresenceTracker {
 #[derive(Debug, Default)]
 struct LocalPlayer {
     sessions: BTreeMap<SessionId, u64>,
-    /// In the order in which the matches were joined.
+    /// The player's seats in public matches, in the order in which they were joined.
     seats: Vec<HeldSeat>,
     status: Option<String>,
     status_at_ms: u64,
-    /// The latest time in any node's entry for the player.
+    /// The latest timestamp in any node's directory entry for the player.
     latest_ms: u64,
     leaving_at_ms: Option<u64>,
     /// The players whom this one blocks or is blocked by.
     apart: BTreeSet<PlayerId>,
-    /// Whether `apart` has been read from the store.
+    /// Whether the player's blocks (`apart`) have been read from the database.
     knows_apart: bool,
 }
 
@@ -133,18 +133,18 @@ struct HeldSeat {
     since_ms: u64,
 }
 
-/// A player whom sessions here watch, with the status that these were sent last.
+/// A player whom sessions on this node watch, with the status that they were last sent.
 #[derive(Debug, Default)]
 struct Watched {
-    /// Sessions that have the answer to their request, and are sent each change.
+    /// The sessions whose watch request has been answered. They are sent each change.
     answered: BTreeSet<SessionId>,
-    /// Sessions that wait for the answer.
+    /// The sessions whose watch request is not answered yet.
     waiting: BTreeSet<SessionId>,
     player_status: PlayerStatus,
 }
 
 impl LocalPlayer {
-    /// A time above all times known for the player, whatever this node's clock says.
+    /// Returns a timestamp later than all that are known for the player, even if this node's clock is behind.
     fn next_ms(&mut self, unix_ms: u64) -> u64 {
         self.latest_ms = unix_ms.max(self.latest_ms.saturating_add(1));
         self.latest_ms
@@ -167,7 +167,7 @@ impl LocalPlayer {
 }
 
 impl PresenceTracker {
-    /// A session of the player was opened here.
+    /// Records that a session of the player has opened on this node, which makes the player online.
     pub(crate) fn opened(&mut self, player: PlayerId, session: SessionId, attachment: u64, out: &mut Vec<Effect>) {
         let local = self.local.entry(player).or_default();
         if let Some(at_ms) = local.leaving_at_ms.take() {
@@ -182,7 +182,7 @@ impl PresenceTracker {
         out.push(local.hold(player));
     }
 
-    /// The session's socket is closed, and its watches end.
+    /// Records that a session's socket has closed, and ends its watches. After their last session, the player stays online for `LINGER_MS`.
     pub(crate) fn closed(&mut self, now_ms: u64, player: PlayerId, session: SessionId, out: &mut Vec<Effect>) {
         self.unwatch(session, None, out);
         self.screened.remove(&session);
@@ -202,7 +202,7 @@ impl PresenceTracker {
         }
     }
 
-    /// The session got a seat in a public match.
+    /// Records that the session has taken a seat in a public match.
     pub(crate) fn seated(
         &mut self,
         unix_ms: u64,
@@ -230,7 +230,7 @@ impl PresenceTracker {
         }
     }
 
-    /// The session is no longer in that match.
+    /// Records that the session has left a match.
     pub(crate) fn left(&mut self, player: PlayerId, session: SessionId, match_id: MatchId, out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
@@ -244,7 +244,7 @@ impl PresenceTracker {
         }
     }
 
-    /// A session sets the player's status; none clears it.
+    /// Sets the player's status, or clears it with `None`. Returns the player's resulting presence.
     pub(crate) fn set_status(
         &mut self,
         unix_ms: u64,
@@ -299,8 +299,8 @@ impl PresenceTracker {
         Ok(added)
     }
 
-    /// The directory has answered a session's watch: from here on the session is sent changes. Returns what the answer has. That includes
-    /// players whom the session has stopped watching since, because it asked for them.
+    /// Completes a session's watch request once the directory has answered, and returns the statuses to reply with. From then on the
+    /// session is sent changes. The reply includes players whom the session has stopped watching meanwhile, because it asked for them.
     pub(crate) fn answer(
         &mut self,
         session: SessionId,
@@ -320,7 +320,7 @@ impl PresenceTracker {
         known.into_iter().map(shown).collect()
     }
 
-    /// The status of a player as a session may see it.
+    /// A player's status as this session may see it: offline if either of the two players blocks the other.
     pub(crate) fn shown_to(&self, session: SessionId, player: PlayerId, player_status: PlayerStatus) -> PlayerStatus {
         if self.is_hidden(session, player) {
             PlayerStatus::default()
@@ -329,7 +329,7 @@ impl PresenceTracker {
         }
     }
 
-    /// Whether a session has had the answer to its watch of a player.
+    /// Whether a session's request to watch this player has been answered.
     pub(crate) fn is_answered(&self, session: SessionId, player: PlayerId) -> bool {
         self.watched
             .get(&player)
@@ -341,7 +341,7 @@ impl PresenceTracker {
         watcher.is_some_and(|watcher| watcher.apart.contains(&player))
     }
 
-    /// The store has these as all the players whom a player here is kept apart from.
+    /// Replaces the set of players whom a local player blocks or is blocked by, as read from the database.
     pub(crate) fn set_apart(&mut self, player: PlayerId, apart: BTreeSet<PlayerId>, out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
@@ -352,7 +352,7 @@ impl PresenceTracker {
         self.screen(player, &changed, out);
     }
 
-    /// A player here is kept apart from one more.
+    /// Records a new block between a local player and `other`, which hides `other`'s presence from that player.
     pub(crate) fn keep_apart(&mut self, player: PlayerId, other: PlayerId, out: &mut Vec<Effect>) {
         if self
             .local
@@ -363,12 +363,12 @@ impl PresenceTracker {
         }
     }
 
-    /// Whether the blocks of a player here have been read.
+    /// Whether a local player's blocks have been read from the database.
     pub(crate) fn knows_apart(&self, player: PlayerId) -> bool {
         self.local.get(&player).is_none_or(|local| local.knows_apart)
     }
 
-    /// Sends the sessions of a player how they see these others now, who have just been hidden or shown.
+    /// Sends a player's sessions the now visible status of `others`, after a block with them was added or removed.
     fn screen(&mut self, player: PlayerId, others: &[PlayerId], out: &mut Vec<Effect>) {
         let Some(local) = self.local.get(&player).filter(|_| !others.is_empty()) else {
             return;
@@ -430,7 +430,7 @@ impl PresenceTracker {
         rest
     }
 
-    /// The status of a watched player, as the directory has it now. Sessions that were sent another one are sent this.
+    /// Updates a watched player's status from the directory, and pushes it to the watching sessions if it has changed.
     pub(crate) fn update_watched(&mut self, player: PlayerId, player_status: PlayerStatus, out: &mut Vec<Effect>) {
         let Some(watched) = self.watched.get_mut(&player) else {
             return;
@@ -450,7 +450,8 @@ impl PresenceTracker {
         }
     }
 
-    /// The entries of all nodes for a player with sessions here. A later status from another node is copied into this node's entry.
+    /// Merges all nodes' directory entries for a player who has sessions here. A newer status from another node is copied into this node's
+    /// entry.
     pub(crate) fn adopt(&mut self, player: PlayerId, sightings: &[Sighting], out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
@@ -472,7 +473,7 @@ impl PresenceTracker {
         }
     }
 
-    /// Releases players whose last socket was closed [`LINGER_MS`] ago.
+    /// Removes this node's directory entries for players whose last socket closed [`LINGER_MS`] ago.
     pub(crate) fn wake(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
         while let Some((at_ms, player)) = self.leaving.first().copied().filter(|(at_ms, _)| *at_ms <= now_ms) {
             self.leaving.remove(&(at_ms, player));
@@ -486,12 +487,12 @@ impl PresenceTracker {
         self.leaving.first().map(|(at_ms, _)| *at_ms)
     }
 
-    /// Players with an open socket here.
+    /// The number of players with an open socket on this node.
     pub(crate) fn players(&self) -> usize {
         self.local.len() - self.leaving.len()
     }
 
-    /// Pairs of a session and a player that it watches.
+    /// The number of watches, counting each pair of a session and a player that it watches.
     pub(crate) fn watches(&self) -> usize {
         self.watches
     }

@@ -1,11 +1,12 @@
-//! Friends, blocks, groups and notifications, as the players on this node meet them.
+//! Serves friends, blocks, groups and notifications to the players on this node.
 //!
-//! The rules are in `rookery_rules::relations`, and the data is in the store. A node that has changed something announces whose inboxes
-//! these are, and each node reads those of its own players. It also reads them when a session opens, and all of them every few seconds, so a
-//! lost announcement only delays a push. Presence, chat and parties are told from here when a block or a membership has changed.
+//! The rules are in `rookery_rules::relations`, and the data is in the database. A node that has changed something announces whose inboxes
+//! are affected, and each node reads those of its own players. It also reads a player's inbox when a session opens, and all inboxes every
+//! few seconds, so a lost announcement only delays a push. This module tells presence, chat and parties when a block or a membership has
+//! changed.
 //!
-//! Parts: `deliveries`* what each session has been sent, `task` the reading and the sweeps, `requests` what clients ask for, `orders` what
-//! operators ask for. The starred one is pure.
+//! Parts: `deliveries` tracks what each session has been sent, and does no IO. `task` reads inboxes and deletes old data, `requests` serves
+//! clients, and `orders` serves operators.
 
 mod deliveries;
 mod orders;
@@ -31,10 +32,10 @@ use crate::chat::Chat;
 use crate::party::Parties;
 use crate::presence::Presence;
 
-/// The group of all nodes. Changes of inboxes are announced to it.
+/// The name of the broadcast group, joined by all nodes, to which inbox changes are announced.
 pub const GROUP: &str = "social";
 
-/// Entries of each list in one announcement, which keeps it below 150 KB.
+/// The most entries of each list in one announcement to other nodes, which keeps it below 150 KB.
 const ANNOUNCED_MAX: usize = 1_000;
 
 /// The parts of the node that [`Social`] calls.
@@ -53,7 +54,8 @@ pub struct Social {
     deliveries: Mutex<Deliveries>,
     /// Players whose inboxes are to be read.
     changes: Changes,
-    /// Keeps this node in the group. None if the mesh refused the group: changes are then found by the periodic reading.
+    /// This node's membership in the broadcast group for inbox changes. `None` if the mesh refused it: changes are then found by the
+    /// periodic reads.
     _group: Option<Membership>,
 }
 
@@ -72,19 +74,20 @@ impl Social {
         social
     }
 
-    /// A session was opened here: it is sent its unread notifications. Presence must know of the session already.
+    /// Registers a newly opened session, which is then sent its unread notifications. The presence service must already know of the
+    /// session.
     pub fn session_opened(&self, session: &Session) {
         let now_ms = self.parts.context.now_ms();
         self.deliveries.lock().opened(now_ms, session.player(), session.id());
         self.changes.add([session.player()]);
     }
 
-    /// A session's socket is closed.
+    /// Unregisters a session whose socket has closed.
     pub fn session_closed(&self, session: &Session) {
         self.deliveries.lock().closed(session.player(), session.id());
     }
 
-    /// Another node has changed inboxes.
+    /// Handles another node's announcement that it has changed some players' inboxes.
     pub fn announced(&self, bytes: &Bytes) {
         match peer::decode::<SocialNews>(bytes) {
             Ok(news) => self.take(&news),
@@ -109,7 +112,8 @@ impl Social {
         }
     }
 
-    /// Blocks and removals take effect before anything is read: the player who made one may write the next line at once.
+    /// Applies an announced change on this node, and schedules reads of the affected inboxes. Blocks and group removals take effect before
+    /// any read, because the player who made one may send their next chat line at once.
     fn take(&self, news: &SocialNews) {
         self.parts.chat.remove_from_groups(&news.removed);
         let mut deliveries = self.deliveries.lock();

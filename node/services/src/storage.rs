@@ -22,18 +22,20 @@ use tokio::sync::oneshot;
 
 use crate::keys;
 
-/// Values in one answer to `storage.list`: when the client sets no limit, and at most.
+/// The number of values in one answer to `storage.list` if the client sets no limit.
 const LIST_LEN: u32 = 100;
 const LIST_LEN_MAX: u32 = 1_000;
 
-/// Bytes of values in one answer, which has at least one value in any case. A session's outbox holds a few such answers.
+/// The most bytes of values in one answer to `storage.list`, though it always has at least one value. A session's outbox holds a few such
+/// answers.
 const LIST_BYTES_MAX: usize = 256 << 10;
 
 /// Players' storage.
 pub struct PlayerStorage {
     context: Arc<NodeContext>,
     modules: Modules,
-    /// The last request of each session that has one under way. A session has a limited number of them.
+    /// The latest storage request of each session that has one in progress. A session's next request waits for it. The number of requests
+    /// per session is limited.
     turns: Mutex<HashMap<SessionId, Turn>>,
 }
 
@@ -173,8 +175,8 @@ impl PlayerStorage {
         }
     }
 
-    /// Under which module values are stored, and how they are encoded. A player's own values have no module and are JSON; a module's values
-    /// have the codec of its manifest. All versions of a module share its values.
+    /// Resolves the namespace and codec of the values that a request refers to. A player's own values have no namespace and are JSON. A
+    /// module's values use the codec in its manifest, and all versions of a module share them.
     async fn namespace(&self, module: Option<String>) -> Result<(Option<String>, PayloadCodec), Refusal> {
         let Some(module) = module else {
             return Ok((None, PayloadCodec::Json));
@@ -257,7 +259,8 @@ fn only_own(module: Option<&str>) -> Result<(), Refusal> {
     }
 }
 
-/// The version that a write requires. None: any. Empty: there must be no value.
+/// Converts a client's `version` into a write's precondition. `None` accepts any version, and an empty string requires that there is no
+/// value.
 fn expected(version: Option<String>) -> Expect {
     match version {
         None => Expect::Anything,
@@ -284,8 +287,8 @@ fn page(mut rows: Vec<ValueRow>, limit: usize) -> (Vec<ValueRow>, Option<String>
     (rows, cursor)
 }
 
-/// A module with codec `json` may have stored bytes that are no JSON. Those
-/// are sent as binary, because they would make the frame invalid JSON.
+/// Converts a stored row into a value for the client. A module with the codec `json` may have stored bytes that are not JSON. Those are
+/// sent as binary, because they would make the frame invalid JSON.
 fn stored_value(codec: PayloadCodec, row: ValueRow) -> StoredValue {
     let codec = match codec {
         PayloadCodec::Json if json_fault(&row.value).is_none() => PayloadCodec::Json,

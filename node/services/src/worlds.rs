@@ -1,9 +1,10 @@
 //! Worlds: configured sets of zones that should always run, and how players enter them. A zone is a match of kind `zone` with the name
-//! `<world>/<zone>`. A client that knows that name, or the match's id, may join it. Every way to a new seat leads through `entry`.
+//! `<world>/<zone>`. A client that knows that name, or the match's id, may join it. Every request for a new seat goes through `entry`.
 //!
-//! Every node answers for all worlds in the game's settings, from the zones' rows and the answers of their owners (`overview`*). An answer is
-//! at most [`CACHED_FOR`] old. The leader places missing zones and moves zones between nodes (`placement`*, `task`). It goes by its own
-//! settings, so all nodes should have the same. A change of the settings never ends a zone.
+//! Every node answers for all worlds in the game's settings, from the zones' database rows and the answers of their owners (`overview`). An
+//! answer is at most [`CACHED_FOR`] old. The leader places missing zones and moves zones between nodes (`placement`, `task`). `overview`
+//! and `placement` do no IO. The leader uses its own settings, so all nodes should have the same. A change of the settings never ends a
+//! zone.
 //!
 //! Not here: the zones of a dead node, which continue elsewhere from their
 //! saved state like every stored match; and transfers of players between zones.
@@ -44,7 +45,7 @@ use self::overview::ZoneStatus;
 use self::overview::{OwnerReport, WorldOverview};
 use self::view::{WorldView, WorldsView, ZoneView};
 
-/// How old an answer about worlds may be.
+/// How long the state of the worlds is cached.
 const CACHED_FOR: Duration = Duration::from_secs(1);
 
 /// How long an owner may take to answer how many players are in its zones. After that they count as 0.
@@ -53,14 +54,14 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after which a client should try again to enter a world that is not online.
 const RETRY_MS: u64 = 1_000;
 
-/// For how long after a change of the worlds a player waits for missing zones, instead of being refused; and how often they are looked for.
+/// How long after a change to the worlds' settings an entering player waits for missing zones to start, instead of being refused.
 const PLACED_WITHIN: Duration = Duration::from_secs(5);
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// The most zones in one request of another node.
+/// The most zones about which another node may ask in one request.
 const ASKED_MAX: usize = 4_096;
 
-/// The leader's part of the answer. Empty on other nodes.
+/// What only the leader knows about zones: which are moving, and which fail to start. Empty on other nodes.
 #[derive(Debug, Clone, Default)]
 struct LeaderReport {
     moving: BTreeSet<String>,
@@ -75,7 +76,7 @@ struct Snapshot {
     worlds: Arc<Vec<WorldOverview>>,
 }
 
-/// The settings in force, and when their worlds last changed while the node ran.
+/// The current game settings, and when their worlds last changed while this node was running.
 #[derive(Clone)]
 struct Wanted {
     settings: Arc<GameSettings>,
@@ -89,10 +90,10 @@ pub struct Worlds {
     matches: Arc<Matches>,
     leader: Arc<Leader>,
     wanted: Mutex<Wanted>,
-    /// One caller at a time renews it. The others wait for the result.
+    /// The cached state of all worlds. One caller at a time refreshes it, and the others wait for the result.
     snapshot: tokio::sync::Mutex<Option<Snapshot>>,
     report: Mutex<LeaderReport>,
-    /// Something has changed, such as a module that was published: check the zones at once.
+    /// Notified to make the leader check the zones at once, for example after a module was published.
     wake: Notify,
 }
 
@@ -140,8 +141,8 @@ impl Worlds {
         }
     }
 
-    /// Checks that a world may be entered. If the cached state forbids that, it is read again. Zones that a release has just
-    /// added are waited for. If they do not start, the rest of a release's world stays open, since people play there.
+    /// Checks that a world may be entered, re-reading its state if the cached one says no. It waits for zones that a game release has just
+    /// added. If they do not start, the rest of a world defined by a game release stays open, since people are playing there.
     async fn open(&self, world: &str) -> Result<(), Refusal> {
         let is_of_release = !self.context.config().worlds.by_name.contains_key(world);
         let mut age = CACHED_FOR;
@@ -163,7 +164,7 @@ impl Worlds {
         }
     }
 
-    /// The worlds that should exist now.
+    /// The current settings, which define the worlds that should exist, and when those worlds last changed.
     fn wanted(&self) -> Wanted {
         let (mut wanted, settings) = (self.wanted.lock(), self.context.game_settings());
         if !Arc::ptr_eq(&wanted.settings, &settings) {
@@ -228,14 +229,14 @@ impl Worlds {
         }
     }
 
-    /// Takes a message that was broadcast to a group.
+    /// Handles a broadcast to `group`. Only an announcement of a published module matters here: it triggers a check of the zones.
     pub fn broadcast(&self, group: &str) {
         if group == MODULES_GROUP {
             self.published();
         }
     }
 
-    /// A module was published. Zones that waited for it can be placed.
+    /// Triggers a check of the zones after a module was published, so that those which waited for it can be placed.
     pub fn published(&self) {
         self.wake.notify_one();
     }
@@ -304,7 +305,7 @@ impl Worlds {
         Ok(overview::assemble(&settings.worlds, &facts))
     }
 
-    /// Those of these zones whose modules sleep.
+    /// The names of those zones in `awake` whose module lets its matches sleep.
     async fn drowsy(&self, settings: &GameSettings, awake: &[ZoneRow]) -> BTreeSet<String> {
         let (mut sleeps, mut drowsy) = (BTreeMap::new(), BTreeSet::new());
         for row in awake {
@@ -327,7 +328,7 @@ impl Worlds {
         drowsy
     }
 
-    /// The live rows of all zones, by their names.
+    /// Reads the database rows of all configured zones that have a live match, by zone name.
     async fn rows(&self, settings: &GameSettings) -> Result<BTreeMap<String, ZoneRow>, Refusal> {
         let names = overview::names(&settings.worlds);
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -340,7 +341,7 @@ impl Worlds {
         Ok(rows.into_iter().map(|row| (row.name.clone(), row)).collect())
     }
 
-    /// The modules of zones that are not published, each with the message about that.
+    /// The modules that zones need but that are not published, each with its error message.
     async fn unpublished(&self, settings: &GameSettings) -> BTreeMap<String, String> {
         let worlds = &settings.worlds;
         let modules: BTreeSet<&String> = worlds

@@ -1,8 +1,9 @@
-//! `match.abort`. A join may be anywhere on its way to a link, so the session remembers its `id`, and links ask before they send it.
+//! Implements `match.abort`, which cancels a pending join. The join may be at any stage on its way to the match, so the session remembers
+//! its `id`, and a link checks that before sending the join to the owner.
 
 use super::Session;
 
-/// Twice the requests that a session may have in the background.
+/// The most aborted join ids that a session remembers: twice the requests that it may have running in the background.
 const ABORTED_MAX: usize = 128;
 
 impl Session {
@@ -22,7 +23,7 @@ impl Session {
         }
     }
 
-    /// A client may use an `id` again.
+    /// Forgets that the join with this request `id` was aborted, because a client may reuse an `id`.
     pub(crate) fn forget_abort(&self, id: Option<i64>) {
         self.aborted.lock().retain(|aborted| Some(*aborted) != id);
     }

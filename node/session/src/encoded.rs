@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use rookery_protocol::client::Encoding;
 
-/// The frames of one message that were needed so far.
+/// Caches one message's encoded frames, one for each encoding that has been needed so far.
 #[derive(Debug, Default)]
 pub struct EncodedOnce {
     json: Option<Bytes>,

@@ -20,14 +20,14 @@ impl Session {
         }
     }
 
-    /// An operator ends the session. The player may open another.
+    /// Ends the session at an operator's request. The player may open another.
     pub fn disconnect(self: &Arc<Self>, reason: &str) {
         let refusal = Refusal::new(ErrorCode::Forbidden, "an operator has ended the session");
         let refusal = refusal.with("disconnected", true).with("reason", reason);
         self.expel(Some(refusal), Close::DISCONNECTED);
     }
 
-    /// The player is banned or erased.
+    /// Ends the session because its player was banned or erased.
     pub(super) fn bar(self: &Arc<Self>, access: &Access) {
         match access {
             Access::Banned { reason, until_ms } => {

@@ -1,6 +1,6 @@
-//! The limits on wrong passwords of rooms: for each player, and for each address in each room.
+//! Rate limits on wrong passwords for rooms: one per player, and one per IP address and room.
 //!
-//! Pure. Right passwords do not count, so a class behind one address enters together.
+//! It does no IO. Correct passwords do not count, so a school class behind one address can enter together.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,7 +11,8 @@ use rookery_protocol::{MatchId, PlayerId};
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Wrong passwords at once, and then in each minute. One player cannot use up those of their address.
+/// How many wrong room passwords a player may try in a burst, and then per minute. It is below the limit per address, so that one player
+/// cannot use that up.
 const OF_PLAYER: u64 = 10;
 const OF_ADDRESS: u64 = 30;
 
@@ -29,7 +30,8 @@ pub(crate) enum Key {
     Address(IpAddr, MatchId),
 }
 
-/// Each entry has cost a hash within the last two minutes, which bounds their number.
+/// The rate limiter for wrong room passwords. Each entry stems from a password hash computed within the last two minutes, which bounds
+/// their number.
 pub(crate) type Guesses = rookery_auth::guesses::Guesses<Key>;
 
 impl Guesser {

@@ -1,5 +1,5 @@
-//! Opens sessions for sockets: authenticates the player, assigns an attachment number, takes the seats back that the
-//! client had before, and tells it what became of its other matches.
+//! Opens sessions for new sockets. It authenticates the player, assigns an attachment number (which decides between connections that claim
+//! the same seat), restores the seats that the client had before, and tells it what became of its other matches.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,20 +31,21 @@ use super::listener::Listener;
 use super::shortcut::Shortcut;
 use super::{Identity, Session};
 
-/// The grace period that clients are told. Each module's manifest has its own; this is the default of the SDK.
+/// The grace period that is announced to clients in `session.opened`. Each module's manifest has its own; this is the SDK's default.
 const GRACE: Duration = Duration::from_secs(15);
 
-/// How long `session.opened` may be delayed by the matches in which the client was. If the owner of one does not answer
-/// by then, the client is told to join again.
+/// How long `session.opened` may wait for the matches that the client was in. If a match's owner has not answered by then, the client is
+/// told to join again.
 const FOUND_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long the last state of a match that is over may take.
+/// How long a resuming session waits for the final state of a match that has ended.
 const LAST_STATE_WITHIN: Duration = Duration::from_secs(2);
 
-/// Both times grow by so many round trips, in a cluster that spans a distance: to the directory, the owner, its backup and the store.
+/// How many of the cluster's longest round trips are added to `FOUND_WITHIN` and `LAST_STATE_WITHIN`: one each to the directory, the owner,
+/// its backup and the database.
 const TRIPS: u32 = 4;
 
-/// For which matches that have ended meanwhile a client wants the last state. Of the others it is told under `gone`.
+/// For which of its matches that have ended meanwhile a resuming client wants the final state. The others are listed under `gone`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LastState {
     Never,
@@ -55,7 +56,7 @@ enum LastState {
 /// How often the sessions are searched for players who have signed out.
 const SIGN_OUTS_EVERY: Duration = Duration::from_millis(500);
 
-/// How often the sessions are searched for sign-ins that have expired, at the least.
+/// The longest interval between two searches for sessions whose sign-in has expired.
 const EXPIRIES_EVERY: Duration = Duration::from_secs(10);
 
 /// The most matches of one `session.open` that are looked up. It is the number of matches in which a session may be by default.
@@ -78,8 +79,8 @@ impl Host {
         }
     }
 
-    /// Runs [`rookery_gateway::http::serve`] with this host. The code of sockets is generic, and gets the optimisation of the crate that
-    /// names its host. Each request to `routes` runs under the share of its player, once its token is checked.
+    /// Runs [`rookery_gateway::http::serve`] with this host. The socket code is generic, so calling it here compiles it with this crate's
+    /// optimisation level. Each request to `routes` counts against its player's quota once its token is checked.
     pub async fn serve(
         self: Arc<Self>,
         listener: TcpListener,
@@ -130,8 +131,8 @@ impl Host {
         }
     }
 
-    /// What became of the matches that the client names: those in which the session goes on, and the others. In the
-    /// latter the client may join again, where its player is now. For a match that is over it is told how it ended.
+    /// Resumes the matches that a reconnecting client names. Returns those in which the session continues, and the others. For the others,
+    /// the client is told to join again, where its player is now, or how the match ended.
     async fn matches_of(
         &self,
         session: &Arc<Session>,
@@ -220,7 +221,7 @@ impl Host {
         }
     }
 
-    /// A session goes on here: its connection before, if there still is one, is told.
+    /// Records that a session was resumed on this node, and closes its previous connection if that is still open here.
     fn resumed(&self, before: &ResumeToken) {
         let context = self.hub.context();
         let from = match before.node == Some(context.local().name.clone()) {

@@ -1,13 +1,14 @@
-//! The hub of a gateway: all sessions of this node, and one link for each match in which any of them is.
+//! The hub of a gateway: all sessions of this node, and one link (the gateway's connection to a match) for each match that any of them is
+//! in.
 //!
-//! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
-//! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
-//! private rooms, `shortcuts` offers clients the owner of their matches, `player` finds the match in which a player is, and `names` follows
-//! the changes of players' names. `settlements` tells sessions what became of unconfirmed results.
-//! `seats` finds all seats of a player, and `passwords` checks those of rooms.
-//! The rules of a match are in `session::link` on this side and in `executor::room` on the owner's.
-//! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
-//! owner has changed.
+//! By file: `links` passes frames between owners and links, and runs the links' timers. `lookup` finds a match whose owner has changed.
+//! `join` joins a match by id or name, and `resume` restores the seats that a session had before. `quick` serves `match.quick`, and
+//! `room_code` has the codes of private rooms. `shortcuts` invites clients to connect directly to their matches' owner. `player` finds the
+//! match that a player is in, and `seats` finds all seats of a player. `names` tracks renames, `settlements` tells sessions the outcome of
+//! unconfirmed results, and `passwords` checks rooms' passwords.
+//!
+//! The rules of a match are in `session::link` on this side and in `executor::room` on the owner's. The database is not on the path of a
+//! message: it is queried when a match is joined for the first time, or when its owner has changed.
 
 mod gate;
 mod join;
@@ -45,13 +46,13 @@ use super::services::SessionServices;
 use super::settlement::Unsettled;
 use super::{Session, SharedLink};
 
-/// The most matches that wait for a lookup. A node has far fewer links.
+/// The most matches that may be queued for a lookup of their owner. A node has far fewer links to matches.
 const LOOKUPS_MAX: usize = 65_536;
 
-/// How many seats of links fetch their last views at once. The owner decodes the whole match for each.
+/// How many seats may fetch the final state of an ended match at once. The owner decodes the whole match for each.
 const LAST_VIEWS_AT_ONCE: usize = 64;
 
-/// What a hub needs.
+/// The dependencies with which a hub is started.
 pub struct HubParts {
     pub context: Arc<NodeContext>,
     pub member: Arc<LocalMember>,
@@ -132,15 +133,15 @@ impl Hub {
         &*self.parts.services
     }
 
-    /// A session was opened. `channels`: the chat channels in which its client was, each with the last line that it
-    /// has.
+    /// Registers a newly opened session, and notifies the services. `channels` lists the chat channels that its client was in, each with
+    /// the last line that it has.
     pub fn session_opened(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
         self.services().opening(session, channels);
         self.sessions().insert(Arc::clone(session));
         self.services().opened(session);
     }
 
-    /// The session's socket is gone.
+    /// Unregisters a session whose socket has closed, and notifies the services.
     pub fn session_closed(&self, session: &Session) {
         self.sessions().remove(session);
         self.services().closed(session);

@@ -47,14 +47,14 @@ use self::listener::{GateQuestion, Listener, Moved, PasswordQuestion};
 use self::settlement::Claim;
 use self::shortcut::Shortcut;
 
-/// The most matches from which the player was transferred that a session remembers, for inputs that the client had sent
-/// before it knew.
+/// How many matches that the player was transferred out of a session remembers, to recognize inputs that the client sent before it knew of
+/// the transfer.
 const DEPARTED_MAX: usize = 8;
 
-/// A refusal of an input without a request number is pushed at most this often.
+/// The minimum interval between two error pushes for refused inputs that have no request id.
 const INPUT_REFUSAL_EVERY_MS: u64 = 1_000;
 
-/// How long a client that was sent on may take to resume elsewhere, after the time that it was given.
+/// How much longer than the announced time a client that was sent to another node may take to resume there.
 const RESUMED_WITHIN_MS: u64 = 10_000;
 
 /// A link, shared by the tasks that read sockets and the task that receives the owner's frames. Its lock is never held over an
@@ -65,44 +65,45 @@ type SharedLink = Arc<Mutex<MatchLink<Session>>>;
 pub struct Session {
     player: PlayerId,
     name: String,
-    /// The name that the player has taken since the session was opened, after the time of that change.
+    /// The player's new name if they were renamed after the session opened, with the time of that rename.
     renamed: Mutex<Option<(u64, Box<str>)>>,
     /// The sign-in to which the session belongs, as the tokens name it; none for players of an external issuer.
     family: Option<Box<str>>,
     /// When the player has to show a valid access token again, in Unix seconds.
     signed_in_until_s: u64,
     attachment: Attachment,
-    /// The highest attachment number that an owner assigned to it, or its own first one.
+    /// The highest attachment number that an owner has assigned to this session, or its initial one. The connection with the highest number
+    /// holds a seat.
     number: AtomicU64,
     encoding: Encoding,
-    /// The next channel for synced state; none if the client has not asked for it.
+    /// The next free channel number for synced state. `None` if the client has not asked for synced state.
     next_channel: Option<AtomicU64>,
     outbox: Arc<Outbox>,
     hub: Arc<Hub>,
     matches: Mutex<BTreeMap<MatchId, JoinedMatch>>,
     /// The names by which the client joined matches. It may use them in later requests too.
     names: Mutex<BTreeMap<String, MatchId>>,
-    /// The matches from which the player was transferred last. Inputs for them that need no answer are dropped without
-    /// an error.
+    /// The matches that the player was most recently transferred out of. Inputs for them that need no answer are dropped without an error.
     departed: Mutex<VecDeque<MatchId>>,
-    /// The ids of the joins that the client has aborted last.
+    /// The request ids of the joins that the client most recently aborted.
     aborted: Mutex<Vec<i64>>,
-    /// Channels that wait for the seat in their match, each with the last line that the client has and the time of the resume.
+    /// The matches' chat channels to rejoin once the seat in that match is restored. Each has the last line that the client has, and the
+    /// time of the resume.
     deferred_channels: Mutex<Vec<(String, u64, std::time::Instant)>>,
-    /// Who checks its passwords, and the client's address.
+    /// The accounts service that hashes and checks this session's room passwords, and the client's IP address.
     origin: Option<(Arc<Accounts>, IpAddr)>,
     share: Arc<PlayerShare>,
-    /// Its place among its player's sessions, while it has a socket.
+    /// A guard that counts this session against its player's limit of sessions, while it has a socket.
     place: Mutex<Option<SessionPlace>>,
     in_background: AtomicUsize,
     /// When a refusal of an input without a request number was last pushed. 0 if never.
     input_refused_ms: AtomicU64,
-    /// Until when a newer connection counts as the answer to `session.going_away`. 0 if that was never sent.
+    /// Until when a newer connection is taken as the client's response to `session.going_away`. 0 if that was never sent.
     sent_on_until_ms: AtomicU64,
-    /// The offers of the node that owns its matches; none if the client gets none.
+    /// Tracks when to invite the client to reconnect directly to its matches' owner. `None` if it gets no such invitations.
     shortcut: Option<Box<Mutex<Shortcut>>>,
     closed: AtomicBool,
-    /// Whether its last frame of synced state was for a match with paced inputs.
+    /// Whether the client's last frame of synced state was for a match with paced inputs.
     is_paced: AtomicBool,
 }
 
@@ -111,9 +112,10 @@ pub struct Session {
 struct JoinedMatch {
     link: SharedLink,
     seat: Option<Seat>,
-    /// The channel of its synced state, from the first frame on. No two matches ever have the same, so a late input reaches no other match.
+    /// The channel number of this match's synced state, assigned with the first frame. A session never gives two matches the same number,
+    /// so a late input cannot reach another match.
     channel: Option<u64>,
-    /// Reads the packed inputs of that channel, from the first offer on.
+    /// The decoder for this match's packed inputs. Set once the client has been offered packing.
     unpacker: Option<Arc<Mutex<Unpacker>>>,
 }
 
@@ -129,7 +131,7 @@ impl std::fmt::Debug for Session {
 /// The owner of a match announces that a session's player was transferred to it.
 #[derive(Debug, Clone)]
 pub(crate) struct IncomingTransfer {
-    /// The match that they left.
+    /// The match that the player left.
     pub from: MatchId,
     pub to: MatchId,
     pub owner: NodeLife,
@@ -197,7 +199,7 @@ impl Session {
         self.family.as_deref()
     }
 
-    /// The player has signed out: the connection ends.
+    /// Closes the connection because the player has signed out.
     pub(crate) fn sign_out(&self) {
         self.outbox.close(Close::SIGNED_OUT);
     }
@@ -227,7 +229,7 @@ impl Session {
         &self.hub
     }
 
-    /// What the player may use of this node, over all their sessions.
+    /// The player's quota of this node's resources, shared by all their sessions.
     pub fn share(&self) -> &Arc<PlayerShare> {
         &self.share
     }
@@ -308,9 +310,9 @@ impl Session {
         match_id.is_some_and(|match_id| self.departed().contains(&match_id))
     }
 
-    /// The owner of a match announces that the player was transferred to it. The session follows, with two exceptions:
-    /// it is in that match already or has asked for a seat, or it has a seat in the match they came from, which was
-    /// restored and does not know that they left.
+    /// Handles an owner's announcement that the player was transferred to its match, by joining that match. The session does not follow if
+    /// it is already in that match or has asked for a seat there. Nor does it if it has a seat in the previous match, which was then
+    /// restored and does not know that the player left.
     pub(crate) fn player_arrived(self: &Arc<Self>, transfer: IncomingTransfer) {
         let IncomingTransfer { from, to, owner, epoch } = transfer;
         let (there, left) = {

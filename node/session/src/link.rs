@@ -46,15 +46,15 @@ use self::state::LinkState;
 use super::listener::Listener;
 pub use crate::seat_request::{JoinOptions, SeatRequest};
 
-/// How long joins, leaves and inputs without a number wait for an answer while the owner cannot be reached: 10 s, in
-/// which a take-over is done, and 5 s more.
+/// How long joins, leaves and unnumbered inputs wait for an answer while the owner is unreachable: 10 s for a takeover to finish, plus 5 s.
 pub(crate) const HOLD_MS: u64 = 15_000;
 
-/// An acknowledgement is held back so that it can be sent with the next output. Half of this is the longest that it is
-/// held.
+/// The time within which a client gets an input's acknowledgement. It is held back for up to half of this, so that it can be sent with the
+/// next output.
 const ACK_WITHIN_MS: u64 = 80;
 
-/// A client with frames of synced state gets `match.ack` only if no frame has shown the input for this long.
+/// How long `match.ack` is held back for a client that gets frames of synced state. It is sent only if no frame has acknowledged the input
+/// by then.
 const ACK_WITHOUT_FRAME_MS: u64 = 500;
 
 /// Requests without an answer are resent after this time: the frame with the answer may have been dropped because a
@@ -76,7 +76,7 @@ pub enum Route {
         owner: NodeLife,
         epoch: u64,
     },
-    /// A lookup is under way. `epoch` is the last one that was known.
+    /// A lookup of the match's owner is in progress. `epoch` is the last known epoch.
     Locating {
         epoch: u64,
     },
@@ -97,10 +97,11 @@ pub(crate) struct MatchLink<L> {
     stream: u64,
     route: Route,
     head: Option<Arc<MatchHead>>,
-    /// The highest `seq` that arrived.
+    /// The highest output sequence number (`seq`) received from the owner.
     last: u64,
     confirmation: Confirmation,
-    /// Since when outputs after `last` are requested. Frames that do not follow `last` are dropped until these arrive.
+    /// When the missing outputs after `last` were last requested, if there is a gap. Until they arrive, frames that do not follow `last`
+    /// are dropped.
     resuming_since_ms: Option<u64>,
     seats: BTreeMap<Seat, LocalSeat<L>>,
     /// How many players the match had at the last join through this gateway.
@@ -111,9 +112,10 @@ pub(crate) struct MatchLink<L> {
     next_req: u64,
     /// Why the match is paused, as its players were told. None while it runs.
     paused_for: Option<String>,
-    /// The owner was taken for dead or could not be found, and has sent nothing since.
+    /// Whether the owner was presumed dead or could not be found, and has sent nothing since.
     is_in_doubt: bool,
-    /// Since when a word of the owner is due, or it was last reminded of the seats.
+    /// Since when this link has been waiting for a message from the owner, or when it last resent its list of seats. `None` if it expects
+    /// nothing.
     silent_since_ms: Option<u64>,
     /// How the match ended, once it has. From then on only connections that follow a transferred player still wait for
     /// an answer.
@@ -123,7 +125,7 @@ pub(crate) struct MatchLink<L> {
 }
 
 impl<L: Listener> MatchLink<L> {
-    /// Creates a link that nobody uses yet. `stream` must be higher than that of every earlier link of this gateway.
+    /// Creates a link to a match, with no sessions yet. `stream` must be higher than that of every earlier link of this gateway.
     pub(crate) fn new(match_id: MatchId, stream: u64, route: Route) -> Self {
         Self {
             match_id,
@@ -170,12 +172,12 @@ impl<L: Listener> MatchLink<L> {
         self.retired
     }
 
-    /// Whether it is known what the match is: its module, codec and tick rate.
+    /// Whether the match's module, codec and tick rate are known.
     pub(crate) fn is_known(&self) -> bool {
         self.head.is_some()
     }
 
-    /// Sets what the match is from another source than its owner.
+    /// Sets the match's module, codec and tick rate from a source other than its owner, unless they are already known.
     pub(crate) fn describe(&mut self, head: MatchHead) {
         self.head.get_or_insert(Arc::new(head));
     }
@@ -195,7 +197,7 @@ impl<L: Listener> MatchLink<L> {
         self.over
     }
 
-    /// Whether the owner is this life of that node, or an earlier one.
+    /// Whether the match's owner is `node`, with this generation or an earlier one.
     pub(crate) fn is_owned_by(&self, node: &NodeName, generation: u64) -> bool {
         matches!(&self.route, Route::Known { owner, .. } if owner.name == *node && owner.generation <= generation)
     }

@@ -25,13 +25,13 @@ pub struct Moved {
     pub role: JoinRole,
 }
 
-/// A join for which the gate is to be called.
+/// A join that must be checked by the module's `join` gate function.
 #[derive(Debug, Clone)]
 pub struct GateQuestion {
     pub join: JoinId,
     pub gated: GatedMatch,
     pub role: JoinRole,
-    /// The client's data.
+    /// The data that the client sent with its join.
     pub data: WirePayload,
 }
 
@@ -42,7 +42,7 @@ pub struct PasswordQuestion {
     pub hash: String,
 }
 
-/// Names one join among all of this gateway.
+/// Identifies one join among all joins on this gateway.
 #[derive(Debug, Clone, Copy)]
 pub struct JoinId {
     pub match_id: MatchId,
@@ -50,11 +50,11 @@ pub struct JoinId {
     pub(crate) req: u64,
 }
 
-/// A seat whose client hears of its match's end once the last view is fetched.
+/// A seat in an ended match whose client is told of the end only after what it missed has been fetched.
 pub struct LateSeat {
     pub(crate) match_id: MatchId,
     pub(crate) player: PlayerId,
-    /// The client has the outputs up to this one.
+    /// The sequence number of the last output that the client has.
     pub(crate) since: u64,
     pub(crate) tell: TellEnd,
 }
@@ -74,10 +74,11 @@ pub trait Listener: Send + Sync + 'static {
     fn name(&self) -> &str;
     /// The display name that the player has now.
     fn current_name(&self) -> String;
-    /// The attachment with which the session was opened.
+    /// The attachment with which the session was opened: its id, its node, and the number that decides between connections that claim the
+    /// same seat.
     fn attachment(&self) -> &Attachment;
-    /// The highest attachment number that the session has had in any match. It proposes this one when it asks for a
-    /// seat.
+    /// The highest attachment number that the session has had in any match. It proposes this number when it asks for a seat, and the
+    /// highest number holds the seat.
     fn number(&self) -> u64;
     /// Notes the attachment number that a match's owner assigned.
     fn take_number(&self, number: u64);
@@ -97,19 +98,20 @@ pub trait Listener: Send + Sync + 'static {
     fn push_state(&self, frame: Bytes) -> bool;
     /// Whether so much synced state waits for the socket that no more should be queued.
     fn is_backed_up(&self) -> bool;
-    /// Refuses an input as over the rate. With a request number it is answered each time; without one an error is
-    /// pushed at most once a second.
+    /// Refuses an input as rate-limited. An input with a request id is answered each time. Without one, an error is pushed at most once a
+    /// second.
     fn refuse_input(&self, id: Option<i64>, message: &str, retry_ms: u64);
 
     /// Notes that the session has this seat in a match.
     fn seated(&self, match_id: MatchId, seat: Seat);
-    /// Notes that strangers may be shown a match in which the session has a seat. A match counts as private until then.
+    /// Notes that a match in which the session has a seat is public, so that strangers may be shown it. A match counts as private until
+    /// then.
     fn seated_in_public(&self, match_id: MatchId);
     /// Notes that the session has lost its seat in a match and has asked for it again.
     fn lose_seat(&self, match_id: MatchId);
     /// Notes that the session is not in that match any more.
     fn forget_match(&self, match_id: MatchId);
-    /// Notes that the client was told of an unconfirmed result, and must hear what becomes of it.
+    /// Notes that the client was told a match result that is not yet written to the database, and must be told whether it gets written.
     fn await_settlement(&self, match_id: MatchId, receipt: u64);
 
     /// Notes that a join was refused. The session stays in the match if it has a seat there from an earlier join.
@@ -126,22 +128,22 @@ pub trait Listener: Send + Sync + 'static {
         self.push(message.encode(id, self.encoding()));
     }
 
-    /// Whether the client has taken back the join with this `id`.
+    /// Whether the client has aborted the join with this request `id`.
     fn has_aborted(&self, id: Option<i64>) -> bool;
 
-    /// Has a password checked. The result reaches the link later.
+    /// Starts checking a room's password. The result is delivered to the link later.
     ///
     /// # Errors
-    /// Why it is not checked.
+    /// Why the check cannot be started.
     fn ask_password(self: &Arc<Self>, question: PasswordQuestion) -> Result<(), Refusal>;
 
-    /// Has the gate `join` called, whose answer reaches the link later.
+    /// Starts a call of the module's `join` gate function. Its verdict is delivered to the link later.
     ///
     /// # Errors
-    /// Why it is not called.
+    /// Why the call cannot be started.
     fn ask_gate(self: &Arc<Self>, question: GateQuestion) -> Result<(), Refusal>;
 
-    /// Passes a join of the zone with this id and full name to the entry of its world.
+    /// Hands a join of the zone with this id and full name over to its world's entry procedure.
     fn enter_zone(request: SeatRequest<Self>, match_id: MatchId, zone: &str)
     where
         Self: Sized;
@@ -149,11 +151,11 @@ pub trait Listener: Send + Sync + 'static {
     /// Refuses a request for a seat.
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal);
 
-    /// Refuses a request for a seat, of a client that may have the outputs up to `since`. If the match is over, such a client gets its last
-    /// view instead.
+    /// Refuses a request for a seat from a client that may already have the outputs up to `since`. If the match is over, such a client is
+    /// sent what it missed instead.
     fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, since: Option<u64>, refusal: Refusal);
 
-    /// Fetches a seat's last view from the node on which its match has ended, and then ends the seat.
+    /// Fetches what a seat missed from the node on which its match ended, and then tells its client of the end.
     fn end_with_last_view(&self, owner: &NodeLife, seat: LateSeat);
 
     /// Refuses a request. Without a request number the client gets an `error` push.
@@ -166,7 +168,8 @@ pub(crate) fn no_passwords() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "this node checks no passwords")
 }
 
-/// `how` is for programs, and `reason` for players.
+/// Builds the refusal of a join because of the room's password. `how` is a code for programs, such as `needed` or `wrong`, and `reason` is
+/// text for players.
 pub(crate) fn password_refusal(how: &str, reason: &str) -> Refusal {
     Refusal::new(ErrorCode::MatchRefused, reason)
         .with("reason", reason)

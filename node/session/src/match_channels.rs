@@ -1,4 +1,5 @@
-//! The chat channels of the matches that a resumed session names. Only a seat admits to one, so each is joined when its seat is back.
+//! Rejoins the matches' chat channels that a resumed session lists. Only a player with a seat may be in such a channel, so each is joined
+//! once its seat is restored.
 
 use std::time::{Duration, Instant};
 
@@ -7,11 +8,11 @@ use rookery_protocol::client::{ChannelRequest, Request, Resume};
 
 use super::Session;
 
-/// How long requests for such a channel wait for its seat.
+/// How long requests for a match's chat channel wait for a resumed session's seat to be restored.
 const SEATED_WITHIN: Duration = Duration::from_secs(10);
 
 impl Session {
-    /// Takes these channels out of the resume.
+    /// Removes the chat channels of the resumed matches from `resume`, to be joined once their seats are restored.
     pub(crate) fn defer_match_channels(&self, resume: &mut Resume) {
         let channels_max = self.hub.context().config().limits.channels_per_session as usize;
         resume.channels.truncate(channels_max);
@@ -24,7 +25,7 @@ impl Session {
             .collect();
     }
 
-    /// Whether the seat that admits to this channel may be on its way back. A line that was typed offline must not overtake it.
+    /// Whether the seat that this chat channel requires may still be being restored. A line that was typed offline must wait for it.
     pub fn awaits_seat_for(&self, channel: &str) -> bool {
         let deferred = self.deferred_channels.lock();
         (deferred.iter()).any(|(name, _, resumed)| name == channel && resumed.elapsed() < SEATED_WITHIN)
@@ -40,7 +41,7 @@ impl Session {
         }
     }
 
-    /// Returns the last line that the client has of the channel, if it was deferred.
+    /// Removes a chat channel from those that wait for a seat. If it was waiting, returns the number of the last line that the client has.
     pub(crate) fn take_deferred_channel(&self, channel: &str) -> Option<u64> {
         let mut deferred = self.deferred_channels.lock();
         let index = deferred.iter().position(|(name, ..)| name == channel)?;

@@ -1,5 +1,4 @@
-//! The sessions that have a socket on this node, by id and by player. Services look up here whom they send something
-//! to.
+//! A registry of the sessions that have a socket on this node, by id and by player. Services use it to find the sessions to send to.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -41,7 +40,7 @@ impl Sessions {
         self.0.lock().by_id.values().cloned().collect()
     }
 
-    /// The sessions of the sign-ins that fit.
+    /// The sessions whose sign-in id (token family) satisfies `fits`.
     pub(crate) fn of_sign_ins(&self, fits: impl Fn(&str) -> bool) -> Vec<Arc<Session>> {
         let index = self.0.lock();
         let fitting = index

@@ -342,7 +342,7 @@ impl Session {
         self.send(id, &ServerMessage::MatchDetached { target });
     }
 
-    /// Gives up all seats. Those that outlive a session go only if the player `is_barred`.
+    /// Gives up the session's seats. Seats that outlive a session are given up only if the player `is_barred` (banned or erased).
     pub(super) fn leave_all(self: &Arc<Self>, is_barred: bool) {
         let joined: Vec<JoinedMatch> = self.matches().values().cloned().collect();
         for joined in joined {
@@ -353,8 +353,8 @@ impl Session {
         }
     }
 
-    /// Runs a request that waits for the store or another node in a task, under its player's share, and sends its
-    /// answer. Refuses it if too many of the session or of the player are running.
+    /// Runs a request that waits for the database or another node in a task, under its player's quota, and sends its answer. Refuses it if
+    /// the session or the player has too many running.
     pub fn run_in_background<F>(self: &Arc<Self>, id: Option<i64>, work: impl FnOnce(Arc<Hub>, Arc<Session>) -> F)
     where
         F: Future<Output = Result<Option<ServerMessage>, Refusal>> + Send + 'static,

@@ -23,9 +23,10 @@ pub struct JoinOptions {
     /// `match.joined`, so the caller must answer it.
     pub returning: Option<Returning>,
     pub password: Option<String>,
-    /// The search that has led to the match.
+    /// The search (such as quick play or a queue) that led the player to this match, if any.
     pub via: Option<Via>,
-    /// Set by the entry of a world. Any other join that a zone sends there is passed on to it.
+    /// The result of looking up which zone holds the player, set by a world's entry procedure. A join without it is passed to that
+    /// procedure if the zone asks for it.
     pub place: Option<PlaceTicket>,
 }
 
@@ -34,8 +35,8 @@ pub struct SeatRequest<L> {
     pub session: Arc<L>,
     pub id: Option<i64>,
     pub options: JoinOptions,
-    /// Gets the result in place of the client, for a caller that tries another match after a refusal. The client is
-    /// told of a seat in any case.
+    /// If set, receives the result instead of the client, for a caller that tries another match after a refusal. The client is still told
+    /// when it gets a seat.
     pub reply: Option<JoinReply>,
 }
 
@@ -51,5 +52,5 @@ impl<L: Listener> SeatRequest<L> {
     }
 }
 
-/// The seat that the session got.
+/// The channel on which a caller receives the result of a join: the seat, or a refusal.
 pub(crate) type JoinReply = oneshot::Sender<Result<ResumedMatch, Refusal>>;

@@ -1,5 +1,4 @@
-//! What sessions report to the services above them, and the requests that they pass on. The `services` folder
-//! implements it.
+//! Defines the trait through which sessions report events and pass requests to the services above them. The `services` crate implements it.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -14,10 +13,10 @@ use super::Session;
 use super::link::SeatRequest;
 use super::listener::GateQuestion;
 
-/// The verdict of the gate `join` once it has run, or why there is none.
+/// A future that yields the verdict of the `join` gate function, or why there is none.
 pub type GateAnswer = Pin<Box<dyn Future<Output = Result<GateVerdict, Refusal>> + Send>>;
 
-/// A join on its way through the entry of a world.
+/// A future that completes when a world's entry procedure has seated the player or refused the join.
 pub type Entering = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The services, as sessions see them. No method blocks.
@@ -29,20 +28,20 @@ pub trait SessionServices: Send + Sync + 'static {
     fn opened(&self, session: &Arc<Session>);
     /// The session's socket is gone.
     fn closed(&self, session: &Session);
-    /// Calls the gate `join` for a session that asks for a new seat.
+    /// Calls the module's `join` gate function for a session that asks for a new seat.
     fn gate_join(&self, session: Arc<Session>, question: GateQuestion) -> GateAnswer;
     /// Seats a session that has asked for the zone with this id and full name, through the entry of its world, or refuses it.
     fn enter_zone(&self, request: SeatRequest<Session>, match_id: MatchId, zone: String) -> Entering;
     /// A session got a seat in a match.
     fn seated(&self, session: &Session, match_id: MatchId);
-    /// A match in which a session has a seat is known not to be private. Follows [`Self::seated`].
+    /// Called after [`Self::seated`] if the match is known to be public.
     fn seated_in_public(&self, session: &Session, match_id: MatchId);
     /// A session has no seat in a match any more.
     fn match_left(&self, session: &Session, match_id: MatchId);
     /// Handles a request of one of the services.
     fn request(&self, session: &Arc<Session>, id: Option<i64>, request: Request);
-    /// Handles a message of an owner that may concern an audience.
+    /// Handles a message from a match's owner that may concern watchers without a seat.
     fn down(&self, from: &NodeLife, message: Down);
-    /// A node has died. `node` names the life that is over; the node may have restarted.
+    /// Called when a node has died. `node` identifies the run that has ended; the node may have restarted.
     fn node_gone(&self, node: &NodeLife);
 }

@@ -1,9 +1,9 @@
-//! Decides what became of a result that was announced before it was written. Pure.
+//! Decides the outcome of a match result that was announced to clients before it was written to the database. It does no IO.
 //!
-//! The match's row decides, since its last commits share the transaction of its end. A match that is restored can end a second time, so a
-//! receipt says which result was announced.
+//! The match's row decides, since the match's last commits are in the same transaction as its end. A restored match can end a second time,
+//! so a receipt identifies which result was announced.
 //!
-//! Invariant: a result is settled only by a row that is over, so nothing is paid after `lost`.
+//! Invariant: a result is settled only once the row shows that the match is over, so nothing is paid out after a client was told `lost`.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -14,23 +14,26 @@ use rookery_protocol::client::Settlement;
 use rookery_protocol::{MatchId, SessionId};
 use rookery_store::{MatchRow, MatchStatus};
 
-/// A receipt has a hash of the result in its low bits, and the incarnation above them. Every client can hold it in a number.
+/// How many low bits of a receipt hold the hash of the match's result. The match's incarnation is in the bits above. The whole receipt fits
+/// in the number type of every client.
 const HASH_BITS: u32 = 32;
 const INCARNATION_MAX: u64 = (1 << 20) - 1;
 
-/// The most rounds between two reads of a row that only clients have named.
+/// The most polling rounds between two reads of a match's row, if only clients have asked about its result and this node did not announce
+/// it.
 const ROUNDS_APART_MAX: u32 = 8;
 
-/// The receipt of a result that a session waits for.
+/// The receipt of an unconfirmed match result that a session is waiting on, and where the receipt came from.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Claim {
-    /// This node has sent it.
+    /// This node sent the receipt to the client itself.
     Heard(u64),
-    /// The client has named it. A stranger could try receipts to find out the result of a private match.
+    /// The client supplied the receipt, so it is untrusted. A stranger could guess receipts to find out the result of a private match.
     Named(u64),
 }
 
-/// The results that sessions wait for. A session has those that it has named, and those of the matches in which it had a seat.
+/// The unconfirmed results that sessions are waiting on, by match. A session waits on those that it listed when resuming, and those of
+/// matches in which it had a seat.
 pub(crate) type Unsettled = BTreeMap<MatchId, Awaited>;
 
 #[derive(Default)]
@@ -41,7 +44,8 @@ pub(crate) struct Awaited {
 }
 
 impl Awaited {
-    /// Counts a round, and says whether the row is read in it. Clients can name any match, so those rows are read less and less often.
+    /// Counts a polling round, and returns whether the match's row is read in it. Clients can ask about any match, so rows that only they
+    /// asked about are read less and less often.
     pub(crate) fn is_read_in_next_round(&mut self) -> bool {
         self.rounds += 1;
         let is_heard = self.sessions.values().any(|claim| matches!(claim, Claim::Heard(_)));
@@ -49,7 +53,8 @@ impl Awaited {
     }
 }
 
-/// All versions must compute the same.
+/// Computes the receipt that identifies a match's result, from its incarnation and a hash of the result. All versions of Rookery must
+/// compute the same value.
 pub(crate) fn receipt_of(incarnation: u64, result: &[u8]) -> u64 {
     let hash = digest::digest(&digest::SHA256, result);
     let hash = u32::from_be_bytes(*hash.as_ref().first_chunk().expect("SHA-256 is 32 bytes"));

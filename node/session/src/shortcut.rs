@@ -1,16 +1,19 @@
-//! Decides when a client is offered the node that owns its matches, where its messages need no hop. Pure; `hub/shortcuts.rs` drives it.
+//! Decides when to invite a client to reconnect directly to the node that owns its matches, which saves its messages a hop. It does no IO;
+//! `hub/shortcuts.rs` drives it.
 //!
-//! An offer obliges nobody: the client keeps its socket until the owner has opened its session. Invariants: a connection gets at most one
-//! offer a minute, and one that began by a resume gets none in its first minute. So no session moves twice within a minute.
+//! An invitation is optional: the client keeps its socket until the owner has opened its session. Invariants: a connection gets at most one
+//! invitation a minute, and one that began with a resume gets none in its first minute. So no session moves twice within a minute.
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::NodeLife;
 
-/// For how long one node must have owned all matches of a session. A player who only looks in is not moved.
+/// How long one node must have owned all of a session's matches before the client is invited to connect to it. A player who joins only
+/// briefly is not moved.
 const SETTLED_MS: u64 = 2_000;
-/// The least time between two moves, and [`SETTLED_MS`] for a player whom matches pass on, as the zones of a world do.
+/// The minimum time between two moves of a session to another node. It also replaces [`SETTLED_MS`] for a player who is transferred between
+/// matches, as between the zones of a world.
 const CALM_MS: u64 = 60_000;
-/// The time after which a node is offered again. The client has stayed, so it probably cannot reach that node.
+/// How long until a client is invited to the same node again. It did not move the last time, so it probably cannot reach that node.
 const AGAIN_MS: u64 = 600_000;
 
 /// Whether match logic has transferred the player on this connection.
@@ -20,13 +23,13 @@ pub(crate) enum Habit {
     Roams,
 }
 
-/// The offers to one connection.
+/// Tracks when to invite one connection to reconnect directly to its matches' owner.
 #[derive(Debug, Default)]
 pub(crate) struct Shortcut {
     not_before_ms: u64,
     /// The node that owns all matches of the session, and since when.
     owner: Option<(NodeLife, u64)>,
-    /// The last offer, and its time.
+    /// The node to which the client was last invited, and when.
     offered: Option<(NodeLife, u64)>,
 }
 
@@ -39,7 +42,8 @@ impl Shortcut {
         }
     }
 
-    /// Takes the node that could be offered now, if there is one. Returns whether to offer it.
+    /// Returns whether to invite the client to reconnect to `owner` now. `owner` is the node that owns all its matches and could take it,
+    /// if there is one.
     pub(crate) fn step(&mut self, now_ms: u64, owner: Option<&NodeLife>, habit: Habit) -> bool {
         self.owner.take_if(|(known, _)| Some(&*known) != owner);
         let Some(owner) = owner else { return false };
@@ -57,14 +61,14 @@ impl Shortcut {
         true
     }
 
-    /// Whether the client may be opening its session on another node.
+    /// Whether the client was invited to another node, and so may be opening its session there.
     pub(crate) fn was_offered(&self) -> bool {
         self.offered.is_some()
     }
 }
 
-/// Whether a client that came by the URL `via` has reached the node whose URL is `own` without a load balancer. Loopback stands for any
-/// host, as it does in the clients.
+/// Whether a client that connected through the URL `via` reached the node whose URL is `own` without a load balancer. A loopback host
+/// matches any host, as it does in the clients.
 pub(crate) fn came_directly(via: &str, own: &str) -> bool {
     let is_loopback = |host: &str| matches!(host, "localhost" | "[::1]") || host.starts_with("127.");
     let Some(((via_host, via_port), (own_host, own_port))) = host_and_port(via).zip(host_and_port(own)) else {
@@ -93,7 +97,7 @@ mod tests {
         }
     }
 
-    /// The seconds of a quarter of an hour in which the node of `owner_at` is offered.
+    /// Simulates 15 minutes, and returns the seconds at which the client is invited to the node that `owner_at` gives.
     fn offers(mut shortcut: Shortcut, habit: Habit, owner_at: impl Fn(u64) -> u8) -> Vec<u64> {
         let seconds = 0..900;
         let offered = seconds.filter(|second| shortcut.step(second * 1000, Some(&life(owner_at(*second))), habit));

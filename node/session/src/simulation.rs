@@ -41,7 +41,7 @@ use super::listener::{Listener, Moved};
 const SEEDS: u64 = 60;
 const STEP_MS: u64 = 10;
 const INPUTS: u64 = 40;
-/// Long enough for everything that is resent after two seconds to be resent, answered and acknowledged.
+/// How many steps run after the faults end. It is enough for everything with a two-second retry to be resent, answered and acknowledged.
 const HEALING_STEPS: u64 = 800;
 
 fn echo() -> &'static Module {
@@ -69,9 +69,9 @@ struct Client {
     attachment: Attachment,
     frames: Mutex<Vec<Bytes>>,
     seat: Mutex<Option<Seat>>,
-    /// From now on the match may be over.
+    /// Set once the test allows the match to end.
     over: AtomicBool,
-    /// Its seat, while that waits for the last view.
+    /// The client's seat while it waits for its final view of the ended match.
     ending: Mutex<Option<LateSeat>>,
 }
 
@@ -221,7 +221,7 @@ impl Received {
 struct Transport {
     /// Messages in flight, each with the time at which it arrives.
     queue: Mutex<VecDeque<(u64, Up)>>,
-    /// When the next message will arrive.
+    /// The arrival time that the next message sent will get.
     due_ms: Mutex<u64>,
 }
 

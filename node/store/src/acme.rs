@@ -1,17 +1,17 @@
-//! The encrypted state of certificates by ACME. The store cannot read it: `rookery-certificates` has its format and its keys.
+//! Stores the encrypted state of ACME certificates. This crate cannot decrypt it: `rookery-certificates` has its format and its keys.
 //!
-//! Invariant: a row changes only by a compare-and-swap of its revision.
+//! Invariant: a row changes only by a compare-and-swap on its revision.
 
 use rookery_boxed::boxed;
 
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
-/// The state of the nodes that share a secret. There are several rows only if some node could not decrypt the others.
+/// The encrypted ACME state of the nodes that share a secret. There are several rows only if some node could not decrypt the existing ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AcmeRow {
     pub slot: u32,
-    /// A random number, because a counter would repeat itself after the database has lost writes.
+    /// The row's revision for compare-and-swap. It is random, because a counter would repeat after the database has lost writes.
     pub revision: u32,
     pub sealed: Vec<u8>,
 }
@@ -48,7 +48,7 @@ impl Store {
         Ok(!self.write_alone("acme", &SWAP, args).await?.is_empty())
     }
 
-    /// Deletes the rows beside `slot` that nobody has written for so long.
+    /// Deletes the ACME rows other than `slot` that have not been written for `unused_ms`.
     pub async fn sweep_acme(&self, slot: u32, unused_ms: u64) -> Result<(), StoreError> {
         self.write_alone("acme", &SWEEP, args![slot, unused_ms]).await.map(drop)
     }

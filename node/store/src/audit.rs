@@ -1,7 +1,7 @@
-//! The audit log of operators' requests. An id is a ULID of the entry's time, so the primary key gives the order and the age.
+//! Stores the audit log of operators' requests. An entry's id is a ULID of its time, so the primary key gives both order and age.
 //!
-//! No write brings back what the erasure of a player has removed: an entry that names a player who does not exist is stored without its
-//! path and detail, and a later write of an entry that names a player sets only its status.
+//! No write restores what a player's erasure has removed. An entry that names a nonexistent player is stored without its path and detail,
+//! and a later write to an entry that names a player sets only its status.
 
 use rookery_boxed::boxed;
 use ulid::Ulid;
@@ -28,7 +28,8 @@ macro_rules! append {
     };
 }
 
-/// The lock waits for an erasure that has deleted the player and is not committed yet.
+/// Inserts audit entries, or completes existing ones. On PostgreSQL it locks the named player's row, so that it waits for an erasure that
+/// has deleted the player but not committed yet.
 const APPEND: Sql = Sql {
     sqlite: append!("json_each($1) as r", "", ""),
     postgres: append!(
@@ -50,10 +51,10 @@ macro_rules! read {
 
 const READ: Sql = read!("");
 const READ_OF_OPERATOR: Sql = read!(" and operator = $3");
-/// A player has few entries, so the operator is only a filter here.
+/// Reads the audit entries about one player. A player has few entries, so the operator is only applied as a filter.
 const READ_OF_PLAYER: Sql = read!(" and player = $3 and ($4 is null or operator = $4)");
 
-/// An entry must be old by the node's clock and by the database's, so that one wrong clock deletes nothing.
+/// Deletes old audit entries. An entry must be old by both the node's clock and the database's, so that one wrong clock deletes nothing.
 const SWEEP: Sql = Sql {
     sqlite: "delete from audit where id in (select id from audit where id < $1 order by id limit $3)
                  and at < (select now_ms from clock) - $2",
@@ -65,18 +66,18 @@ const SWEEP: Sql = Sql {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuditRow {
     pub id: String,
-    /// Unix milliseconds.
+    /// When the request was made, in Unix milliseconds.
     pub at: u64,
     pub operator: String,
     pub node: String,
     pub method: String,
-    /// The path as it is declared, with its parameters in braces.
+    /// The route's pattern as it is declared, with its parameters in braces.
     pub route: String,
     pub player: Option<String>,
     pub path: String,
-    /// A JSON object.
+    /// The details of the request, as a JSON object.
     pub detail: Option<String>,
-    /// None until the request is answered.
+    /// The HTTP status of the response. `None` until the request is answered.
     pub status: Option<u16>,
 }
 
@@ -85,7 +86,7 @@ pub struct AuditRow {
 pub struct AuditQuery {
     pub operator: Option<String>,
     pub player: Option<String>,
-    /// Only entries with a lower id.
+    /// Selects only entries with an id below this one.
     pub before: Option<String>,
     pub limit: u32,
 }

@@ -1,7 +1,8 @@
-//! Checks that the proof behind a new sign-in or link still holds when it is written.
+//! Rechecks the credential behind a new sign-in or account link at the moment when that is written.
 //!
-//! A node checks a password or a token first, and writes seconds later. A change of the password in between would not see that write, and
-//! a thief who keeps signing in would survive it. So the write locks the player, as the change does, and looks at the proof again.
+//! A node verifies a password or a token first, and writes seconds later. A password change in between would miss that write, so a thief
+//! who keeps signing in would survive the change. The write therefore locks the player's row, as the change does, and checks the credential
+//! again.
 
 use rookery_protocol::PlayerId;
 use serde::{Deserialize, Serialize};
@@ -10,14 +11,14 @@ use super::StoreError;
 use super::players::CredentialKind;
 use super::sql::{Sql, Transaction, args};
 
-/// The proof on which a write for a player rests.
+/// The credential that authorizes a write for a player.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Basis<'a> {
     /// The hash of the password that was verified.
     Password(&'a str),
     /// A device or a provider's subject, by its key.
     Credential(CredentialKind, &'a str),
-    /// The sign-in of an access token.
+    /// The id of the sign-in that the access token belongs to.
     SignIn(&'a str),
 }
 
@@ -26,7 +27,8 @@ const HAS_PASSWORD: Sql =
 
 const HAS_CREDENTIAL: Sql = Sql::both("select key from credentials where player = $1 and kind = $2 and key = $3");
 
-/// A sign-in whose row the database has lost was not there for a change of the password to revoke.
+/// Returns a row if a sign-in has ended. That is so if it was revoked, or if its row is missing and the player has changed or reset their
+/// password: that change could not revoke a row which the database had lost.
 const HAS_ENDED: Sql = Sql::both(
     "select family from revocations where family = $2
      union all select player from password_events
@@ -34,7 +36,7 @@ const HAS_ENDED: Sql = Sql::both(
 );
 
 impl Basis<'_> {
-    /// Whether the proof holds. The transaction must have locked the player.
+    /// Whether the credential is still valid. The transaction must have locked the player's row.
     pub(super) async fn holds(self, transaction: &mut Transaction, player: PlayerId) -> Result<bool, StoreError> {
         let id = player.to_string();
         Ok(match self {

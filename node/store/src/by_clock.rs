@@ -1,4 +1,5 @@
-//! Prevents that anybody loses a lease or a row because the database's clock stepped. [`rookery_database::clock`] knows when to trust it.
+//! Keeps leases and rows from expiring early when the database's clock jumps. [`rookery_database::clock`] decides when that clock can be
+//! trusted.
 
 use std::time::Duration;
 
@@ -7,11 +8,12 @@ use rookery_base::clock::boot_ms;
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// A lease that never expires by the clock alone. Small enough that adding it to the time of day cannot overflow.
+/// A lease length so long that the lease never expires by the clock alone. It is small enough that adding it to a timestamp cannot
+/// overflow.
 pub(super) const ENDLESS_MS: u64 = 1 << 61;
 
-/// How long nothing expires after a step of the clock, so that everybody who is alive can renew first: members of
-/// parties and tickets are renewed every 5 s.
+/// How long expiry is paused after the database's clock has jumped, so that live holders can renew first. Party members and tickets are
+/// renewed every 5 s.
 pub(super) const EXPIRY_PAUSE: Duration = Duration::from_secs(10);
 
 const NOW: Sql = Sql::both("select now_ms from clock");
@@ -22,7 +24,8 @@ impl Store {
         self.inner.clock.watch().steps()
     }
 
-    /// For how long the database has answered this node and taken its renewals. Only silence within this time says something about a node.
+    /// How long the database has been answering this node and accepting its lease renewals without interruption. Another node's missing
+    /// renewals are evidence of failure only within this period.
     pub fn steady_for_ms(&self) -> u64 {
         self.inner.clock.watch().steady_for_ms(boot_ms())
     }
@@ -50,20 +53,20 @@ impl Store {
             .stepped_within(boot_ms(), within.as_millis() as u64)
     }
 
-    /// Whether the database's clock has lately stepped so far that the age of rows is in doubt.
+    /// Whether the database's clock has recently jumped so far that the age of rows cannot be trusted.
     pub(super) fn clock_may_be_wrong(&self) -> bool {
         self.inner.clock.watch().may_be_wrong(boot_ms())
     }
 
-    /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped since
-    /// [`Store::clock_steps_total`] was `steps`, whichever task was the first to see it.
+    /// Records a reading of the database's clock: the `now_ms` column of `row`, which was requested at `asked_ms`. Returns true if the
+    /// clock has jumped since [`Store::clock_steps_total`] returned `steps`, whichever task noticed the jump first.
     #[doc(hidden)]
     pub fn clock_stepped_since(&self, steps: u64, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
         self.inner.clock.read(asked_ms, row)?;
         Ok(self.clock_steps_total() != steps)
     }
 
-    /// Runs a writing transaction that takes something because a lease is over. `work` gets the [effective](Store::effective_lease_ms)
+    /// Runs a write transaction that acts on an expired lease. `work` gets the [effective](Store::effective_lease_ms)
     /// length of the lease. It is determined within the transaction, so that any later step of the clock rolls the work back.
     pub(super) async fn write_by_lease<T, F>(
         &self,
@@ -81,8 +84,8 @@ impl Store {
         .await
     }
 
-    /// Runs a writing transaction that takes something because it was not renewed in time. For `pause` after a step of the database's
-    /// clock it does nothing. If the clock is found to have stepped during the transaction, it is rolled back.
+    /// Runs a write transaction that expires something that was not renewed in time. It does nothing for `pause` after a jump of the
+    /// database's clock, and is rolled back if the clock jumps during the transaction.
     pub(super) async fn write_by_clock<T, F>(
         &self,
         operation: &'static str,
@@ -107,7 +110,8 @@ impl Store {
         self.write_unless(operation, || self.clock_may_be_wrong(), work).await
     }
 
-    /// Asks `is_doubted` before the transaction, and again after a reading of the clock at its end.
+    /// Runs a write transaction unless `is_doubted` reports that the database's clock cannot be trusted. That is checked before the
+    /// transaction, and again at its end after a fresh reading of the clock.
     async fn write_unless<T, F>(
         &self,
         operation: &'static str,

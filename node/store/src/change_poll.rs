@@ -1,10 +1,11 @@
-//! The pulse: one statement about every second, which takes the place of all that a node would otherwise poll for.
+//! The change poll: one shared SQL statement, run about once a second, that replaces the separate polling of all tasks on a node.
 //!
-//! A task that waits for a change in the database names a [`Watched`], and the next pulse brings its mark: one number that is cheap to find.
-//! Only if that shows something does the task run its own statements. A sign that nobody waits for is not evaluated. Each pulse also reads
-//! the leases, and serves as the ping.
+//! A task that waits for a change in the database registers a [`Watched`] item. The next poll returns the item's mark: one number that is
+//! cheap to compute. The task runs its own statements only if the mark shows a change. Items that nobody waits for are not evaluated. Each
+//! poll also reads the leases, and serves as the database ping.
 //!
-//! Nothing is decided by a pulse. Invariant: if one fails or is late, the tasks get no answer and read for themselves.
+//! The poll is only a hint, and decides nothing. Invariant: if a poll fails or is late, the tasks get no answer and query the database
+//! themselves.
 
 pub(crate) mod watched;
 
@@ -24,10 +25,10 @@ use super::leases::row::lease_row;
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
-/// The time between two pulses. It is a little less than the second after which a ping is due.
+/// The interval between change polls. It is a little less than the one second after which a database ping is due.
 pub const POLL_EVERY: Duration = beat::BEAT;
 
-/// How long the tasks wait for a pulse that is due.
+/// How long tasks wait for an overdue change poll before they query the database themselves.
 const LATE_AFTER: Duration = Duration::from_millis(600);
 
 macro_rules! watched {
@@ -36,10 +37,11 @@ macro_rules! watched {
     };
 }
 
-/// One row for each lease, or one without any. `$unkeyed` is the condition of the index `players_unkeyed`.
+/// Builds the change poll's statement, which returns one row per lease, or a single row if there are no leases. `$unkeyed` is the condition
+/// of the index `players_unkeyed`.
 ///
-/// PostgreSQL locks the tables in the order of the text. A table comes before the one that its foreign key refers to, which is the order
-/// of `alter table`: otherwise a `pg_restore --clean` under running nodes can deadlock with their pulses.
+/// PostgreSQL locks the tables in the order in which the statement names them. A table comes before the one that its foreign key refers to,
+/// which is the order of `alter table`: otherwise a `pg_restore --clean` under running nodes can deadlock with their polls.
 macro_rules! change_poll {
     ($unkeyed:literal, $zones:literal) => {
         concat!(
@@ -132,7 +134,7 @@ const CHANGE_POLL: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Runs the pulse of this node, and never returns.
+    /// Runs this node's change poll in a loop. Never returns.
     pub async fn run_change_poll(self, local: NodeLife) {
         loop {
             let next = beat::next();
@@ -151,7 +153,7 @@ impl Store {
         }
     }
 
-    /// Takes one pulse, and returns what it shows for each of these signs.
+    /// Runs the change poll once, and returns the result for each watched item.
     pub async fn read_watched(&self, local: &NodeLife, watched_list: &[Watched]) -> Result<Vec<Polled>, StoreError> {
         let wanted = watched_list
             .iter()
@@ -185,7 +187,8 @@ impl Store {
         watched_list.iter().map(change_poll).collect()
     }
 
-    /// Waits for the last pulse that begins `within` this time. None if it fails or is late: then the caller reads for itself.
+    /// Waits for the last change poll that starts `within` this time, and returns its result for `watched`. `None` if the poll fails or is
+    /// late, in which case the caller must query the database itself.
     pub async fn change_poll(&self, watched: Watched, within: Duration) -> Option<Polled> {
         let (pause, (answer, answered)) = (within.saturating_sub(POLL_EVERY), oneshot::channel());
         let from = Instant::now() + pause;
@@ -200,12 +203,13 @@ impl Store {
             .ok()
     }
 
-    /// Looks at a sign this often. Returns when a pulse shows news, or is missing.
+    /// Checks a watched item at the interval `every`. Returns once `is_news` accepts a poll's result, or a poll fails or is late.
     pub async fn until_watched(&self, watched: Watched, every: Duration, is_news: impl Fn(&Polled) -> bool) {
         while (self.change_poll(watched.clone(), every).await).is_some_and(|change_poll| !is_news(&change_poll)) {}
     }
 
-    /// Looks at a sign this often. Returns when its mark is not `seen` or is unknown, and sets `seen` to it.
+    /// Checks a watched item at the interval `every`. Returns once its mark (the number that the change poll reports for it) differs from
+    /// `seen` or is unknown, and stores the mark in `seen`.
     pub async fn until_changed(&self, watched: Watched, every: Duration, seen: &mut Option<u64>) {
         loop {
             let mark = self

@@ -24,11 +24,11 @@ pub struct NewLine {
     pub channel: String,
     pub sender: String,
     pub text: String,
-    /// If a match writes, the effect that this is and the epoch under which the match produced it.
+    /// For a line that a match writes: the id of the effect, and the epoch under which the match produced it.
     pub effect: Option<(EffectId, u64)>,
 }
 
-/// What a line says, and where.
+/// The content of a chat line, and the channel that it goes to.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Line {
     pub channel: String,
@@ -45,27 +45,28 @@ pub struct WrittenLine {
     pub is_repeat: bool,
 }
 
-/// A part of a channel.
+/// A chat channel's last line number and some of its newest lines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelView {
     /// The number of the last line, or 0 if there is none.
     pub last: u64,
-    /// Ordered by number.
+    /// The chat lines that were read, ordered by line number.
     pub lines: Vec<ChatLine>,
     /// The time of the database's clock, or 0 if there is no line.
     pub at_ms: u64,
 }
 
-/// The progress of a sweep.
+/// The result of one step of deleting old chat lines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChatSweep {
-    /// Lines and channels.
+    /// How many chat lines and channels were deleted.
     pub deleted: u64,
     /// Where the next sweep continues. None at the end.
     pub after: Option<String>,
 }
 
-/// Assigns numbers. Each row `[channel, lines]`, ordered by name, so that two nodes never deadlock.
+/// Reserves line numbers in chat channels. Each input row is `[channel, lines]`. The rows are sorted by channel name, so that two nodes
+/// never deadlock.
 const DRAW: Sql = Sql {
     sqlite: "insert into channels (name, last) select r.value ->> 0, r.value ->> 1 from json_each($1) as r where true
              on conflict (name) do update set last = channels.last + excluded.last
@@ -76,7 +77,7 @@ const DRAW: Sql = Sql {
                returning name, last, (select now_ms from clock) as at",
 };
 
-/// Each row `[channel, number, sender, text, at]`.
+/// Inserts chat lines. Each input row is `[channel, number, sender, text, at]`.
 const INSERT: Sql = Sql {
     sqlite: "insert into channel_lines (channel, number, sender, text, at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4 from json_each($1) as r",
@@ -110,8 +111,8 @@ const LASTS: Sql = Sql {
 
 const NAMES: Sql = Sql::both("select name from channels where name > $1 order by name limit $2");
 
-/// The oldest lines of the named channels that are too old or too many. Old lines have low numbers, so a channel whose first line `f` stays
-/// costs no more than that line.
+/// Deletes the oldest lines of the named channels, if they are too old or exceed the number to keep. Old lines have low numbers, so if a
+/// channel's first line `f` is kept, no other line of that channel is read.
 const SWEEP: Sql = Sql {
     sqlite: "delete from channel_lines where (channel, number) in (
                  select l.channel, l.number from json_each($1) as r
@@ -133,7 +134,7 @@ const SWEEP: Sql = Sql {
                returning number",
 };
 
-/// The named channels that belong to a match that is not live or a group that is gone, and have no line left.
+/// Builds a statement that deletes those of the named channels that have no lines left and whose match is not live or whose group is gone.
 macro_rules! sweep_channels {
     ($names:literal) => {
         concat!(
@@ -201,8 +202,8 @@ impl Store {
             .collect()
     }
 
-    /// Deletes lines that are older than `keep_ms` or further back than `keep_lines`, in the next `count` channels after this one.
-    /// The channel of a match that has ended goes with its last line.
+    /// Deletes lines that are older than `keep_ms` or not among the newest `keep_lines`, in the `count` channels that follow the name
+    /// `after`. The channel of an ended match is deleted with its last line.
     #[near]
     pub async fn sweep_lines(
         &self,

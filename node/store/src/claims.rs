@@ -1,4 +1,4 @@
-//! Gives a guest a name that is theirs alone, and a password. The player stays the same, with all that belongs to them.
+//! Turns a guest account into a full account by giving it a unique name and a password. The player keeps their id and all their data.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -9,7 +9,7 @@ use super::players::{INSERT_CREDENTIALS, NewCredential, RENAME_PLAYERS};
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
-/// The outcome of [`Store::claim_account`]. Only after the first one anything was written.
+/// The outcome of [`Store::claim_account`]. Nothing was written unless it is `Done`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountClaim {
     Done,
@@ -25,12 +25,14 @@ pub(super) const LOCK_PLAYER: Sql = Sql::both("update players set name = name wh
 
 pub(super) const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
 
-/// Counts the deadlocks of a write that locks a player and then adds a credential. A group of sign-ins does both in the other order.
+/// Counts the deadlocks of a write that locks a player and then adds a credential, to limit its retries. Batched sign-ins take these locks
+/// in the opposite order.
 #[derive(Default)]
 pub(super) struct Deadlocks(u32);
 
 impl Deadlocks {
-    /// Whether the write is to be repeated after this error.
+    /// Counts a failed attempt, and returns whether to retry the write. Only deadlocks (`StoreError::Collision`) are retried, at most
+    /// twice.
     pub(super) fn allow_repeat(&mut self, error: &StoreError) -> bool {
         self.0 += 1;
         matches!(error, StoreError::Collision { .. }) && self.0 <= 2
@@ -39,7 +41,7 @@ impl Deadlocks {
 
 #[boxed]
 impl Store {
-    /// Gives a player their first password credential, and its name. May be repeated.
+    /// Gives a player their first password credential, and the account name that goes with it. Safe to retry.
     #[near]
     pub async fn claim_account(
         &self,

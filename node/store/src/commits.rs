@@ -1,14 +1,14 @@
-//! Commits: operations on values, counters, scores, relations, inboxes and jobs that take effect together or not at all, and once for
-//! each key.
+//! Applies commits. A commit is a set of operations on values, counters, scores, relations, inboxes and jobs that takes effect atomically,
+//! and at most once per idempotency key.
 //!
-//! Any number of commits share one transaction with a fixed number of statements, and come out as if they were applied one after the
-//! other. It locks their rows, lets `rookery_rules` work the operations out in memory, and writes what the accepted commits have left.
-//! Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, accounts of receipts,
-//! values, counters, scores, relations, channels, jobs.
+//! Any number of commits share one transaction with a fixed number of statements, and come out as if they were applied one after the other.
+//! The transaction locks their rows, lets `rookery_rules` evaluate the operations in memory, and writes the results of the accepted
+//! commits. Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, accounts of
+//! receipts, values, counters, scores, relations, channels, jobs.
 //!
 //! Invariants: a refused commit changes nothing and leaves its keys free. An attempt that was given up may still commit, but it holds its
-//! keys until then, so the repeat waits for it and gets its answer. Operations on an erased player succeed and leave nothing, so that
-//! the others of a commit still get theirs.
+//! keys until then, so the retry waits for it and gets its answer. Operations on an erased player succeed and leave nothing, so that the
+//! commit still applies to its other players.
 
 pub(super) mod counters;
 pub(super) mod jobs;
@@ -46,19 +46,20 @@ use super::tombstones::Excluded;
 use super::values::new_version;
 use super::{Store, StoreError};
 
-/// Commits that are queued together, with the end of their match if they are its last.
+/// Commits that are queued as one write. If they are a match's final commits, the write also ends the match.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct CommitWrite {
     pub(super) end: Option<Box<Finish>>,
     pub(super) commits: Vec<Commit>,
-    /// The error of a last commit that could not be read.
+    /// The error of a final commit of the match that was malformed and could not be parsed.
     pub(super) unread: Option<String>,
 }
 
-/// The answer to a [`CommitWrite`]. It has no commits if the match's end was written before, or is not this owner's to write.
+/// The result of a [`CommitWrite`]. The list of commit outcomes is empty if the match had already ended, or if the writer no longer owns
+/// it.
 pub(super) type CommitAnswer = (Option<Cas>, Vec<Committed>);
 
-/// Locks and returns the matches that are live under these epochs, each `[match, epoch]`.
+/// Locks the given matches, and returns those that have not ended and still have the given epoch. Each input row is `[match, epoch]`.
 const LIVE: Sql = Sql {
     sqlite: "select m.id from json_each($1) as r cross join matches m on m.id = r.value ->> 0
              where m.epoch = r.value ->> 1 and +m.ended_at is null",
@@ -79,8 +80,8 @@ const GROUPED: Kind<Box<CommitWrite>, CommitAnswer> = Kind {
 
 #[boxed]
 impl Store {
-    /// Applies a commit, in one transaction with others that wait. After an outage it may have happened: a repeat with one of its keys
-    /// finds out.
+    /// Applies a commit, in one transaction with other queued commits. After an outage error it may or may not have been applied. A retry
+    /// with one of its idempotency keys finds out.
     pub async fn commit(&self, commit: Commit) -> Result<Committed, StoreError> {
         let (end, commits, unread) = (None, vec![commit], None);
         let (_, mut committed) = self.submit_commits(CommitWrite { end, commits, unread }).await?;
@@ -121,7 +122,7 @@ impl Store {
     }
 }
 
-/// Applies the group's commits and ends.
+/// Applies a batch of queued commits, and ends the matches whose final commits are among them.
 pub(super) async fn write(
     transaction: &mut Transaction,
     writes: &[Box<CommitWrite>],
@@ -180,7 +181,7 @@ pub async fn apply(
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Apply,
-    /// The rows stay as they are.
+    /// Only locks the rows, and changes nothing.
     Hold,
 }
 

@@ -1,4 +1,4 @@
-//! Shared content: versioned values of which every node keeps a copy (`rookery_services::content`). These are the rows.
+//! Reads and writes the rows of shared content: versioned values of which every node keeps a copy (`rookery_services::content`).
 //! Nodes that serve content to matches or players read their copy instead.
 //!
 //! Versions are counted over all content and follow the order of commits, because every writer first locks the single
@@ -94,7 +94,8 @@ const WRITE: Sql = Sql::both(
 
 const ADVANCE: Sql = Sql::both("update content_state set last = $1, bytes = $2");
 
-/// One statement, so that the page and the state are from the same moment.
+/// Reads a page of content changes after a version, together with the state of all content. One statement reads both, so that they are from
+/// the same moment.
 const READ_AFTER: Sql = Sql::both(
     "select s.last, s.swept, s.bytes, c.collection, c.key, c.content_type, c.value, c.version, c.updated_at
      from content_state s left join (

@@ -1,4 +1,4 @@
-//! The cursors of pages: the key of a page's last row, as a text for URLs.
+//! Encodes and decodes pagination cursors. A cursor is the key of a page's last row, as URL-safe text.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -13,7 +13,7 @@ pub struct Page<T> {
     pub cursor: Option<String>,
 }
 
-/// The text is no cursor of this list.
+/// The error for a pagination cursor that is not valid for this list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BadCursor;
 
@@ -21,7 +21,8 @@ pub(super) fn write(key: &[Value]) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(serde_json::to_vec(key).expect("plain values"))
 }
 
-/// Returns the key after which a page begins. Without a cursor that is `first`, which also gives the types.
+/// Decodes a cursor into the key after which the page begins. Returns `first` if there is no cursor. `first` also determines the types of
+/// the key's columns.
 pub(super) fn read(cursor: Option<&str>, first: Vec<Arg>) -> Result<Vec<Arg>, BadCursor> {
     let Some(cursor) = cursor.filter(|cursor| !cursor.is_empty()) else {
         return Ok(first);

@@ -1,12 +1,12 @@
-//! Effects of matches on the database: writes of values, lines of chat, and commits. Each is applied once, under the epoch under
-//! which the match produced it. A repeat gets the answer of the first attempt. No effect is applied once its match's end is written.
+//! Applies matches' effects to the database: writes of values, chat lines and commits. Each is applied once, under the epoch under
+//! which the match produced it. A retry gets the answer of the first attempt. No effect is applied once its match's end is written.
 //!
 //! Any number of effects of any matches share one transaction with a fixed number of statements, and come out as if they
 //! were applied one after the other. A transaction locks the matches' rows, then values, then channels, each in the order
 //! of their keys, so two of them never deadlock. An attempt that was given up may still commit: it holds the ids that it
-//! has marked, so the repeat waits for it. Commits lock values too, so a transaction has either commits or other effects.
+//! has marked, so the retry waits for it. Commits lock values too, so a transaction has either commits or other effects.
 //!
-//! Not here: when an effect is repeated, and which ids can still be asked for. The match's owner knows both.
+//! The match's owner, not this module, decides when to retry an effect and knows which ids can still be retried.
 
 mod id;
 pub(super) mod values;
@@ -40,7 +40,7 @@ pub enum Change {
     Commit(Box<Commit>),
 }
 
-/// The answer to a [`Change`] of the same name.
+/// The result of applying a [`Change`]. Each variant corresponds to the change variant of the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Changed {
     Value(WriteOutcome),
@@ -48,8 +48,9 @@ pub enum Changed {
     Commit(Committed),
 }
 
-/// Marks effects as applied, and returns those that are not fenced: a new one without an answer, a repeat with its first.
-/// Each row `[match, incarnation, event, index, epoch]`. The epochs are locked until the transaction ends.
+/// Marks effects as applied, and returns those that are not fenced off by their epoch. A new effect is returned without an answer, and a
+/// retried one with its first answer. Each input row is `[match, incarnation, event, index, epoch]`. The matches' epochs stay locked until
+/// the transaction ends.
 const MARK: Sql = Sql {
     sqlite: "insert into applied_effects (match_id, incarnation, event, idx, applied_at)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, (select now_ms from clock)
@@ -66,8 +67,8 @@ const MARK: Sql = Sql {
                returning match_id, incarnation, event, idx, answer",
 };
 
-/// Each row `[match, incarnation, event, index, answer]`. The rows exist. An insert finds them by the index, whereas the
-/// plan of an update may date from when the table was empty.
+/// Stores the answers of applied effects. Each input row is `[match, incarnation, event, index, answer]`. The rows already exist, but an
+/// upsert always finds them by the index, whereas an update may use a plan from when the table was empty.
 const ANSWER: Sql = Sql {
     sqlite: "insert into applied_effects (match_id, incarnation, event, idx, answer, applied_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, 0
@@ -82,7 +83,8 @@ const ANSWER: Sql = Sql {
 const KNOWN: Sql =
     Sql::both("select idx from applied_effects where match_id = $1 and incarnation = $2 and event = $3 and idx = $4");
 
-/// Each row `[match, incarnation, event, index]`; at most $2 rows go.
+/// Deletes at most $2 records of applied effects that precede a given effect of the same match. Each input row is `[match, incarnation,
+/// event, index]`.
 const FORGET: Sql = Sql {
     sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
                  select e.match_id, e.incarnation, e.event, e.idx
@@ -100,7 +102,7 @@ const FORGET: Sql = Sql {
 #[boxed]
 impl Store {
     /// Applies effects in their order, in one transaction, and returns the answer to each. An effect that is fenced, or
-    /// whose condition is not met, does not affect the others. No id may occur twice. May be repeated.
+    /// whose condition is not met, does not affect the others. No id may occur twice. Safe to retry.
     #[near]
     pub async fn apply_effects(&self, effects: &[EffectWrite]) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
         let database = &*self.inner.database;
@@ -129,8 +131,8 @@ impl Store {
         answers.pop().ok_or(StoreError::Damaged { column: "answer" })
     }
 
-    /// Forgets the effects that each of these matches made before the given one, because nobody can repeat them any more.
-    /// Deletes at most `limit` rows, and returns how many.
+    /// For each id in `before`, deletes the records of that match's earlier effects, which can no longer be retried. Deletes at most
+    /// `limit` rows, and returns how many.
     #[near]
     pub async fn forget_effects(&self, before: &[EffectId], limit: u32) -> Result<u64, StoreError> {
         let rows = Arg::list(
@@ -212,7 +214,7 @@ async fn mark(
 }
 
 impl Changed {
-    /// The text of the column `answer`. Nodes of other releases read it when they repeat an effect.
+    /// Serializes the result for the `answer` column. Nodes of other Rookery releases read this text when they retry an effect.
     fn encode(&self) -> String {
         let text = match self {
             Self::Value(outcome) => serde_json::to_string(outcome),

@@ -1,23 +1,24 @@
-//! The keys and the order of the store's frequent writes, which share transactions. The queue itself is
+//! Defines the keys and the ordering of the store's frequent writes, which are batched into shared transactions. The queue itself is
 //! [`rookery_database::batch`].
 //!
-//! The effects of matches are not grouped here: their owner groups them, and one that is stuck must not hold the queue up.
+//! Matches' effects are not batched here. Their owner batches them, and a stuck effect must not block this queue.
 
 use rookery_database::batch::Apply;
 use rookery_protocol::{MatchId, PlayerId, TicketId};
 
 use crate::News;
 
-/// A kind of grouped write `W`, whose caller gets an `A`.
+/// Describes one kind of batched write. `W` is the write, and `A` is the result that its caller gets.
 pub(crate) struct Kind<W, A> {
     pub(crate) operation: &'static str,
     pub(crate) rank: Rank,
-    /// Writes without a key keep their order of arrival.
+    /// Returns the key by which a write is sorted within its batch. Writes without a key keep their order of arrival.
     pub(crate) key: fn(&W) -> Option<Key>,
     pub(crate) apply: Apply<W, A, News>,
 }
 
-/// The order in which a group writes its kinds. Nodes of two releases must agree on it, or their groups can deadlock.
+/// The order in which a batch applies the different kinds of writes. Nodes of different Rookery releases must agree on it, or their batches
+/// can deadlock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rank {
     Create,
@@ -27,11 +28,12 @@ pub(crate) enum Rank {
     Value,
     Line,
     Tickets,
-    /// Commits have a queue of their own, so a group has no other writes beside them.
+    /// Commits. They have their own queue, so a batch of commits contains no other writes.
     Commits,
 }
 
-/// The subject of a write. Two writes with the same key are never in one group, and those of a kind are written in the order of their keys.
+/// Identifies what a batched write changes. Two writes with the same key are never in one batch, and writes of the same kind are applied in
+/// key order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Key {
     Match(MatchId),

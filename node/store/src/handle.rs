@@ -1,5 +1,5 @@
-//! The handle of the store, and the three ways in which its subjects reach the database: a read, a transaction and a grouped write.
-//! It knows no subject.
+//! Defines `Store`, the database handle, and its three ways to reach the database: a read, a transaction and a batched write. The SQL for
+//! each feature is in other files.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -27,7 +27,7 @@ use crate::relay::carrier::Carrier;
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);
 
-/// The news of so many transactions wait for a listener; then it misses the oldest.
+/// The capacity of the channel that announces transactions' changes (`News`). A listener that falls further behind misses the oldest.
 const NEWS_MAX: usize = 1_024;
 
 /// A handle to the database. Cheap to clone, usable from any task.
@@ -39,7 +39,8 @@ pub struct Store {
 pub(crate) struct Inner {
     pub(crate) database: Arc<Database>,
     batch: Queue<Key, News>,
-    /// Commits may wait for rows that other nodes hold, and must not hold other writes up meanwhile.
+    /// The write queue for commits. It is separate because commits may wait for rows that other nodes have locked, and must not delay other
+    /// writes meanwhile.
     commits: Queue<Key, News>,
     pub(crate) news: broadcast::Sender<Arc<News>>,
     pub(crate) observe: Option<Observe>,
@@ -51,7 +52,7 @@ pub(crate) struct Inner {
     pub(crate) up: watch::Receiver<bool>,
     pub(crate) waiters: Waiters,
     pub(crate) losses: watch::Sender<u64>,
-    /// When the last loss was announced.
+    /// When this node last announced that the database had lost committed writes.
     pub(crate) lost_at: parking_lot::Mutex<Option<tokio::time::Instant>>,
     pub(crate) enrolled: OnceLock<Enrolled>,
     pub(crate) carrier: OnceLock<Weak<dyn Carrier>>,
@@ -147,13 +148,13 @@ impl Store {
         self.inner.database.distance()
     }
 
-    /// How often the database has lost writes under this node. It rises when the rows of the matches are written again, just before other
-    /// statements go on. Whatever was read before may be ahead of the database then.
+    /// Watches how often the database has lost committed writes while this node was running. The count rises once the matches' rows have
+    /// been rewritten, just before other statements resume. Anything read before then may be newer than what the database now holds.
     pub fn losses(&self) -> watch::Receiver<u64> {
         self.inner.losses.subscribe()
     }
 
-    /// The news of this node's commits from now on.
+    /// Subscribes to notifications of what this node's commits change from now on.
     pub fn news(&self) -> broadcast::Receiver<Arc<News>> {
         self.inner.news.subscribe()
     }
@@ -176,7 +177,7 @@ impl Store {
         self.inner.database.close().await;
     }
 
-    /// For the suite in `tests/store`.
+    /// Returns the underlying database, for the test suite in `tests/store`.
     #[doc(hidden)]
     pub fn database(&self) -> &Arc<Database> {
         &self.inner.database
@@ -187,7 +188,7 @@ impl Store {
     }
 
     /// Runs one operation with its timeout, and reports its name and duration to the observer. `work` should be boxed: a statement's state
-    /// takes up to 20 KB, and all that wait for it would have that size, and be copied with it.
+    /// takes up to 20 KB, and every future that awaits it would otherwise grow by that size, which is copied on each move.
     pub(crate) async fn timed<T>(
         &self,
         operation: &'static str,
@@ -205,7 +206,7 @@ impl Store {
         done.inspect_err(|error| self.inner.health.note(error))
     }
 
-    /// Queues a write for the next group, and waits for its result.
+    /// Queues a write for the next batch, and waits for its result.
     pub(crate) async fn submit<W, A>(&self, kind: &Kind<W, A>, write: W) -> Result<A, StoreError>
     where
         W: Send + Sync + 'static,
@@ -255,7 +256,7 @@ impl Store {
         self.timed(operation, self.deadline(), rows).await
     }
 
-    /// Runs one writing transaction of its own, for writes that are not frequent enough to be grouped.
+    /// Runs a write in its own transaction. Use it for writes that are not frequent enough to be batched.
     pub(crate) async fn write<T, F>(&self, operation: &'static str, work: F) -> Result<T, StoreError>
     where
         F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,

@@ -1,4 +1,4 @@
-//! The database's health, and the renewals that show whether it takes writes.
+//! Reports the database's health, and runs the node lease renewals that show whether it accepts writes.
 
 use rookery_base::clock::boot_ms;
 use rookery_database::health::Cause;
@@ -7,7 +7,7 @@ use super::sql::{Arg, Sql, urgently};
 use super::{Diagnosis, Renewals, Store, StoreError};
 
 impl Store {
-    /// The database's fault while it is not [up](Store::up), such as `does not answer`.
+    /// Describes what is wrong with the database while it is not [up](Store::up), such as `does not answer`.
     pub fn fault(&self) -> Option<&'static str> {
         if let Some(crate::Passage::Refused(why)) = self.gate().map(crate::Gate::passage) {
             return Some(why);
@@ -15,7 +15,8 @@ impl Store {
         self.inner.health.fault().filter(|_| !*self.inner.up.borrow())
     }
 
-    /// Why this node cannot write, or cannot write everything. None also while it refuses to: its [fault](Self::fault) says all then.
+    /// Explains why some or all of this node's writes fail. Returns `None` if they do not, and also while the node itself refuses to use
+    /// the database, which its [fault](Self::fault) then fully explains.
     pub fn diagnosis(&self) -> Option<Diagnosis> {
         let is_refusing = matches!(self.gate().map(crate::Gate::passage), Some(crate::Passage::Refused(_)));
         let counts = |diagnosis: &Diagnosis| diagnosis.cause == Cause::Denied || !*self.inner.up.borrow();

@@ -1,7 +1,8 @@
-//! Stored images of matches: one row for each match, beside its row in [`saves`](super::saves). The newer of the two counts, by epoch and
-//! event; of the same moment the image does.
+//! Stores images (snapshots of guest memory) of matches. Each match has at most one row here, in addition to its row in
+//! [`saves`](super::saves). A match resumes from the newer of the two, compared by epoch and event. On a tie the image wins.
 //!
-//! Older epochs are refused, as for saved states. An image is deleted some time after its match has ended or a newer state was saved.
+//! Writes from older epochs are refused, as for saved states. An image is deleted some time after its match has ended or a newer state was
+//! saved.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::sql::{Sql, args};
 use super::{Pin, Store, StoreError, transact};
 
-/// An image to be stored.
+/// A snapshot of a match's guest memory and host state, to be stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageSave {
     pub id: MatchId,
@@ -27,7 +28,7 @@ pub struct ImageSave {
     pub part: Bytes,
 }
 
-/// A stored image.
+/// A snapshot of a match's guest memory and host state, as read from the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredImage {
     pub epoch: u64,
@@ -74,7 +75,8 @@ const READ: Sql = Sql::both(concat!(
     is_outdated!()
 ));
 
-/// It names the very rows that it has found: on PostgreSQL a newer image may replace one meanwhile.
+/// Deletes images (memory snapshots) from which no match will resume. It identifies each by match, epoch and event, because on PostgreSQL a
+/// newer image may replace it while the statement runs.
 const SWEEP: Sql = Sql::both(concat!(
     "delete from images where (match_id, epoch, event) in (
          select i.match_id, i.epoch, i.event from images i join matches m on m.id = i.match_id where m.ended_at is not null or ",
@@ -104,7 +106,7 @@ impl Store {
         self.large("save_images", Box::pin(work)).await
     }
 
-    /// The image of a match, unless its saved state is newer.
+    /// Returns a match's stored image (memory snapshot), unless its saved state is newer.
     pub async fn read_image(&self, id: MatchId) -> Result<Option<StoredImage>, StoreError> {
         // Most matches have none, and must not wait for a turn among the large transfers.
         if self
@@ -135,7 +137,8 @@ impl Store {
         Ok(self.large("sweep", Box::pin(work)).await?.len())
     }
 
-    /// Sets the version of a match that is about to resume from an image of that version. Returns whether the row still had this epoch.
+    /// Sets the module version of a match that is about to resume from a memory snapshot of that version. Returns whether the match's row
+    /// still had the given epoch.
     #[near]
     pub async fn pin_to_image(&self, pin: &Pin) -> Result<bool, StoreError> {
         self.write("pin_match", async |transaction| {
@@ -146,7 +149,7 @@ impl Store {
     }
 }
 
-/// Returns whether the image was taken.
+/// Writes a match's image (memory snapshot), and returns whether the database accepted it.
 pub(super) async fn write(transaction: &mut super::sql::Transaction, save: &ImageSave) -> Result<bool, StoreError> {
     let args = args![
         save.id.to_string(),

@@ -1,7 +1,7 @@
-//! Players' inboxes: their notifications, and the numbers by which a node notices that it has something to send them.
+//! Stores players' inboxes: their notifications, and the sequence numbers by which a node detects that it has something to send them.
 //!
-//! A writer locks a player's inbox before it numbers anything, so numbers follow the order of commits and have no gaps. The row stays, so
-//! that no number is used twice. Notifications are deleted by their count when a new one is written, and by their age in sweeps.
+//! A writer locks a player's inbox before it assigns numbers, so numbers follow commit order and have no gaps. The inbox row is kept, so
+//! that no number is used twice. Excess notifications are deleted when a new one is written, and old ones are deleted by periodic sweeps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use super::{SocialLimits, Store, StoreError};
 /// The default and the largest length of a page: 400 KiB of data at most.
 const PAGE_LEN_MAX: u32 = 100;
 
-/// The numbers of a player's inbox.
+/// The sequence numbers and change counters of a player's inbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Inbox {
     /// The number of the last notification.
@@ -29,11 +29,11 @@ pub struct Inbox {
     pub read: u64,
     /// The number of the last change of a relation that the player is to be sent.
     pub changes: u64,
-    /// Rises with each change of a block by or of the player, and when the player is out of a group.
+    /// A counter that rises whenever a block by or of the player changes, or the player leaves or is removed from a group.
     pub access: u64,
 }
 
-/// The inboxes of some players. Those who never had anything are left out.
+/// The inboxes of a set of players. Players who have never had anything in their inbox are omitted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Inboxes {
     pub by_player: BTreeMap<PlayerId, Inbox>,
@@ -41,7 +41,7 @@ pub struct Inboxes {
     pub now_ms: u64,
 }
 
-/// The numbers of a player's notifications or changes that are to be read: above `after`, up to `through`.
+/// A range of a player's notifications or relation changes to read: the numbers above `after`, up to and including `through`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unsent {
     pub player: PlayerId,
@@ -49,7 +49,8 @@ pub struct Unsent {
     pub through: u64,
 }
 
-/// The players are sorted. The time is read after the lock was taken, so that it follows the numbers.
+/// Locks the inboxes of a sorted list of players, creating missing ones. The time is read after the lock is taken, so that timestamps rise
+/// in the same order as notification numbers.
 const LOCK: Sql = Sql {
     sqlite: "insert into inboxes (player) select value from json_each($1) where true
              on conflict (player) do update set last = inboxes.last
@@ -59,7 +60,8 @@ const LOCK: Sql = Sql {
                returning *, (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
 };
 
-/// Each row `[player, last, changes, access]`. The rows exist; an insert finds them by the index whatever the statistics say.
+/// Updates the counters of locked inboxes. Each input row is `[player, last, changes, access]`. The rows already exist, but an upsert
+/// always finds them by the index, whatever the planner's statistics say.
 const WRITE: Sql = Sql {
     sqlite: "insert into inboxes (player, last, changes, access)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3 from json_each($1) where true
@@ -69,7 +71,7 @@ const WRITE: Sql = Sql {
                on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
 };
 
-/// Each row `[player, number, kind, data, module, at, author]`, with `data` as a string.
+/// Inserts notifications. Each input row is `[player, number, kind, data, module, at, author]`, with `data` as a string.
 const INSERT: Sql = Sql {
     sqlite: "insert into notifications (player, number, kind, data, module, at, author)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 from json_each($1)",
@@ -78,7 +80,8 @@ const INSERT: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v)",
 };
 
-/// Each row `[player, through]`. As many more numbers are kept as mods have taken, so that no mod pushes out a notification of the game.
+/// Deletes players' oldest notifications. Each input row is `[player, through]`. The cutoff `through` is lowered by the number of
+/// notifications that mods have sent the player, so that a mod cannot push out the game's notifications.
 const TRIM: Sql = Sql {
     sqlite: "delete from notifications where rowid in (
                  select n.rowid from json_each($1) as p
@@ -108,7 +111,7 @@ const READ: Sql = Sql {
                    select * from inboxes where player = p.v offset 0) as i",
 };
 
-/// Each row `[player, after, through]`.
+/// Reads ranges of players' notifications. Each input row is `[player, after, through]`.
 const UNSENT: Sql = Sql {
     sqlite: "select n.* from json_each($1) as p cross join notifications n
              on n.player = p.value ->> 0 and n.number > p.value ->> 1 and n.number <= p.value ->> 2 order by n.number",
@@ -124,7 +127,8 @@ const FIRST_KEPT: Sql = Sql {
                from jsonb_array_elements_text($1::jsonb) as p (v)",
 };
 
-/// One statement, so that the numbers and the notifications are from the same moment.
+/// Reads a page of a player's notifications together with the inbox's counters. One statement reads both, so that they are from the same
+/// moment.
 const PAGE: Sql = Sql::both(
     "select i.last, i.read, n.number, n.kind, n.data, n.module, n.at from inboxes i
      left join (select * from notifications
@@ -166,10 +170,10 @@ const SWEEP_CHANGES: Sql = sweep!("relation_changes");
 /// How long changes of relations are kept for nodes that have not read them yet.
 const CHANGES_KEPT_MS: u64 = 600_000;
 
-/// Rows of each table that one sweep deletes.
+/// The maximum number of rows that one sweep deletes from each table.
 const SWEPT_AT_ONCE: u32 = 2_000;
 
-/// The highest number that the database takes.
+/// The largest notification number that fits the database's signed 64-bit integers.
 const NUMBER_MAX: u64 = u64::MAX >> 1;
 
 #[boxed]
@@ -224,7 +228,8 @@ impl Store {
         Ok(page)
     }
 
-    /// Marks a player's notifications up to a number as read. Returns the mark, which never falls and never passes the last one.
+    /// Marks a player's notifications up to `number` as read, and returns the new read position. That position never decreases and never
+    /// passes the last notification.
     #[near]
     pub async fn mark_read(&self, player: PlayerId, number: u64) -> Result<u64, StoreError> {
         let args = args![player.to_string(), number.min(NUMBER_MAX)];
@@ -293,12 +298,13 @@ pub(crate) async fn lock(
     inboxes(&transaction.rows(&LOCK, vec![Arg::list(players)]).await?)
 }
 
-/// The inbox of a player who must be locked.
+/// Returns a player's inbox from the map of locked inboxes. Fails if that inbox was not locked.
 pub(crate) fn of(locked: &mut BTreeMap<PlayerId, Inbox>, player: PlayerId) -> Result<&mut Inbox, StoreError> {
     locked.get_mut(&player).ok_or(StoreError::Damaged { column: "player" })
 }
 
-/// Numbers and inserts notifications to locked players, and deletes those that are too many. [`write()`] must follow.
+/// Assigns numbers to notifications, inserts them into inboxes that are already locked, and deletes the oldest beyond the limit. The caller
+/// must then call [`write()`].
 pub(crate) async fn append(
     transaction: &mut Transaction,
     locked: &mut BTreeMap<PlayerId, Inbox>,

@@ -1,7 +1,8 @@
-//! The queue of jobs: functions, webhooks and signals that follow a commit.
+//! Stores the job queue: function calls, webhooks and signals that run after a commit.
 //!
-//! A node claims a job by moving its `run_at` to the end of a lease, so a job whose node died is simply due again. The claim has a
-//! number, and the outcome of an attempt counts only under it. A job is therefore run at least once, and may be run again.
+//! A node claims a job by moving its `run_at` to the end of a lease, so a job whose node died is simply due again. Each claim has a number
+//! that acts as a fencing token: an attempt's outcome is accepted only with that number. A job is therefore run at least once, and may be
+//! run again.
 
 mod ended;
 mod operating;
@@ -15,15 +16,15 @@ use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::text::readable;
 use super::{Store, StoreError};
 
-/// The longest cause that is kept of a failed attempt.
+/// The maximum length, in characters, of the error message that is stored for a failed attempt.
 const ERROR_CHARS_MAX: usize = 1_000;
 
-/// A job to be enqueued. Its texts must be storable.
+/// A job to be enqueued. Its strings must be ones that the database can store (see `is_storable`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewJob {
     pub module: String,
     pub target: JobTarget,
-    /// JSON.
+    /// The job's payload, as JSON text.
     pub data: String,
     pub after_ms: u64,
 }
@@ -34,28 +35,28 @@ pub struct JobRow {
     pub id: String,
     pub module: String,
     pub target: JobTarget,
-    /// JSON. Empty in lists.
+    /// The job's payload, as JSON text. Empty when the row comes from a listing of jobs.
     pub data: String,
     pub created_at_ms: u64,
     pub due_at_ms: u64,
     /// The time of the next attempt; while one runs, the end of its lease.
     pub run_at_ms: u64,
-    /// Attempts that were begun since it was enqueued, or since an operator had it retried.
+    /// The number of attempts started since the job was enqueued, or since an operator last retried it.
     pub attempts: u32,
     /// Whether an attempt was begun and its outcome is not written.
     pub is_claimed: bool,
     /// Why the last attempt failed.
     pub error: Option<String>,
     pub failed_at_ms: Option<u64>,
-    /// The player with whom the job is erased.
+    /// The player to whom the job belongs. Erasing that player deletes the job.
     pub player: Option<rookery_protocol::PlayerId>,
 }
 
-/// A lane that has jobs.
+/// A lane (one queue of jobs, such as those of one endpoint or function) that is not empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobLane {
     pub name: String,
-    /// When its first job may be claimed, by the database's clock. Negative if that time has passed.
+    /// The time until the lane's first job may be claimed, by the database's clock. Negative if that job is overdue.
     pub due_in_ms: i64,
 }
 
@@ -82,13 +83,13 @@ pub struct JobReport {
     pub verdict: JobVerdict,
 }
 
-/// One transaction of a node's runner: it reports on attempts and claims further jobs.
+/// One transaction of a node's job runner, which reports on attempts and claims further jobs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobTurn {
     pub reports: Vec<JobReport>,
-    /// Lanes, and the most jobs to claim of each.
+    /// The lanes (job queues) to claim from, each with the maximum number of jobs to claim.
     pub wanted: Vec<(String, u32)>,
-    /// A number that no other turn has.
+    /// A unique number for this turn's claims. Later reports on the claimed jobs must carry it.
     pub claim: u64,
     pub lease_ms: u64,
 }
@@ -105,7 +106,7 @@ use columns;
 use rookery_boxed::boxed;
 use serde::{Deserialize, Serialize};
 
-/// Each row `[id, lane, kind, module, target, event, path, data, delay, due time or null, player]`.
+/// Inserts jobs. Each input row is `[id, lane, kind, module, target, event, path, data, delay, due time or null, player]`.
 const INSERT: Sql = Sql {
     sqlite: "insert into jobs (id, lane, kind, module, target, event, path, data, created_at, due_at, run_at, attempts, player)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5, r.value ->> 6,
@@ -120,7 +121,8 @@ const INSERT: Sql = Sql {
                on conflict do nothing",
 };
 
-/// Steps through the index from lane to lane, so that the number of jobs in a lane costs nothing.
+/// Lists the lanes (job queues) that have jobs. It skips through the index from lane to lane, so its cost does not depend on the number of
+/// jobs in a lane.
 const LANES: Sql = Sql::both(
     "with recursive lanes (lane) as (
          select (select lane from jobs where failed_at is null order by lane limit 1)
@@ -157,13 +159,14 @@ const CLAIM: Sql = Sql {
     postgres: claim!("for update skip locked", "= any (array(select id from due))"),
 };
 
-/// A job that is done is deleted whoever has claimed it since: it needs no further attempt.
+/// Deletes finished jobs. A job is deleted even if another node has claimed it since, because it needs no further attempt.
 const DELETE_DONE: Sql = Sql {
     sqlite: "delete from jobs where id in (select value from json_each($1))",
     postgres: "delete from jobs where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// Each row `[id, claim, delay, error, has failed]`. A row without an error renews the lease.
+/// Records reports on job attempts. Each input row is `[id, claim, delay, error, has failed]`. A row without an error renews the job's
+/// lease.
 const REPORT: Sql = Sql {
     sqlite: "update jobs set run_at = (select now_ms from clock) + (r.value ->> 2), error = coalesce(r.value ->> 3, jobs.error),
                  claim = case when r.value ->> 3 is null then jobs.claim end,
@@ -180,12 +183,12 @@ const REPORT: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Returns when a transaction of this process may have made a job due. For one waiter.
+    /// Waits until a transaction of this process may have made a job due. Supports only one waiter.
     pub async fn job_enqueued(&self) {
         self.inner.database.jobs().enqueued.notified().await;
     }
 
-    /// All lanes that have jobs which have not failed.
+    /// Returns all lanes (job queues) that have jobs which have not failed.
     pub async fn job_lanes(&self) -> Result<Vec<JobLane>, StoreError> {
         let rows = self.read("read_jobs", &LANES, args![]).await?;
         let lane = |row: &Row| {
@@ -203,8 +206,8 @@ impl Store {
         rows.first().map_or(Ok(0), |row| row.unsigned("jobs"))
     }
 
-    /// Writes a turn's reports, and returns the jobs that it has claimed, the earliest first. Reports may be repeated. Jobs that
-    /// were claimed by a turn without an answer are due again after their lease.
+    /// Writes a job runner's reports on attempts, claims further jobs, and returns those, earliest first. Reports are safe to repeat. If
+    /// the response is lost, the claimed jobs become due again when their lease ends.
     #[near]
     pub async fn turn_jobs(&self, turn: &JobTurn) -> Result<Vec<JobRow>, StoreError> {
         let (mut done, mut others) = (Vec::new(), Vec::new());
@@ -248,13 +251,14 @@ impl Store {
 pub struct Entry<'a> {
     pub id: String,
     pub job: &'a NewJob,
-    /// The due time of a schedule, which has passed.
+    /// For a job that a schedule has triggered: the scheduled time, which has already passed.
     pub due_at_ms: Option<u64>,
-    /// The player with whom the job is erased.
+    /// The player to whom the job belongs. Erasing that player deletes the job.
     pub player: Option<rookery_protocol::PlayerId>,
 }
 
-/// The first 128 bits of the SHA-256 of a value's JSON, for ids. Receivers of webhooks remember these, so it must never change.
+/// Returns the first 128 bits of the SHA-256 of a value's JSON, for use in job ids. Webhook receivers remember these ids, so the algorithm
+/// must never change.
 pub(crate) fn digest(value: &impl serde::Serialize) -> u128 {
     let json = serde_json::to_vec(value).expect("plain values");
     let digest = ring::digest::digest(&ring::digest::SHA256, &json);

@@ -1,8 +1,9 @@
-//! The writes of zones: the journal of a consistent one, [places](super::places), and the last receipts of one that is over. See
-//! docs/internals/worlds.md.
+//! Stores what zones write: the journal of a consistent zone, [places](super::places) (which zone holds each player), and the final
+//! receipts of an ended zone. See docs/internals/worlds.md.
 //!
-//! A write is refused unless the zone is live under its epoch, and may be repeated. An attempt that was given up cannot land after its
-//! repeat: it commits only while it holds the locks that the repeat needs. That is why no other node runs these for this one.
+//! A write is refused unless the zone is live under the write's epoch, and is safe to retry. An abandoned attempt cannot commit after its
+//! retry, because it commits only while it holds the locks that the retry needs. For that reason these writes are never relayed through
+//! another node.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,8 @@ use super::places::{self, PlaceChanges};
 use super::sql::{Arg, Sql, Transaction, args};
 use super::{Store, StoreError, transact};
 
-/// A part of a zone's journal. It is a base if `after` is 0, and otherwise has the records of the events after that one.
+/// A piece of a zone's journal. If `after` is 0, it is the base snapshot that the journal builds on. Otherwise it holds the records of the
+/// events that follow event `after`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalPiece {
     pub after: u64,
@@ -23,7 +25,7 @@ pub struct JournalPiece {
     pub bytes: Bytes,
 }
 
-/// One write of a zone.
+/// What a zone writes to the database in one transaction: a journal piece, changes to which players it holds, or its final receipts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZoneWrite {
     pub id: MatchId,
@@ -39,7 +41,8 @@ const FENCE: Sql = Sql {
     postgres: "select id from matches where id = $1 and epoch = $2 and ended_at is null for share",
 };
 
-/// Each row `[match, epoch, after, last, where its bytes begin in $2, their length]`. The match's row is locked meanwhile.
+/// Appends pieces to zones' journals, with each match's row locked. Each input row is `[match, epoch, after, last, offset of its bytes in
+/// $2, their length]`.
 const APPEND: Sql = Sql {
     sqlite: "insert into journals (match_id, after_event, last_event, bytes)
              select m.id, r.value ->> 2, r.value ->> 3, substr($2, r.value ->> 4, r.value ->> 5)
@@ -83,7 +86,8 @@ impl ZoneWrite {
 
 #[boxed]
 impl Store {
-    /// Applies a write in one transaction. Returns the players whose places the zone has not got; none if the write is refused.
+    /// Applies a zone's write in one transaction. Returns the players whose place (the row that says which zone holds them) the zone did
+    /// not get, or `None` if the write is refused.
     pub async fn write_zone(&self, write: &ZoneWrite) -> Result<Option<Vec<PlayerId>>, StoreError> {
         let work = async |transaction: &mut Transaction| {
             let id = write.id.to_string();
@@ -124,7 +128,7 @@ impl Store {
         rows.iter().map(|row| row.parse("match_id")).collect()
     }
 
-    /// A zone's base, and the records that continue it without a gap. Empty if the zone has no journal.
+    /// Returns a zone's journal: the base snapshot, and the records that continue it without a gap. Empty if the zone has no journal.
     pub async fn read_journal(&self, id: MatchId) -> Result<Vec<JournalPiece>, StoreError> {
         // Other zones must not wait for a turn among the large transfers.
         if self

@@ -1,4 +1,5 @@
-//! The operations that keep matches and leaders in place. They never wait behind a player's requests, whoever has caused them.
+//! Assigns database operations to priority classes. Operations on match ownership and leader leases never wait behind a player's requests,
+//! whoever caused them.
 
 use rookery_base::share::Lane;
 

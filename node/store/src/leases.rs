@@ -46,7 +46,8 @@ const ACQUIRE: Sql = Sql {
                returning name",
 };
 
-/// It takes nothing from anybody, so a step of the clock does not matter.
+/// Builds the statement that renews leases that the caller still holds. It takes no lease from another node, so a clock jump does not
+/// matter.
 macro_rules! renew {
     ($names:literal) => {
         concat!(
@@ -107,7 +108,7 @@ impl Store {
         }
     }
 
-    /// Renews those of these leases that this life holds, in one statement, and returns them.
+    /// Renews, in one statement, those of the named leases that this run of the node process (`life`) holds, and returns them.
     pub async fn renew_leases(
         &self,
         names: &[String],

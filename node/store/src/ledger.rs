@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
-/// Each row `[namespace, owner, name]`. The limit keeps PostgreSQL to the index.
+/// Reads the values of counters. Each input row is `[namespace, owner, name]`. The `limit` makes PostgreSQL use the index.
 const VALUES: Sql = Sql {
     sqlite: "select coalesce((select value from counters
                  where namespace = r.value ->> 0 and owner = r.value ->> 1 and name = r.value ->> 2), 0) as value
@@ -38,7 +38,7 @@ const SWEEP: Sql = Sql {
 /// One change of a counter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LedgerLine {
-    /// Counts the changes of its counter from 1, without gaps.
+    /// The sequence number of this change within its counter, starting at 1, without gaps.
     pub number: u64,
     pub amount: i64,
     /// The counter after the change.
@@ -51,7 +51,8 @@ pub struct LedgerLine {
 
 #[boxed]
 impl Store {
-    /// The values of counters by namespace, owner and name; 0 for one that was never changed. The owner of a namespace's own is empty.
+    /// Returns the values of counters, each named by namespace, owner and name. A counter that was never changed is 0. For a counter of the
+    /// namespace itself, the owner is the empty string.
     #[near]
     pub async fn counter_values(&self, names: &[[String; 3]]) -> Result<Vec<i64>, StoreError> {
         let rows = self.read("read_counters", &VALUES, vec![Arg::list(names)]).await?;

@@ -5,7 +5,7 @@ use rookery_boxed::boxed;
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
-/// One step through the index for each match, however many rows a live one has.
+/// Deletes the records of applied effects of ended matches. It takes one index step per match, however many rows a live match has.
 const SWEEP_EFFECTS: Sql = Sql {
     sqlite: "with recursive known (id) as (
                  select min(match_id) from applied_effects
@@ -26,9 +26,10 @@ const SWEEP_EFFECTS: Sql = Sql {
                    limit $2))",
 };
 
-/// To every statement a missing row says that the node's lives are over, as does the row of a node that has stopped in
-/// order (`renewed_at` is 0). Without a row the next generation is the clock's time, so the last one must lie far behind it.
-/// The `order by` holds PostgreSQL to the index by owner; with `not exists` it reads all sleepers.
+/// Deletes the rows of nodes that are long gone and that no live match names. All statements treat a missing row like that of a cleanly
+/// stopped node (`renewed_at` is 0): all runs of that node are over. A node without a row takes the current time as its next generation, so
+/// the deleted generation must be far in the past. The `order by` makes PostgreSQL use the index by owner; with `not exists` it would read
+/// all sleeping matches.
 const SWEEP_NODES: Sql = Sql::both(
     "delete from nodes
      where renewed_at < (select now_ms from clock) - $1 and generation < (select now_ms from clock) - $1
@@ -36,7 +37,7 @@ const SWEEP_NODES: Sql = Sql::both(
          and not exists (select 1 from matches m where m.backup = nodes.name and m.backup is not null and m.ended_at is null)",
 );
 
-/// The counters of lives that are over, and have not written for a week.
+/// Deletes the commit counters (`write_marks`) of node processes that have ended and have not written for a week.
 const SWEEP_MARKS: Sql = Sql::both(
     "delete from write_marks where (node, generation) not in (select name, generation from nodes) and (node, generation) in (
          select node, generation from write_marks group by node, generation having max(abs(at)) < (select now_ms from clock) - 604800000)",

@@ -4,9 +4,9 @@
 //!
 //! The store is never used on the message path and makes no decisions about the game. Leases expire by the database's clock. Frequent
 //! writes go through one bounded queue and are grouped into transactions (`grouped.rs`). Ownership changes are compare-and-swaps
-//! that may be repeated: a repeat gets the answer of the first attempt (`matches.rs`).
+//! that are safe to retry: a retry gets the answer of the first attempt (`matches.rs`).
 //!
-//! Every operation has a timeout. After a timeout it is unknown whether the operation happened, so all writes here may be repeated.
+//! Every operation has a timeout. After a timeout it is unknown whether the operation happened, so all writes here are safe to retry.
 
 mod acme;
 mod audit;

@@ -14,7 +14,7 @@ use super::players::{CredentialKind, INSERT_CREDENTIALS};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// The most devices of a player. A client could otherwise add rows without end.
+/// The maximum number of device credentials of one player. A client could otherwise add rows without limit.
 const DEVICES_MAX: usize = 16;
 
 /// One of a player's credentials, without its secret.
@@ -35,11 +35,11 @@ impl HeldCredential {
 /// The outcome of [`Store::link_credential_on`]. Only after `Done` anything was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Linking {
-    /// The player has the credential, now or from before.
+    /// The credential is linked to the player, by this call or an earlier one.
     Done,
     /// Another player has the credential.
     Taken,
-    /// The player has another subject of this provider.
+    /// The player is already linked to a different account (subject) at this sign-in provider.
     HasOther,
     TooManyDevices,
     UnknownPlayer,
@@ -55,7 +55,7 @@ pub enum Unlink<'a> {
 /// The outcome of [`Store::unlink_credentials_on`]. Only after `Done` anything was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlinking {
-    /// The player has no such credential, now or from before.
+    /// The player does not have the credential: this call removed it, or it was already absent.
     Done,
     /// The player would have no credential left.
     Last,
@@ -63,7 +63,7 @@ pub enum Unlinking {
 }
 
 /// Returns the key of a provider's credential, whose kind is [`CredentialKind::External`]. The keys of `auth.issuer` have no line feed
-/// before their first space, so the two cannot be equal.
+/// before their first space, so they cannot collide with this key.
 pub fn provider_key(provider: &str, subject: &str) -> String {
     format!("provider\n{provider}\n{subject}")
 }
@@ -103,7 +103,7 @@ impl Store {
         Ok(held)
     }
 
-    /// Changes the key of a provider's credential, unless the new key is in use. May be repeated.
+    /// Changes the key of a provider's credential, unless the new key is in use. Safe to retry.
     #[near]
     pub async fn move_provider_key(&self, from: &str, to: &str) -> Result<(), StoreError> {
         self.write("link_credential", async |transaction| {
@@ -177,7 +177,8 @@ impl Store {
     }
 }
 
-/// Locks a player and returns their credentials. None if there is no such player, or if `basis` does not hold.
+/// Locks a player and returns their credentials. `None` if there is no such player, or if `basis`, the sign-in that makes the request, is
+/// no longer valid.
 pub(super) async fn lock_credentials(
     transaction: &mut Transaction,
     player: PlayerId,
@@ -199,7 +200,7 @@ pub(super) async fn lock_credentials(
     rows.iter().map(held_row).collect::<Result<_, _>>().map(Some)
 }
 
-/// Returns the outcome of a link if the player's own credentials decide it.
+/// Returns the outcome of linking a credential if the player's existing credentials already decide it, so that no write is needed.
 fn without_writing(held: &[HeldCredential], kind: CredentialKind, key: &str) -> Option<Linking> {
     if held.iter().any(|held| held.kind == kind && held.key == key) {
         return Some(Linking::Done);

@@ -1,4 +1,4 @@
-//! The logs of matches. They are kept for as long as the row of their match, the newest lines of each.
+//! Stores the logs of matches. Each match's newest lines are kept for as long as its row in `matches` exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +12,16 @@ use super::sql::{Arg, Sql, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
-/// Lines of a match, and the spectator or refused player whose calls have logged them. That player's erasure deletes them.
+/// Log lines of a match, with the visitor (a spectator or a refused player) whose calls logged them, if any. Erasing that player deletes
+/// the lines.
 pub type LogRow = (MatchId, Option<PlayerId>, Vec<LogLine>);
 
-/// The most rows of one match, and again of its visitors, who so displace none of its own. Their sizes are added up for each new one.
+/// The maximum number of log rows of one match. Rows logged by visitors (spectators and refused players) have a separate limit of the same
+/// size, so they cannot evict the match's own. The rows' sizes are summed on each append.
 const ROWS_MAX: u64 = 500;
 
-/// Each row `[match, last_us, bytes, lines, failure, visitor]`. Matches whose row is deleted already are skipped.
+/// Appends log rows, and skips matches that have already been deleted. Each input row is `[match, last_us, bytes, lines, failure,
+/// visitor]`.
 const APPEND: Sql = Sql {
     sqlite: "insert into match_logs (match_id, last_us, bytes, lines, failure, visitor)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5
@@ -31,7 +34,7 @@ const APPEND: Sql = Sql {
                on conflict do nothing",
 };
 
-/// A statement about the rows `l` of the matches in the array `$1`.
+/// Builds a statement over the `match_logs` rows (aliased as `l`) of the matches in the JSON array `$1`.
 macro_rules! of_matches {
     ($before:literal, $after:literal) => {
         Sql {
@@ -65,13 +68,13 @@ const READ: Sql = Sql::both("select lines from match_logs where match_id = $1 an
 
 #[boxed]
 impl Store {
-    /// Adds lines to the logs of these matches. Older ones go as soon as `bytes_max` of newer ones are there.
+    /// Appends lines to the logs of these matches. A match's older lines are deleted once it has `bytes_max` bytes of newer ones.
     pub async fn append_logs(&self, logs: &[(MatchId, Vec<LogLine>)], bytes_max: u64) -> Result<(), StoreError> {
         let rows: Vec<LogRow> = logs.iter().map(|(id, lines)| (*id, None, lines.clone())).collect();
         self.append_log_rows(&rows, bytes_max).await
     }
 
-    /// As [`Store::append_logs`], for lines that may be a visitor's.
+    /// Appends log lines as [`Store::append_logs`] does. Each row may also name the spectator or refused player whose calls logged it.
     #[near]
     pub async fn append_log_rows(&self, logs: &[LogRow], bytes_max: u64) -> Result<(), StoreError> {
         let row = |(id, visitor, lines): &LogRow| {

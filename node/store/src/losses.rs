@@ -1,7 +1,8 @@
-//! Finds out whether PostgreSQL lacks writes that it has acknowledged, and records the span that is gone. The counters are those of
-//! [`rookery_database::gate`]; `rookery_cluster::failover` decides what follows from them.
+//! Detects whether PostgreSQL has lost writes that it acknowledged, and records the affected time span. It uses the commit counters of
+//! [`rookery_database::gate`]; `rookery_cluster::failover` decides how to react.
 //!
-//! All of this runs while other statements are held back, also on far nodes. So each write is one statement, and may be repeated.
+//! All of this runs while other statements are held back, even on nodes with high latency to the database. So each write is a single
+//! statement, and is safe to retry.
 
 pub(crate) mod enrolled;
 pub(crate) mod held;
@@ -25,18 +26,19 @@ use self::held::Held;
 use crate::sql::{Arg, Row, Sql, args, urgently};
 use crate::{Registration, Store, StoreError};
 
-/// The counters of a node that has not written for this long are not compared: they may be swept.
+/// When checking for lost writes, a node's commit counters are ignored if it has not written for this long, because they may have been
+/// deleted.
 const COMPARED_FOR_MS: u64 = 86_400_000;
 
 /// The result of inspecting a primary: which server it is, and which acknowledged writes it lacks.
 #[derive(Debug, Clone)]
 pub struct Sight {
     pub primary: Primary,
-    /// It has another origin or an older schema, so nothing in this node's memory applies to it.
+    /// Whether the database has a different identity (origin) or an older schema, so that nothing in this node's memory applies to it.
     pub is_foreign: bool,
-    /// The span of the acknowledged writes that it lacks.
+    /// The time span, in Unix milliseconds, of the acknowledged writes that the database lacks. `None` if none are missing.
     pub lacks: Option<(u64, u64)>,
-    /// When its last recorded loss was found; 0 without one.
+    /// When the database's most recent recorded loss of writes was detected. 0 if none is recorded.
     pub loss_found_ms: u64,
     losses: u64,
     counters: Arg,
@@ -52,9 +54,12 @@ const CHOOSE: Sql = Sql::both(
      on conflict (one) do update set chosen_at = excluded.chosen_at, origin = case when $2 = 1 then $1 else lineage.origin end",
 );
 
-/// $1 has counters, each `[node, generation, slot, commits, time of the node's last write]`; the others are this node's renewal. A node
-/// that misses a write has made none since, so its loss begins after its last one that is left. Nodes may have left this server at
-/// different times, so the earliest counts. `pg_restore` adds foreign keys last.
+/// Checks the database for lost writes. $1 lists commit counters, each `[node, generation, slot, commits, time of the node's last write]`.
+/// The other arguments describe this node's last lease renewal.
+///
+/// A node that has lost a write has made none since, so its loss begins after its last surviving write. Nodes may have left this server at
+/// different times, so the earliest such time is used. A foreign key is checked to detect an unfinished `pg_restore`, which adds foreign
+/// keys last.
 const INSPECT: Sql = Sql {
     sqlite: "select 1",
     postgres: "with behind (node, generation, to_at) as (
@@ -83,7 +88,8 @@ const TIMELINE: Sql = Sql {
     postgres: ranking::TIMELINE,
 };
 
-/// Nodes that find the same loss name the same number. The span only grows: a node that started within it knows only its end.
+/// Records a loss of writes. Nodes that detect the same loss use the same number, and so update one row. Its time span only grows, because
+/// a node that started within the span knows only the end of it.
 const RECORD: Sql = Sql {
     sqlite: "select 1",
     postgres: "insert into write_losses as l (number, found_at, from_at, to_at) values ($1, (select now_ms from clock), $2, $3)
@@ -101,8 +107,9 @@ const AUDIT: Sql = Sql {
                on conflict (id) do update set detail = excluded.detail",
 };
 
-/// Takes the counters of [`INSPECT`], and this node's row as `[name, generation, client, peer, version, renewal, report]`.
-/// A new counter gets a negative time, because it stands for no write that is left.
+/// Brings the commit counters and this node's row up to date after a loss of writes is recorded. It takes the counters of [`INSPECT`], and
+/// the node's row as `[name, generation, client, peer, version, renewal, report]`. A newly inserted counter gets a negative time, because
+/// it stands for no surviving write.
 const CATCH_UP: Sql = Sql {
     sqlite: "select 1",
     postgres: "with raised as (
@@ -121,8 +128,8 @@ const CATCH_UP: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Learns the database's origin, and begins to keep the rows of this node's matches. `records_for` is how long the row of a match outlives
-    /// it. On SQLite this does nothing.
+    /// Starts tracking lost writes: reads the database's identity (origin), and begins to keep the rows of this node's matches in memory.
+    /// `records_for` is how long a match's row is retained after the match ends. Does nothing on SQLite.
     pub async fn enroll(
         &self,
         life: &NodeLife,
@@ -146,12 +153,12 @@ impl Store {
         self.inspect(&[]).await.map(drop)
     }
 
-    /// None for SQLite.
+    /// Returns the gate that holds statements back while a PostgreSQL failover is being checked. `None` for SQLite.
     pub fn gate(&self) -> Option<&Gate> {
         self.inner.database.gate()
     }
 
-    /// One for each host of `store.url`, if there are several.
+    /// Returns a monitor for each PostgreSQL host in `store.url`, if that lists several hosts.
     pub fn host_watches(&self) -> Vec<HostWatch> {
         HostWatch::all_of(&self.inner.database)
     }
@@ -161,13 +168,15 @@ impl Store {
         self.inner.database.host()
     }
 
-    /// Makes this database outrank all others that take writes. If it `is_restored`, nodes start again from it.
+    /// Marks this database as the chosen primary, so that it outranks all others that accept writes. With `is_restored` it also gets a new
+    /// identity, so that nodes restart from its contents.
     pub async fn choose(&self, is_restored: bool) -> Result<(), StoreError> {
         let args = args![rand::random::<i64>(), i64::from(is_restored)];
         self.mend_with(&CHOOSE, args).await.map(drop)
     }
 
-    /// The store's part of this node's position. None unless it is enrolled.
+    /// Returns the store's part of this node's `Position`: which database it uses, and how many commits were acknowledged to it. `None`
+    /// unless `enroll` has started the tracking of lost writes.
     pub fn position(&self) -> Option<Position> {
         let (enrolled, gate) = (self.inner.enrolled.get()?, self.gate()?);
         let acknowledged = gate.acknowledged();
@@ -181,15 +190,15 @@ impl Store {
         })
     }
 
-    /// The losses that were found within this time, the newest first, as of the last inspection.
+    /// Returns the losses of acknowledged writes that were detected within this time, newest first, as of the last call to `inspect`.
     pub fn losses_within(&self, within: Duration) -> Vec<Loss> {
         let all = self.inner.enrolled.get().map(|it| it.last_seen.lock().1.clone());
         let is_recent = |loss: &Loss| loss.found_ms + within.as_millis() as u64 > self.latest_ms();
         all.into_iter().flatten().filter(is_recent).collect()
     }
 
-    /// Compares the database with what it has acknowledged to this node and to these others. None while it takes no writes, or a dump
-    /// is half restored.
+    /// Checks whether the database still has all writes that it acknowledged to this node and to the nodes in `others`. `None` while it is
+    /// read-only, or a dump is only partly restored.
     pub async fn inspect(&self, others: &[(NodeLife, Position)]) -> Result<Option<Sight>, StoreError> {
         let enrolled = self.enrolled()?;
         let (life, renewal) = (&enrolled.life, enrolled.renewal.lock().0);
@@ -256,7 +265,8 @@ impl Store {
         Ok(Some(sight))
     }
 
-    /// Whether what the database lacks now is really gone. It is not while a dump is being restored, or a loss waits to be mended.
+    /// Whether the database is complete, so that a missing row can be trusted to be really gone. False while a dump is being restored, or
+    /// lost writes still await repair.
     pub async fn is_whole(&self) -> Result<bool, StoreError> {
         if self.inner.enrolled.get().is_none() {
             return Ok(true);
@@ -265,7 +275,8 @@ impl Store {
         Ok(sight.is_some_and(|sight| sight.lacks.is_none() && !sight.is_foreign))
     }
 
-    /// Has the other nodes told of this node's position at once, so that they notice if its last write is lost together with it.
+    /// Asks for this node's commit counters to be sent to the other nodes at once, so that they notice if its last write is lost together
+    /// with this node.
     pub fn note_notable_write(&self) {
         if let Some(enrolled) = self.inner.enrolled.get() {
             enrolled.notable.notify_one();
@@ -280,8 +291,8 @@ impl Store {
         }
     }
 
-    /// Records that this span is gone, as a new loss or as a part of the last one, and returns when that was found. Then it raises the
-    /// counters and this node's row, which were the evidence.
+    /// Records a time span of lost writes, as a new loss or as part of the last one, and returns when that loss was detected. It then
+    /// brings the commit counters and this node's row, which revealed the loss, up to date.
     pub async fn record_loss(
         &self,
         sight: &Sight,
@@ -313,7 +324,8 @@ impl Store {
         Ok(found_ms)
     }
 
-    /// Tells the parts of this node of a loss. For the length of a lease none counts as expired: its renewals may be gone.
+    /// Notifies this node's components that the database has lost writes. For one lease length no lease counts as expired, because its
+    /// renewals may be among the lost writes.
     pub fn announce_loss(&self) {
         self.inner.clock.interrupt();
         *self.inner.lost_at.lock() = Some(tokio::time::Instant::now());
@@ -330,7 +342,7 @@ impl Store {
         Ok(Some(row.get("system_identifier")?).zip(timeline.ok()))
     }
 
-    /// Returns one row, and the instance that it is from.
+    /// Runs a statement that returns one row, and returns the id of the PostgreSQL server instance that answered, with that row.
     async fn ask_server(&self, sql: &Sql, args: Vec<Arg>) -> Result<(i64, Row), StoreError> {
         let reached = || self.gate().map_or(0, Gate::instance);
         loop {

@@ -65,11 +65,13 @@ pub struct NewMatch {
     pub private: bool,
     pub owner: NodeLife,
     pub backup: Option<NodeLife>,
-    /// Unique among live matches. Callers of `match.quick` that would create the same match use the same key.
+    /// The key that keeps concurrent `match.quick` calls from creating the same match twice: such calls use the same key, and it is unique
+    /// among live matches.
     pub quick_key: Option<String>,
-    /// Refuses the match if its creator already has this many live ones. Those of mods and those of the game are counted apart.
+    /// Creation is refused if the creator already has this many live matches. Matches of mods and matches of the game are counted
+    /// separately.
     pub creator_alive_max: Option<u32>,
-    /// The row says `running` from the beginning, and not `starting`. Then nobody but the caller starts the match.
+    /// Whether the row is created with the status `running` instead of `starting`. If so, only the caller starts the match.
     pub is_running: bool,
 }
 
@@ -82,7 +84,7 @@ impl NewMatch {
     }
 }
 
-/// The new row. It has epoch 1 and incarnation 0.
+/// The result of creating a match's row. A new row has epoch 1 and incarnation 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Created {
     pub id: MatchId,
@@ -119,7 +121,8 @@ pub struct Finish {
 pub enum Cas {
     /// The row has the requested state, by this call or by an earlier one whose answer was lost.
     Done,
-    /// The row has another state (or is gone), which the caller must follow. Nothing was written.
+    /// The compare-and-swap failed, and nothing was written. Holds the current row, which the caller must adopt, or `None` if the row is
+    /// gone.
     Superseded(Option<Box<MatchRow>>),
 }
 
@@ -132,7 +135,7 @@ pub struct Pin {
     pub to: Digest,
 }
 
-/// The order of values in [`INSERT`], and of columns wherever whole rows are read.
+/// Expands to the column list of `matches`. It is the order of values in [`INSERT`], and of columns wherever whole rows are read.
 macro_rules! columns {
     () => {
         "m.id, m.kind, m.name, m.module, m.digest, m.durability, m.params, m.seed, m.limits, m.invited, m.creator, m.private,
@@ -187,7 +190,7 @@ const INSERT: Sql = Sql {
                returning id, created_at",
 };
 
-/// Finds out why rows of an insert are missing. Each row `[number, id, name, quick key, creator]`.
+/// Finds out why some matches of a batch were not inserted. Each input row is `[number, id, name, quick key, creator]`.
 const CONFLICTS: Sql = Sql {
     sqlite: "with r as (select value ->> 0 as no, value ->> 1 as id, value ->> 2 as name, value ->> 3 as quick_key,
                             value ->> 4 as creator from json_each($1))
@@ -216,7 +219,7 @@ const CONFLICTS: Sql = Sql {
                from r",
 };
 
-/// Each row `[id, epoch, owner, owner generation]`.
+/// Changes matches from `starting` to `running`. Each input row is `[id, epoch, owner, owner generation]`.
 const SET_RUNNING: Sql = Sql {
     sqlite: "update matches set status = 'running', started_at = (select now_ms from clock)
              from jsonb_each($1) as r
@@ -229,7 +232,7 @@ const SET_RUNNING: Sql = Sql {
                    and matches.id = any (array(select v ->> 0 from jsonb_array_elements($1::jsonb) as a (v)))",
 };
 
-/// Each row `[id, epoch, status, outcome in hex, reason]`. Returns the matches that it has ended.
+/// Ends matches, and returns those that it ended. Each input row is `[id, epoch, status, outcome in hex, reason]`.
 const FINISH: Sql = Sql {
     sqlite: "update matches set status = r.value ->> 2, outcome = unhex(r.value ->> 3), reason = r.value ->> 4,
                  ended_at = (select now_ms from clock)
@@ -319,7 +322,7 @@ impl Store {
         self.submit(&GROUPED_CREATE, Box::new(new)).await?
     }
 
-    /// Marks a match as running. Only its current owner under the current epoch may do so, and must release no output before.
+    /// Marks a match as running. Only its current owner under the current epoch may do so, and it must send no output before that.
     #[near]
     pub async fn set_running(&self, id: MatchId, epoch: u64, owner: &NodeLife) -> Result<Cas, StoreError> {
         let running = SetRunning {
@@ -330,7 +333,7 @@ impl Store {
         self.submit(&GROUPED_START, running).await
     }
 
-    /// Moves a running match to another version of its module, under its epoch. May be repeated.
+    /// Moves a running match to another version of its module, under its epoch. Safe to retry.
     pub async fn pin_match(&self, pin: &Pin) -> Result<Cas, StoreError> {
         let pinned = self.write_pin(pin).await?;
         if pinned == Cas::Done {
@@ -382,8 +385,8 @@ impl Store {
         rows.first().map(match_row).transpose()
     }
 
-    /// The matches after this id that this life of a node must start, ordered by id. The message to start one may be
-    /// lost, so the node also looks here.
+    /// Returns the matches that this run of a node process must start, ordered by id and beginning after `after`. The message to start a
+    /// match may be lost, so the node also polls this list.
     pub async fn starting_of(
         &self,
         owner: &NodeLife,
@@ -435,7 +438,7 @@ impl Store {
     }
 }
 
-/// A change to `running` that waits for its group.
+/// A request to mark a match as `running`, queued for the next batch of writes.
 #[derive(Debug, Clone)]
 pub(super) struct SetRunning {
     pub(super) id: MatchId,
@@ -446,7 +449,7 @@ pub(super) struct SetRunning {
 /// The values of one row for [`INSERT`].
 struct InsertedRow<'a> {
     new: &'a NewMatch,
-    /// The creator must have fewer live matches.
+    /// The creator's limit of live matches, if any. The row is inserted only if the creator has fewer than this.
     room: Option<i64>,
 }
 
@@ -481,7 +484,7 @@ impl Serialize for InsertedRow<'_> {
     }
 }
 
-/// Inserts those rows that can be inserted, and returns for each other one why not.
+/// Inserts a batch of new matches. Returns for each one either the created row or why it could not be inserted.
 pub(super) async fn insert(
     transaction: &mut Transaction,
     new: &[Box<NewMatch>],
@@ -619,7 +622,8 @@ pub(super) async fn finish(transaction: &mut Transaction, ends: &[Box<Finish>]) 
     Ok(answers)
 }
 
-/// `Done` for changed rows and for repeats, and the rows of the others. They are read only if not all were changed.
+/// Works out the result of each compare-and-swap in a batch: `Done` if the row was changed now or by an earlier attempt, and otherwise the
+/// current row. Rows are read only if not all of them were changed.
 async fn answer_changes<T>(
     transaction: &mut Transaction,
     changed: u64,

@@ -1,7 +1,7 @@
-//! Modders and their mods. `mods/data.rs` has what a mod has stored.
+//! Stores modders and their mods. The data that a mod itself stores is handled in `mods/data.rs`.
 //!
-//! Every change first raises the one `mark`, whose lock puts all changes in one order. So a node that has read up to a mark has missed
-//! nothing below it, and the checks of a publication cannot be overtaken.
+//! Every change first increments a single change counter, `mark`, whose row lock serializes all changes. So a node that has read up to a
+//! mark has missed nothing below it, and no other change can invalidate the checks of a publication.
 
 mod data;
 
@@ -16,39 +16,39 @@ use super::modules::{self, ModuleLimits, ModuleRemoval, NewModule};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError, transact};
 
-/// The most modders. Every node has a copy of all of them.
+/// The maximum number of modders. Every node keeps a copy of all of them.
 pub const MODDERS_MAX: u64 = 10_000;
 
-/// The most leaderboards of one mod, with those that only earlier versions have declared.
+/// The maximum number of leaderboards of one mod, including those that only earlier versions declared.
 pub const MOD_BOARDS_MAX: usize = 16;
 
-/// The changes that one reading covers.
+/// The maximum number of changed modders, and of changed mods, that one read returns.
 const CHANGES_AT_ONCE: u64 = 500;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ModderRow {
     pub name: String,
-    /// Of the token, if there is one.
+    /// The hash of the modder's token, if they have one.
     pub hash: Option<String>,
     pub created_at: u64,
     pub expires_at: Option<u64>,
-    /// The reason.
+    /// The reason for the modder's suspension. `None` if they are not suspended.
     pub suspended: Option<String>,
     pub grants: Vec<String>,
-    /// Those that differ from the configuration.
+    /// The modder's quotas that override the configured defaults.
     pub quotas: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ModState {
     Live,
-    /// Its data is still there.
+    /// The mod has been removed, but its data has not been erased yet.
     Removed,
     #[default]
     Erased,
 }
 
-/// What players see of a mod.
+/// The texts that describe a mod to players.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ModTexts {
     pub title: String,
@@ -62,30 +62,30 @@ pub struct ModRow {
     pub modder: String,
     pub state: ModState,
     pub version: String,
-    /// That of its newest version, since authors publish a fix under the same `version`.
+    /// The digest of the mod's newest version. `version` does not identify it, because authors may publish a fix under the same `version`.
     #[serde(default)]
     pub digest: Option<String>,
     pub texts: ModTexts,
     pub has_match: bool,
     pub is_approved: bool,
-    /// The reason. It outlasts a removal.
+    /// The reason for the mod's suspension, or `None` if it is not suspended. A suspension stays in force when the mod is removed.
     pub suspended: Option<String>,
     pub bytes: ModBytes,
 }
 
-/// The rows that have changed after some mark, up to `through`.
+/// The modders and mods that changed after a given value of the change counter, up to the value `through`.
 #[derive(Debug, Clone, Default)]
 pub struct ModChanges {
     pub modders: Vec<ModderRow>,
     pub mods: Vec<ModRow>,
     pub through: u64,
-    /// The database's mark.
+    /// The database's current value of the change counter for modders and mods.
     pub newest: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ModderChange {
-    /// Makes the modder if there is none.
+    /// Sets the modder's token, and creates the modder if they do not exist.
     Token {
         hash: String,
         now_ms: u64,
@@ -93,7 +93,7 @@ pub enum ModderChange {
     },
     Revoke,
     Suspend(Option<String>),
-    /// Gives or takes grants, and sets or resets quotas. Others stay as they are.
+    /// Adds or removes the named grants, and sets or resets the named quotas. Those not named are unchanged.
     Terms {
         grants: BTreeMap<String, bool>,
         quotas: BTreeMap<String, Option<u64>>,
@@ -105,7 +105,7 @@ pub enum ModderChanged {
     Done,
     /// There is no such modder, or no token to revoke.
     NotFound,
-    /// The modder, or an operator of this name, has a token.
+    /// The modder already has a different token, or an operator token has this name.
     Taken,
     TooMany,
 }
@@ -115,7 +115,7 @@ pub enum ModChange {
     Suspend(Option<String>),
     Approve(bool),
     Remove,
-    /// Only of a mod that is removed.
+    /// Marks the mod's data as erased. Has no effect unless the mod has been removed.
     Erased,
     Measured(ModBytes),
 }
@@ -136,7 +136,7 @@ pub struct NewMod {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ModRefusal {
     TooManyMods,
-    /// Matches use all that could make room.
+    /// The mod has its maximum number of versions, and none can be removed because matches use them all.
     TooManyVersions,
     TooManyBoards,
     Board(BoardRefusal),
@@ -175,7 +175,7 @@ const WRITE_MOD: Sql = Sql::both(
          suspended = excluded.suspended, stored = excluded.stored, recorded = excluded.recorded, changed = excluded.changed",
 );
 
-/// The oldest first, and the newest version last even after it was published again.
+/// Lists a mod's versions, oldest first. The current version always comes last, even if it is an older one that was published again.
 const VERSIONS: Sql = Sql::both(
     "select m.digest from modules m where m.name = $1
      order by (select count(*) from module_heads h where h.name = m.name and h.digest = m.digest), m.published_at",
@@ -188,7 +188,7 @@ const DELETE_JOBS: Sql =
 
 #[boxed]
 impl Store {
-    /// Reads some of what has changed after this mark.
+    /// Reads a batch of the modders and mods that changed after the change counter had the value `after`.
     pub async fn mod_changes(&self, after: u64) -> Result<ModChanges, StoreError> {
         let mark = self.read("read_mods", &MARK, args![]).await?;
         let newest = mark.first().map_or(Ok(0), |row| row.unsigned("mark"))?;
@@ -308,14 +308,15 @@ impl Store {
         .await
     }
 
-    /// Stores a version of a mod as its newest, and removes old ones to make room for it. With other texts the mod loses its approval.
+    /// Stores a version of a mod as its newest, and removes old ones to make room for it. The mod loses its approval if its title, author
+    /// or description changes.
     #[near]
     pub async fn put_mod(&self, new: &NewMod) -> Result<Result<(), ModRefusal>, StoreError> {
         let work = transact(&self.inner.database, async |transaction| put(transaction, new).await);
         self.large("put_module", Box::pin(work)).await
     }
 
-    /// Deletes the versions of a mod that is removed. Returns how many live matches keep it from deleting all.
+    /// Deletes the versions of a removed mod. Returns the number of live matches that still use a version, and so prevent its deletion.
     #[near]
     pub async fn remove_mod_versions(&self, name: &str) -> Result<u64, StoreError> {
         self.write("remove_module", async |transaction| {
@@ -401,7 +402,7 @@ fn one(row: Option<Row>) -> Result<Row, StoreError> {
     row.ok_or(StoreError::Damaged { column: "mark" })
 }
 
-/// Of one mod, or without a name of all.
+/// Deletes the queued jobs of the mod `name`, or of all the modder's mods if `name` is empty.
 async fn delete_jobs(transaction: &mut Transaction, modder: &str, name: &str) -> Result<(), StoreError> {
     let lane = rookery_rules::jobs::modder_lane(modder);
     transaction.change(&DELETE_JOBS, args![lane, name]).await.map(drop)

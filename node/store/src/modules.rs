@@ -32,7 +32,7 @@ pub struct NewModule {
 /// A signature to be stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewSignature {
-    /// In base64.
+    /// The signature, in base64.
     pub text: String,
     /// The key that made the signature, if it is known.
     pub key_id: Option<String>,
@@ -42,7 +42,7 @@ pub struct NewSignature {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ModuleLimits {
     pub names_max: u32,
-    /// For each name.
+    /// The maximum number of versions for each module name.
     pub versions_max: u32,
 }
 
@@ -69,7 +69,7 @@ pub enum ModuleRemoval {
     },
     /// The module is the newest of its name, and there are other versions. Nothing was removed.
     Newest,
-    /// So many sleeping matches are upgraded to it when they wake.
+    /// This many sleeping matches are due to be upgraded to this version when they wake. Nothing was removed.
     Awaited {
         matches: u64,
     },
@@ -87,7 +87,7 @@ pub struct ModuleRow {
     pub is_head: bool,
     /// The length of the component.
     pub bytes: u64,
-    /// In no particular order.
+    /// The module's signatures, in no particular order.
     pub signatures: Vec<StoredSignature>,
 }
 
@@ -106,7 +106,8 @@ pub struct StoredModule {
     pub component: Bytes,
 }
 
-/// A node's copy of a module version, for a database that loses it. Later releases read it from the node's disk.
+/// A node's local copy of a module version, used to restore the version if the database loses it. Later Rookery releases read this format
+/// from the node's disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ModuleCopy {
     pub module: NewModule,
@@ -145,7 +146,8 @@ const INSERT: Sql = Sql::both(
      on conflict do nothing returning digest",
 );
 
-/// Counts for the limits, which leave out mods: their names have a dot. Two modules that are published at the same moment may both pass, and exceed a limit by one.
+/// Counts module names and versions to check their limits. Mods, whose names contain a dot, are left out. Two modules that are published at
+/// the same moment may both pass, and exceed a limit by one.
 const COUNT: Sql = Sql::both(
     "select (select count(*) from modules where digest = $1) as stored,
             (select count(*) from modules where name = $2) as versions,
@@ -159,7 +161,8 @@ const SET_HEAD: Sql = Sql::both(
      on conflict (name) do update set digest = excluded.digest, published_at = excluded.published_at",
 );
 
-/// Runs before the head is set, and only for a component that is published again: SQLite writes the whole row anew.
+/// Records the name's current version as this component's `previous` one. It must run before the current version (the head) is changed. It
+/// runs only for a component that is published again, because SQLite rewrites the whole row.
 const SET_PREVIOUS: Sql = Sql::both(
     "update modules set previous = (select digest from module_heads where name = $1)
      where digest = $2 and exists (select 1 from module_heads where name = $1 and digest <> $2)",
@@ -201,7 +204,8 @@ const USES: Sql = Sql::both(
             (select count(*) from module_heads where name = $1 and digest = $2) as heads",
 );
 
-/// The sleepers that get a version when they wake, and the matches that have woken and are still owed it.
+/// Counts the matches with a pending upgrade to a version: sleeping matches that get it when they wake, and woken matches that have not got
+/// it yet.
 const AWAITING: Sql = Sql::both(
     "select cast(coalesce(sum(case when u.module like '@%' then 1 else (
          select count(*) from matches m where m.owner = '_asleep_' and m.ended_at is null and m.module = u.module and m.digest <> u.digest
@@ -223,7 +227,8 @@ const COUNT_AWAKE: Sql = Sql::both(
      ) as used where (select name from modules m where m.digest = used.digest) not like '%.%' group by digest",
 );
 
-/// A version that is published by hand no longer goes with the release that brought it.
+/// Detaches a module version from the game release that shipped it. Once it is published by hand, the version is not deleted together with
+/// that game release.
 const KEEP: Sql = Sql::both("delete from release_modules where digest = $1");
 
 const STORED: Sql = Sql {
@@ -231,14 +236,16 @@ const STORED: Sql = Sql {
     postgres: "select digest from modules where digest = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// A version of a mod is written only while the mod lives: nothing else would count it against a quota, or erase it.
+/// Reinserts a module version that the database has lost. A mod's version is written only while the mod is live, because otherwise nothing
+/// would count it against a quota or erase it.
 const REWRITE: Sql = Sql::both(
     "insert into modules (digest, name, version, manifest, component, published_at)
      select $1, $2, $3, $4, $5, $6 where $2 not like '%.%' or (select state from mods where name = $2) = 'live'
      on conflict do nothing returning digest",
 );
 
-/// It then counts against no limit, and is swept like the version of a release that is gone.
+/// Marks a rewritten module version as shipped by a game release. It then counts against no limit, and is swept like a version whose game
+/// release is gone.
 const LEND: Sql = Sql::both("insert into release_modules (digest) values ($1) on conflict do nothing");
 
 const DELETE_HEAD: Sql = Sql::both("delete from module_heads where name = $1 and digest = $2");
@@ -260,8 +267,8 @@ macro_rules! columns {
     };
 }
 
-/// A statement that reads modules. In SQLite `published_at` lies behind all pages of the component, so it is taken from the index
-/// `modules_name`. A statement that goes `by_name` uses that index anyway.
+/// Builds a statement that reads modules. In SQLite `published_at` is stored after all pages of the component, so it is read from the index
+/// `modules_name` instead. The `by_name` form uses that index anyway.
 macro_rules! read {
     (by_name $rest:literal) => {
         read!("m.published_at", $rest)
@@ -354,7 +361,8 @@ impl Store {
             > 0)
     }
 
-    /// Stores a version again that the database has lost, and returns whether it was missing. What its name means does not change.
+    /// Restores a module version that the database has lost, and returns whether it was missing. It does not change which version the
+    /// module's name refers to.
     pub async fn rewrite_module(&self, copy: &ModuleCopy) -> Result<bool, StoreError> {
         let (module, digest) = (&copy.module, copy.module.digest.to_string());
         let work = transact(&self.inner.database, async |transaction| {
@@ -411,7 +419,8 @@ impl Store {
         rows.first().map(module_row).transpose()
     }
 
-    /// The version that a name meant before this one. If that is not known or was removed, the last one that was first published earlier.
+    /// Returns the version that was current for the module's name before this one. If that is unknown or was removed, returns the latest
+    /// version that was first published before this one.
     pub async fn previous_module(&self, digest: &Digest) -> Result<Option<ModuleRow>, StoreError> {
         let rows = self
             .read("read_module", &READ_PREVIOUS, args![digest.to_string()])
@@ -447,7 +456,7 @@ impl Store {
         self.count_by_module(&COUNT_MATCHES).await
     }
 
-    /// The same without those that sleep, and without mods.
+    /// Returns the number of live matches of each module version, excluding sleeping matches and mods.
     pub async fn awake_module_matches(&self) -> Result<BTreeMap<Digest, u64>, StoreError> {
         self.count_by_module(&COUNT_AWAKE).await
     }
@@ -459,7 +468,8 @@ impl Store {
             .collect()
     }
 
-    /// The number of the game's names and the time of the last publication. One of them differs after a publication or removal.
+    /// Returns the number of the game's module names, and the time of the last publication. At least one of the two changes with each
+    /// publication or removal.
     pub async fn newest_publication(&self) -> Result<(u64, u64), StoreError> {
         let rows = self.read("read_module", &NEWEST, args![]).await?;
         let row = rows.first().ok_or(StoreError::Damaged { column: "names" })?;

@@ -1,4 +1,5 @@
-//! Additional names that live matches claimed in the cluster. A match's own name is a column of its row; both share one name space.
+//! Stores the additional cluster-wide names that live matches have claimed. A match's own name is a column of its row; both share one name
+//! space.
 //!
 //! A claim counts only while its match is live. Rows that a crash left behind are replaced by the next claim.
 
@@ -10,8 +11,8 @@ use serde_json::json;
 use super::sql::{Arg, Sql, Transaction, args};
 use super::{Fenced, Store, StoreError};
 
-/// Names of matches and claimed names are unique across two tables, so each name is locked before it is used. SQLite
-/// has only one writer anyway.
+/// Locks names before they are used. Matches' own names and claimed names must be unique across two tables, which no index can enforce. It
+/// does nothing on SQLite, which has only one writer.
 pub(super) const LOCK_NAMES: Sql = Sql {
     sqlite: "select 1",
     postgres: "select pg_advisory_xact_lock(h) from (
@@ -91,7 +92,7 @@ impl Store {
         .await?
     }
 
-    /// Whether a live match has this name.
+    /// Whether the match `id` is live and holds this name.
     pub async fn has_name(&self, name: &str, id: MatchId) -> Result<bool, StoreError> {
         let holders = self.read("read_match", &HOLDER, args![name]).await?;
         holders
@@ -99,7 +100,7 @@ impl Store {
             .map_or(Ok(false), |holder| Ok(holder.parse::<MatchId>("id")? == id))
     }
 
-    /// Takes a name from whichever match has claimed it. Returns whether one had.
+    /// Removes a name claim, whichever match holds it. Returns whether the name was claimed.
     pub async fn evict_claim(&self, name: &str) -> Result<bool, StoreError> {
         Ok(!self.write_alone("release_name", &EVICT, args![name]).await?.is_empty())
     }

@@ -1,4 +1,4 @@
-//! Finds the players who have a name, for another player. Operators search in `roster.rs`, whose index this uses.
+//! Lets a player search for other players by name. The operators' search is in `roster.rs`, whose index this file uses.
 
 use std::collections::BTreeSet;
 
@@ -13,23 +13,23 @@ use super::sanctions::in_force;
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
-/// The most players of an answer. Nobody can tell more of one name apart.
+/// The maximum number of players that a search by name returns. Nobody could tell more players with the same name apart.
 const SHOWN_MAX: usize = 20;
 
-/// The newest players of a name that are read, so that some may be hidden.
+/// How many of the newest players with a name are read. It exceeds `SHOWN_MAX`, because bans and blocks may hide some of them.
 const READ_MAX: u32 = 100;
 
-/// The players who have a name.
+/// The result of a search for the players who have a given name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Namesakes {
-    /// The one who has registered the name, and then the newest.
+    /// The players found: first the one who registered the name, then the others, newest first.
     pub players: Vec<FoundPlayer>,
-    /// Further players may have it.
+    /// Whether more players than those listed may have the name.
     pub more: bool,
 }
 
-/// Selects players, and whether a ban or a block hides each from the player $2. With `exists`, PostgreSQL would read all of that player's
-/// blocks.
+/// Builds a statement that selects players, and whether a ban or a block hides each from player $2. It uses `count(*)` because with
+/// `exists` PostgreSQL would read all of that player's blocks.
 macro_rules! seen {
     ($($players:literal),+) => {
         concat!(
@@ -44,7 +44,8 @@ macro_rules! seen {
     };
 }
 
-/// The key is the expression of the index `players_name`. With `=`, PostgreSQL may walk all players by their ids instead.
+/// Builds a statement that selects the newest players with a name. `$key` must be the expression of the index `players_name`. It compares
+/// with a range, because with `=` PostgreSQL may scan all players by id instead.
 macro_rules! newest {
     ($key:literal) => {
         seen!(

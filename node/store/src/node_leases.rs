@@ -1,6 +1,7 @@
-//! The roll: which lives of nodes are registered, what each reported with its last renewal, and what its witnesses say of it.
+//! Reads and renews the node leases: which node processes are registered, what each reported with its last renewal, and how its witnesses
+//! (the nodes that vouch for it) have voted.
 //!
-//! Nodes that do not hear each other still share the database, so this is where they learn who lives. The rules are in
+//! Nodes that cannot reach each other still share the database, so this is where they learn which nodes are alive. The rules are in
 //! `rookery_ownership::quorum`.
 
 use rookery_boxed::boxed;
@@ -17,34 +18,36 @@ use super::{Store, StoreError};
 /// What a node writes into its row when it renews its lease.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// An earlier version may have left the report of another life in the row.
+    /// The generation of the node process that wrote this report. An earlier Rookery release may have left another generation's report in
+    /// the row.
     generation: u64,
-    /// Whether the node hears any other node.
+    /// Whether the node is in contact with any other node.
     pub hears: bool,
     pub witnesses: Vec<NodeName>,
-    /// Gossip forgets the region of a silent node, and never tells it to one that starts later.
+    /// The node's region. It is stored here because gossip forgets the region of an unresponsive node, and never tells it to nodes that
+    /// start later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
 }
 
-/// One registered life.
+/// The lease of one registered node process, as read from the `nodes` table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeLeaseRow {
     pub life: NodeLife,
-    /// Changes with each renewal.
+    /// A value that changes with each renewal of the node's lease.
     pub stamp: u64,
     /// How long ago the node renewed its row, by the database's clock.
     pub silent_ms: u64,
-    /// The number of its last renewal.
+    /// The sequence number of the node's last lease renewal.
     pub renewal: u64,
-    /// None before its first renewal.
+    /// What the node reported with its last lease renewal. `None` before its first renewal.
     pub report: Option<Report>,
-    /// The witnesses that have given it up since.
+    /// The node's witnesses that have stopped vouching for it since its last lease renewal.
     pub votes: Vec<NodeName>,
 }
 
 impl NodeLeaseRow {
-    /// Whether this node is one of its witnesses, and has not given it up.
+    /// Whether the node `name` is a witness for this row's node, and has not yet voted to stop vouching for it.
     pub fn awaits_vote_of(&self, name: &NodeName) -> bool {
         self.witnesses().contains(name) && !self.votes.contains(name)
     }
@@ -54,17 +57,17 @@ impl NodeLeaseRow {
     }
 }
 
-/// The outcome of a renewal.
+/// The outcome of renewing a node's lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewed {
     Done,
-    /// A later life of the node is registered, or this one was declared dead.
+    /// A later run of this node is registered, or this run was declared dead.
     Superseded,
-    /// The database lacks what it had confirmed: it was restored, or a replica that was behind has taken over.
+    /// The database has lost a renewal that it had confirmed: it was restored, or a lagging replica has taken over.
     WentBack,
 }
 
-/// Live matches with the same owner and backup.
+/// The number of live matches that have the same owner and backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PairCount {
     pub owner: NodeLife,
@@ -72,7 +75,8 @@ pub struct PairCount {
     pub matches: u64,
 }
 
-/// An attempt that was given up may arrive after a later one, and must not take the number back.
+/// Builds the statement that renews a node's lease. It never lowers the renewal number, because an abandoned attempt may arrive after a
+/// later one.
 macro_rules! renew {
     ($further:literal) => {
         concat!(
@@ -84,14 +88,16 @@ macro_rules! renew {
     };
 }
 
-/// PostgreSQL scans a table of a few pages instead of using its index, so each node would read the rows of all. The further condition
-/// always holds and costs nothing, but the planner takes it for expensive on each row, and chooses the index.
+/// Renews a node's lease. PostgreSQL would scan the small `nodes` table instead of using its index, so each node would read every node's
+/// row. The extra condition prevents that: it is always true and free to run, but the planner estimates it as expensive per row and chooses
+/// the index.
 const RENEW: Sql = Sql {
     sqlite: renew!(""),
     postgres: renew!("and (select count(*) from generate_series(1, 1000) where nodes.renewal < 0) = 0"),
 };
 
-/// `is_whole` is false while `pg_restore` is at work, which adds foreign keys last.
+/// Reads the schema version, a node's generation, and whether the database is complete. `is_whole` is false while `pg_restore` is running,
+/// which shows because it adds foreign keys last.
 const STATE: Sql = Sql {
     sqlite: "select schema_version, (select generation from nodes where name = $1) as generation, true as is_whole from meta",
     postgres: "select schema_version::bigint, (select generation from nodes where name = $1) as generation,
@@ -132,7 +138,8 @@ macro_rules! pairs_of {
     };
 }
 
-/// Where most matches sleep, PostgreSQL expects `owner =` to find them all, but takes a range for narrow.
+/// Counts the live matches of the given nodes by owner and backup. On PostgreSQL it uses `between` instead of `owner =`: when most matches
+/// sleep, the planner expects `=` to match them all, but assumes that a range is selective.
 const PAIRS_OF: Sql = Sql {
     sqlite: pairs_of!(
         "matches where ended_at is null and owner in (select value from json_each($1))",
@@ -145,7 +152,8 @@ const PAIRS_OF: Sql = Sql {
     ),
 };
 
-/// The range is as in [`PAIRS_OF`], and `|| ''` keeps PostgreSQL from walking through all ids.
+/// Selects a page of an owner's live matches. On PostgreSQL it uses `between` for the same reason as [`PAIRS_OF`], and `|| ''` keeps the
+/// planner from scanning all ids.
 const LIVE_OF: Sql = Sql {
     sqlite: concat!(
         "select ",
@@ -207,7 +215,7 @@ impl Store {
         }
     }
 
-    /// Whether the database is a whole one of an earlier version.
+    /// Whether the database has an older schema version, and is not in the middle of a restore.
     pub(crate) async fn has_older_schema(&self) -> Result<bool, StoreError> {
         let state = self.read("list_nodes", &STATE, args![""]).await?;
         let state = state.first().ok_or(StoreError::Busy)?;
@@ -219,13 +227,14 @@ impl Store {
         self.inner.region.get_or_init(|| region.to_owned());
     }
 
-    /// All lives that have neither ended in order nor been declared dead.
+    /// Returns the leases of all node processes that have neither shut down cleanly nor been declared dead.
     pub async fn node_leases(&self) -> Result<Vec<NodeLeaseRow>, StoreError> {
         let rows = super::sql::urgently(self.read("list_nodes", &NODE_LEASES, args![])).await?;
         rows.iter().map(node_lease_row).collect()
     }
 
-    /// Writes that a witness has given a life up, unless that has renewed its row after this renewal. Returns whether its lease is over.
+    /// Records that `witness` has stopped vouching for a node process, unless that node has renewed its lease after renewal number
+    /// `renewal`. Returns whether the node's lease is now over.
     pub async fn give_up_node(&self, life: &NodeLife, renewal: u64, witness: &NodeName) -> Result<bool, StoreError> {
         self.write("forget_node", async |transaction| {
             let row = transaction

@@ -1,6 +1,6 @@
-//! The nodes' rows: the current life of each node, and when it last renewed its row.
+//! Manages the `nodes` table: each node's current generation (one run of its process), and when it last renewed its row.
 //!
-//! Generations are issued here, so that they rise with every start whatever a machine's clock says.
+//! Generations are issued by the database, so that they rise with every start regardless of a machine's clock.
 
 use rookery_boxed::boxed;
 pub use rookery_protocol::NodeLife;
@@ -27,7 +27,7 @@ pub struct NodeRow {
     pub peer: String,
     pub version: String,
     pub registered_at_ms: u64,
-    /// When the node last renewed its row, by the database's clock. 0 if its life ended in order or it was declared dead.
+    /// When the node last renewed its row, by the database's clock. 0 if it shut down cleanly or was declared dead.
     pub renewed_at_ms: u64,
     /// How long ago the node renewed its row, by the database's clock.
     pub silent_ms: u64,
@@ -56,12 +56,12 @@ const RENEW: Sql = Sql::both(
     "update nodes set renewed_at = (select now_ms from clock) where name = $1 and generation = $2 returning name",
 );
 
-/// Ends the life at once: if a renewal is still under way, it finds the node superseded.
+/// Ends a node's current generation at once by incrementing it. A renewal that is still in flight then finds the node superseded.
 const RELEASE: Sql = Sql::both(
     "update nodes set generation = generation + 1, renewed_at = 0 where name = $1 and generation = $2 returning name",
 );
 
-/// Replaces the node's last life by one that never existed. If the node is alive after all, it finds itself superseded.
+/// Declares a node dead by advancing its generation to one that no process has. If the node is alive after all, it finds itself superseded.
 const FORGET: Sql = Sql::both(
     "update nodes set generation = generation + 1, renewed_at = 0 where name = $1 returning generation - 1 as forgotten",
 );
@@ -82,7 +82,7 @@ const READ: Sql = Sql::both(select!("where name = $1"));
 
 #[boxed]
 impl Store {
-    /// Starts a new life of a node and returns its generation, which is above all earlier ones.
+    /// Registers a new run of a node's process, and returns its generation, which is higher than all earlier ones.
     pub async fn register_node(&self, registration: &Registration) -> Result<u64, StoreError> {
         let Registration {
             name,
@@ -99,13 +99,13 @@ impl Store {
         .await
     }
 
-    /// Renews a node's row. False if another life of the node is registered (or the row is gone), so this one is superseded.
+    /// Renews a node's row. Returns false if this process is superseded: another generation of the node is registered, or the row is gone.
     pub async fn renew_node(&self, life: &NodeLife) -> Result<bool, StoreError> {
         let args = args![life.name.as_str(), life.generation];
         self.write_renewal(&RENEW, args).await
     }
 
-    /// Ends a node's life and its lease. It must release no more output, and others may take over its matches.
+    /// Ends a node process's registration and its lease. The node must send no more output, and other nodes may take over its matches.
     pub async fn release_node(&self, life: &NodeLife) -> Result<(), StoreError> {
         let args = args![life.name.as_str(), life.generation];
         self.write("release_node", async |transaction| {
@@ -126,7 +126,7 @@ impl Store {
         .await
     }
 
-    /// The last registered life of this node, if any.
+    /// Returns the node's row, which describes its most recently registered run. `None` if there is no row.
     pub async fn read_node(&self, name: &NodeName) -> Result<Option<NodeRow>, StoreError> {
         let rows = self.read("list_nodes", &READ, args![name.as_str()]).await?;
         rows.first().map(node_row).transpose()

@@ -1,6 +1,7 @@
-//! Opens a new account together with the commits that the game's gates have made for it.
+//! Creates a new account together with the commits that the game's gates (functions that can refuse a sign-in) have made for it.
 //!
-//! Invariant: both are written, or neither. The credential is locked first, so of two openings with one credential the second finds it taken.
+//! Invariant: both are written, or neither. The credential is locked first, so if two requests use the same credential, the second finds it
+//! taken.
 
 use rookery_boxed::boxed;
 use rookery_rules::commit::Receipt;
@@ -12,17 +13,18 @@ use super::{Commit, Committed, News, Store, StoreError, commits};
 /// The outcome of opening an account with commits. Only [`GatedOpening::Done`] has written anything.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum GatedOpening {
-    /// With the outcome of each commit.
+    /// The account was created. Holds the account and the outcome of each commit.
     Done(Account, Vec<Committed>),
     /// The credential belongs to another player.
     Taken,
-    /// The commit at this place had this outcome, which does not pass.
+    /// Nothing was written, because the commit at this index had this outcome, which does not admit the player.
     Stopped(usize, Committed),
 }
 
 #[boxed]
 impl Store {
-    /// Creates an account with the commits of its gates, if each is applied or repeats an answer that lets the player pass.
+    /// Creates an account together with the commits of its gates (functions that can refuse a sign-in). Each commit must either be applied,
+    /// or be a repeat whose first answer admitted the player.
     #[near]
     pub async fn open_gated_account(
         &self,
@@ -32,7 +34,8 @@ impl Store {
         self.open_account_with(account, commits, passes).await
     }
 
-    /// Creates an account and applies commits in their order, if the outcome of each `passes`. May be repeated if each commit has a key.
+    /// Creates an account and applies the commits in order, provided that `passes` accepts each commit's outcome. Safe to retry if each
+    /// commit has an idempotency key.
     pub(crate) async fn open_account_with(
         &self,
         account: &NewAccount,
@@ -70,7 +73,7 @@ fn passes(outcome: &Committed) -> bool {
     }
 }
 
-/// Whether a gate with this answer lets the player pass.
+/// Whether this answer of a gate (a function that can refuse a sign-in) admits the player.
 pub fn lets_pass(receipt: &Receipt) -> bool {
     match receipt {
         Receipt::Data(json) => matches!(json.as_bytes(), b"null" | b"true" | [b'{', ..]),

@@ -27,14 +27,15 @@ const REMOVE: Sql = Sql::both("delete from operator_tokens where name = $1");
 pub struct OperatorRow {
     pub name: String,
     pub hash: String,
-    /// Names of classes, with commas.
+    /// The token's permission classes, as a comma-separated list of names.
     pub classes: String,
     pub created_at: u64,
     pub expires_at: Option<u64>,
 }
 
 impl OperatorRow {
-    /// Its part of the mark of [`Watched::Operators`](crate::Watched::Operators). A token never changes.
+    /// This token's contribution to the sum that the change poll reports for [`Watched::Operators`](crate::Watched::Operators). The
+    /// creation time is enough, because a token never changes.
     pub fn mark(&self) -> u64 {
         self.created_at + 1
     }
@@ -44,7 +45,7 @@ impl OperatorRow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatorAdded {
     Added,
-    /// A token has this name, even if it has expired, or a modder has it.
+    /// The name is already used by a token, even an expired one, or by a modder.
     Taken,
     /// There are [`OPERATORS_MAX`] tokens.
     TooMany,

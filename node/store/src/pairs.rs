@@ -1,5 +1,5 @@
-//! Matches with an owner and a backup. The two change their row themselves, many rows in one statement when a node has died. A third
-//! node changes it only when neither of them can be alive.
+//! Changes the ownership of matches that have both an owner and a backup. Normally these two nodes update the match's row themselves, many
+//! rows in one statement when a node has died. A third node updates it only when neither of them can still be alive.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use super::sql::{Arg, Row, Sql, args};
 use super::succession::{can_return, holds_lease, spared_list};
 use super::{Store, StoreError};
 
-/// Each row `[id, epoch, owner, generation, backup, generation]`, and the same five as they shall be. PostgreSQL locks the rows in the
-/// order of their ids, so that an owner and a backup that ask at the same time do not wait for each other. It returns those that
-/// it has changed.
+/// Compare-and-swaps the epoch, owner and backup of running matches. Each input row is `[id, epoch, owner, generation, backup,
+/// generation]`, followed by the new values of the last five. PostgreSQL locks the rows in id order, so that an owner and a backup that ask
+/// at the same time do not deadlock. It also returns the rows that it changed.
 pub(super) const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = r.value ->> 6, owner = r.value ->> 7, owner_generation = r.value ->> 8,
                  backup = r.value ->> 9, backup_generation = r.value ->> 10
@@ -41,7 +41,7 @@ pub(super) const SWAP: Sql = Sql {
     ),
 };
 
-/// A row of [`SWAP`] by which an owner gives its match up, to this name and generation.
+/// Builds an input row for [`SWAP`] by which an owner gives up its match. The new owner is `name` with `generation`.
 pub(super) fn giving_up(id: MatchId, from: &super::Configuration, name: &str, generation: u64) -> serde_json::Value {
     let (epoch, owner) = (from.epoch, &from.owner);
     let (backup, backup_generation) = from.backup.as_ref().map(|life| (&life.name, life.generation)).unzip();
@@ -64,8 +64,9 @@ const BACKED_UP_BY: Sql = Sql::both(
     "select id, epoch from matches where backup = $1 and backup_generation = $2 and backup is not null and ended_at is null",
 );
 
-/// The lives that may still act: those that are registered, but for the ones whose lease has expired or whose witnesses have
-/// given them up. These are locked, so that a renewal comes before the statement or after it.
+/// Builds the SQL for `alive`, the node processes that may still act: all registered ones, except those whose lease has expired or whose
+/// witnesses have stopped vouching for them. The excluded rows are locked, so that a renewal is ordered either before or after the
+/// statement.
 macro_rules! alive {
     ($lock:literal) => {
         concat!(
@@ -93,8 +94,11 @@ const ANY_DEAD_PAIR: Sql = Sql::both(concat!(
     " limit 1"
 ));
 
-/// A spared pair may have announced wins whose commits wait, and to restore its match would undo them. But its region may also be gone for
-/// good, so a `stored` match waits for three minutes only.
+/// Builds the statement that handles matches whose owner and backup are both gone: it removes the backup, and marks the match as lost
+/// unless another node can continue it.
+///
+/// Matches of the `$spared` nodes are skipped, because they may have announced wins whose commits are still pending, and restoring the
+/// match would undo those. But their region may be gone for good, so a `stored` match is spared for only three minutes.
 macro_rules! dissolve {
     ($lock:literal, $spared:literal) => {
         concat!(
@@ -181,7 +185,7 @@ impl Store {
         by_id(&rows)
     }
 
-    /// The live matches whose backup this life of a node is, and their epochs.
+    /// Returns the live matches that this node process backs up, with their epochs.
     pub async fn backed_up_by(&self, backup: &NodeLife) -> Result<BTreeMap<MatchId, u64>, StoreError> {
         let args = args![backup.name.as_str(), backup.generation];
         let rows = self.read("list_matches", &BACKED_UP_BY, args).await?;

@@ -1,7 +1,7 @@
-//! Parked matches: the images that a node leaves behind when it stops, for any node to resume.
+//! Stores parked matches: the images (memory snapshots) that a node leaves behind when it stops, for any node to resume.
 //!
-//! Parking and resuming are changes of ownership, one compare-and-swap each. Invariant: an image counts only while its match's row has the
-//! epoch that parking gave it. So it resumes once, and never after the match has had another owner.
+//! Parking and resuming each change the match's owner by one compare-and-swap. Invariant: an image is valid only while its match's row has
+//! the epoch that parking gave it. So it is resumed at most once, and never after the match has had another owner.
 
 use std::collections::BTreeSet;
 
@@ -19,13 +19,13 @@ use super::{Store, StoreError, pairs, transact};
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Parking {
     pub id: MatchId,
-    /// The configuration under which the image was taken.
+    /// The match's owner, backup and epoch at the time its snapshot was taken.
     pub from: Configuration,
     pub players: u32,
     pub image: Bytes,
 }
 
-/// What is known of an image without reading it.
+/// The metadata of a parked match's snapshot, without the snapshot itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParkedEntry {
     pub id: MatchId,
@@ -33,7 +33,7 @@ pub struct ParkedEntry {
     pub players: u64,
     pub region: Option<String>,
     pub bytes: u64,
-    /// False once the match has been resumed, or is over.
+    /// Whether the snapshot can still be resumed. False once the match has been resumed or has ended.
     pub is_current: bool,
 }
 
@@ -41,7 +41,7 @@ pub struct ParkedEntry {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ParkedImage {
     pub row: MatchRow,
-    /// How long it has been parked, by the database's clock.
+    /// How long the match has been parked, by the database's clock.
     pub age_ms: u64,
     pub image: Bytes,
 }
@@ -54,7 +54,7 @@ macro_rules! replacing {
     };
 }
 
-/// Each row `[id, epoch, players, where its image begins in $2, its length]`.
+/// Stores the snapshots of parked matches. Each input row is `[id, epoch, players, offset of its snapshot in $2, its length]`.
 const WRITE: Sql = Sql {
     sqlite: concat!(
         "insert into parked (match_id, epoch, parked_at, players, region, bytes, image)
@@ -100,7 +100,8 @@ const READ: Sql = Sql {
     ),
 };
 
-/// Each row `[id, epoch]`: the match may be parked again meanwhile.
+/// Deletes snapshots of parked matches. Each input row is `[id, epoch]`. The epoch is checked because the match may have been parked again
+/// meanwhile.
 const DISCARD: Sql = Sql {
     sqlite: "delete from parked where rowid in (
                  select p.rowid from json_each($1) as r cross join parked p on p.match_id = r.value ->> 0 where p.epoch = r.value ->> 1)",
@@ -111,7 +112,8 @@ const DISCARD: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Parks those of these matches whose rows still equal `from`, in one transaction, and returns them. May be repeated.
+    /// Parks the given matches in one transaction, each only if its owner, backup and epoch still equal `from`. Returns those that were
+    /// parked. Safe to retry.
     #[near]
     pub async fn park_matches(
         &self,
@@ -144,7 +146,7 @@ impl Store {
         rows.iter().map(|row| row.parse("match_id")).collect()
     }
 
-    /// The images of the matches after this id, ordered by id.
+    /// Lists the metadata of parked matches' snapshots, ordered by match id and beginning after `after`.
     pub async fn list_parked(&self, after: Option<MatchId>, limit: u32) -> Result<Vec<ParkedEntry>, StoreError> {
         let after = after.map(|id| id.to_string()).unwrap_or_default();
         let entry = |row: &Row| {
@@ -178,7 +180,7 @@ impl Store {
         self.large("read_image", work).await?.iter().map(parked).collect()
     }
 
-    /// Deletes images that are not current any more, each named by its match and its epoch.
+    /// Deletes outdated snapshots of parked matches, each identified by its match and epoch.
     #[near]
     pub async fn discard_parked(&self, images: &[(MatchId, u64)]) -> Result<(), StoreError> {
         let work = transact(&self.inner.database, async |transaction| {

@@ -23,7 +23,7 @@ pub struct PartyRow {
     pub code: String,
     pub leader: PlayerId,
     pub version: u64,
-    /// In the order in which they joined.
+    /// The party's members, in the order in which they joined.
     pub members: Vec<PartyMember>,
 }
 
@@ -43,7 +43,7 @@ impl PartyRow {
 /// The outcome of joining a party.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartyOutcome {
-    /// The player is in the party, since now or before, and may have left another one.
+    /// The player is in the party, by this call or an earlier one. `left` is the party that they left to join it, if any.
     Joined {
         party: PartyRow,
         left: Option<Box<LeftParty>>,
@@ -56,13 +56,14 @@ pub enum PartyOutcome {
 /// A party that a player left.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftParty {
-    /// Its state now. Without members it is deleted.
+    /// The party's state after the player left. If it has no members, it was deleted.
     pub party: PartyRow,
-    /// The members before.
+    /// The party's members before the player left.
     pub players: Vec<PlayerId>,
 }
 
-/// A member's row has the name with which they joined, which may have changed since.
+/// Builds the `select` for parties and their members. It prefers a player's current name, because the member row has the name with which
+/// they joined, which may have changed since.
 macro_rules! members {
     ($from:literal) => {
         concat!(
@@ -79,7 +80,7 @@ const OF_ID: Sql = Sql {
     postgres: concat!(members!("parties p"), "where p.id = $1 order by m.number"),
 };
 
-/// By id or code.
+/// Selects a party and its members by the party's id or join code.
 const FIND: Sql = Sql::both(concat!(
     members!("parties p"),
     "where p.id = $1 or p.code = upper($1) order by m.number"
@@ -112,7 +113,8 @@ const LOCK_OF_PLAYER: Sql = Sql {
 
 const PARTY_OF: Sql = Sql::both("select party from party_members where player = $1");
 
-/// With `exists`, PostgreSQL would read all blocks by and of the player.
+/// Finds party members who block, or are blocked by, player $1. It uses `count(*)` because with `exists` PostgreSQL would read all blocks
+/// by and of the player.
 const BLOCK_IN_PARTY: Sql = Sql::both(
     "select m.player from party_members m where m.party = $2
          and (select count(*) from relations where player = $1 and kind = 'block' and target = m.player)
@@ -139,7 +141,7 @@ const CHANGED: Sql = Sql::both("update parties set version = version + 1 where i
 
 const REMOVE: Sql = Sql::both("delete from party_members where player = $1 and party = $2 returning player");
 
-/// If the leader left, the first of the remaining members becomes the leader.
+/// Raises a party's version. If the leader has left, the first of the remaining members becomes the leader.
 const LEAD: Sql = Sql::both(
     "update parties set version = version + 1,
          leader = case when exists (select 1 from party_members m where m.party = parties.id and m.player = parties.leader)
@@ -343,7 +345,8 @@ pub(super) async fn leave_own(
     }
 }
 
-/// An erased player's session is closed, so nobody hears the cause.
+/// Fails with `StoreError::Busy` if the player is erased. The exact error does not matter, because an erased player's session is closed and
+/// never sees it.
 async fn refuse_erased(transaction: &mut Transaction, player: PlayerId) -> Result<(), StoreError> {
     match Excluded::erased(transaction, vec![player.to_string()])
         .await?

@@ -1,7 +1,7 @@
-//! Changes, resets and removes a player's password, and keeps the events of it. Passwords arrive hashed, and are compared elsewhere.
+//! Changes, resets and removes a player's password, and records these events. Passwords arrive hashed, and are compared elsewhere.
 //!
 //! Invariant: the transaction that sets a password also ends the player's devices, reset codes and other sign-ins. It locks the player,
-//! as does whatever adds a sign-in or a link (`basis.rs`). So nothing that rests on the old password is added after it.
+//! as does whatever adds a sign-in or a link (`basis.rs`). So no sign-in or link that the old password authorized can be added afterwards.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -19,37 +19,38 @@ use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
-/// The type of the webhook that tells of a change, a reset or a removal.
+/// The type of the webhook that reports a password's change, reset or removal.
 pub const PASSWORD_CHANGED: &str = "player.password_changed";
 
-/// The sign-ins that one transaction ends. A thief can make any number of them, and must not make the transaction time out.
+/// The maximum number of sign-ins that one transaction of a password change revokes. Someone who has stolen the password can create any
+/// number of them, and must not be able to make the transaction time out.
 const SIGN_INS_AT_ONCE: usize = 500;
 
 /// A change of a player's password, with its proof. All secrets are hashes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum PasswordEdit {
-    /// Replaces the secret `current`. The sign-in that asks is kept.
+    /// Replaces the password whose hash is `current` with `secret`. The requesting sign-in stays valid.
     Change {
         sign_in: String,
         current: String,
         secret: String,
     },
-    /// Removes the secret `current`, and ends no sign-in.
+    /// Removes the password whose hash is `current`. No sign-in is revoked.
     Remove { sign_in: String, current: String },
-    /// Sets a secret by a reset code. The login's name and key count only if the player has no password.
+    /// Sets a password with a reset code. The login's name and key are used only if the player has no password yet.
     Reset { code: String, login: Login },
 }
 
-/// The outcome of one transaction of a change.
+/// The outcome of one transaction of a password change, which may take several transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PasswordWrite {
-    /// The change is made, and has ended these sign-ins.
+    /// The password change is complete. Holds the change, and the sign-ins that it revoked.
     Done(PasswordChange, Vec<String>),
-    /// Only these sign-ins were ended, and there may be more. The caller repeats the write.
+    /// The password change is not complete yet: these sign-ins were revoked, and there may be more. The caller repeats the write.
     Unfinished(Vec<String>),
-    /// The secret or the code does not count any more, or the database has the change already.
+    /// The current password or the reset code is no longer valid, or the database already has this change.
     Stale,
-    /// The sign-in that asks was revoked, or the player is gone.
+    /// The requesting sign-in was revoked, or the player no longer exists.
     SignedOut,
     /// The player would have no credential left.
     Last,
@@ -61,7 +62,7 @@ pub enum PasswordWrite {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldPassword {
     pub secret: String,
-    /// The sign-in that has made the latest change, if that was within the last five minutes.
+    /// The sign-in that last changed the password, if that was within the last five minutes.
     pub just_changed_by: Option<String>,
 }
 
@@ -91,13 +92,13 @@ const DELETE_KIND: Sql = Sql::both("delete from credentials where player = $1 an
 const NOTE: Sql =
     Sql::both("insert into password_events (player, event, at, sign_in, author) values ($1, $2, $3, $4, $5)");
 
-/// Keeps the last 20 events of a kind.
+/// Deletes all but a player's newest 20 password events of one kind.
 pub(super) const TRIM_EVENTS: Sql = Sql::both(
     "delete from password_events where player = $1 and event = $2
          and at < (select at from password_events where player = $1 and event = $2 order by at desc limit 1 offset 19)",
 );
 
-/// A change comes with the password that the player has now.
+/// Selects the password changes since a given time, each with the password that the player has now.
 const CHANGED_SINCE: Sql = Sql::both(
     "select e.player, e.event, e.at, e.sign_in, (select name from players where id = e.player) as name,
          (select key from credentials where player = e.player and kind = 'password' limit 1) as key,
@@ -120,7 +121,8 @@ impl Store {
         rows.first().map(held).transpose()
     }
 
-    /// Makes a change if its proof still holds, and enqueues a webhook for each of the `endpoints`.
+    /// Applies a password change if its proof (the current password or a reset code) is still valid, and enqueues a webhook for each of the
+    /// `endpoints`.
     #[near]
     pub async fn write_password(
         &self,
@@ -151,7 +153,7 @@ impl Store {
         .await
     }
 
-    /// Makes a change again that the database has lost, unless it has a later one. A lost account is written with it.
+    /// Reapplies a password change that the database has lost, unless it has a later change. If the account was lost too, it is recreated.
     #[near]
     pub async fn rewrite_password(&self, change: &PasswordChange) -> Result<PasswordWrite, StoreError> {
         self.write("write_password", async |transaction| {
@@ -190,7 +192,8 @@ impl Store {
     }
 }
 
-/// Checks the proof. Returns the change and the author of its code, or else the outcome.
+/// Checks the proof of a password change. If it is valid, returns the change to apply and the issuer of the reset code, if any. Otherwise
+/// returns the final outcome.
 async fn plan(
     transaction: &mut Transaction,
     player: PlayerId,
@@ -231,7 +234,7 @@ async fn plan(
     Ok(Ok((change, author)))
 }
 
-/// Writes a change for a locked player who has the credentials `held`.
+/// Writes a password change for a player whose row is already locked. `held` is the player's current credentials.
 async fn apply(
     transaction: &mut Transaction,
     change: PasswordChange,
@@ -273,7 +276,7 @@ async fn apply(
     Ok(PasswordWrite::Done(change, ended))
 }
 
-/// Gives a player without a password this one, and its name. False if the name is taken.
+/// Gives a player who has no password this login's password and name. Returns false if the name is taken.
 async fn add_login(transaction: &mut Transaction, id: &str, login: &Login) -> Result<bool, StoreError> {
     let credential = Arg::list([("password", &login.key, id, &login.secret)]);
     if transaction.row(&INSERT_CREDENTIALS, vec![credential]).await?.is_none() {
@@ -313,7 +316,7 @@ async fn enqueue_webhooks(
     Ok(())
 }
 
-/// The time of the player's latest change, or 0, and the present time.
+/// Returns the time of the player's latest password change (0 if there is none), and the current time.
 async fn latest(transaction: &mut Transaction, player: PlayerId) -> Result<(u64, u64), StoreError> {
     let row = transaction.row(&LATEST, args![player.to_string()]).await?;
     let row = row.ok_or(StoreError::Busy)?;

@@ -1,5 +1,5 @@
-//! Everything that the database holds of one player. `tables` is the one list of where that is; `listing` reads it page by page, for
-//! operators and exports, and `erasure` removes it. `expiry` finds the guests who have not returned.
+//! Exports and erases everything that the database holds about one player. `tables` is the single list of where that data is. `listing`
+//! reads it page by page for operators and exports, `erasure` removes it, and `expiry` finds the guests who have not returned.
 
 mod erasure;
 mod expiry;

@@ -1,7 +1,8 @@
-//! Players' places in worlds: the zone that holds each, if any. Only zones change them, as a part of a [`ZoneWrite`](super::ZoneWrite).
+//! Stores players' places. A place is the row that says which zone of a world holds a player, if any. Only zones change places, as part of
+//! a [`ZoneWrite`](super::ZoneWrite).
 //!
-//! Invariant: the version of a place rises whenever a zone gets it. So whoever has read a free place can have it only if the player has
-//! been nowhere in the world since.
+//! Invariant: a place's version rises whenever a zone acquires it. So a zone that has read a free place can acquire it only if the player
+//! has not been anywhere in the world since.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,43 +16,43 @@ use super::{Store, StoreError};
 /// The most worlds of one player that are listed.
 const WORLDS_MAX: u32 = 100;
 
-/// A player's place in a world.
+/// The row that says which zone of a world holds a player.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     pub world: String,
     pub version: u64,
-    /// The zone that the row names, while its record is kept.
+    /// The zone that holds the player according to this row. `None` if there is none, or if that zone's record has been deleted.
     pub holder: Option<Holder>,
 }
 
-/// The zone that a place names.
+/// The zone that holds a player, according to the `places` table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
     pub id: MatchId,
-    /// `world/zone`.
+    /// The zone's full name, in the form `world/zone`.
     pub name: String,
-    /// A zone that has ended holds nobody.
+    /// Whether the zone is still live. A zone that has ended holds no players.
     pub is_live: bool,
 }
 
-/// On which condition a zone gets a place.
+/// The condition under which a zone may acquire a player's place (the row that says which zone holds the player).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Title {
-    /// The zone certainly has the player.
+    /// The zone acquires the player's place unconditionally, because it is certain to have the player.
     Certain,
-    /// The place is free or this zone's, or that of the match which has sent the player.
+    /// The zone acquires the player's place if that is free, already its own, or held by the given match, which has sent the player.
     SentBy(Option<MatchId>),
-    /// The place is free, and has this version.
+    /// The zone acquires the player's place only if that is free and still has this version.
     Version(u64),
 }
 
-/// What one write of a zone changes, in this order.
+/// The changes that one write of a zone makes to the rows that say which zone holds each player. The fields are applied in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PlaceChanges {
-    /// No player comes twice.
+    /// The players whose places the zone wants to acquire, each with its condition. No player appears twice.
     pub wanted: Vec<(PlayerId, Title)>,
     pub freed: Vec<PlayerId>,
-    /// Frees all places of the zone but those of these players.
+    /// If set, the zone frees the places of all players that it holds, except these.
     pub kept: Option<Vec<PlayerId>>,
 }
 
@@ -73,7 +74,7 @@ macro_rules! select_places {
 const READ: Sql = select_places!("p.player = $1 and p.world = $2");
 const LIST: Sql = select_places!("p.player = $1 order by p.world limit $2");
 
-/// Each row `[player]`, in order. Locks their places in the world $2, and makes those that are missing.
+/// Locks players' rows in `places` for the world $2, and creates those that are missing. The input rows are sorted, each `[player]`.
 const LOCK: Sql = Sql {
     sqlite: "insert into places (player, world, version) select r.value ->> 0, $2, 0 from json_each($1) as r where true
              on conflict (player, world) do update set version = places.version
@@ -84,7 +85,7 @@ const LOCK: Sql = Sql {
                returning player, version, match_id",
 };
 
-/// Each row `[match]`.
+/// Selects the given matches that have not ended. Each input row is `[match]`.
 const LIVE: Sql = Sql {
     sqlite: "select m.id from json_each($1) as r cross join matches m on m.id = r.value ->> 0 where +m.ended_at is null",
     postgres: "select m.id from jsonb_array_elements($1::jsonb) as r (v),
@@ -92,7 +93,8 @@ const LIVE: Sql = Sql {
                where m.ended_at is null",
 };
 
-/// Each row `[player, zone, version]`. The rows exist; an insert finds them by the index.
+/// Sets which zone holds each player. Each input row is `[player, zone, version]`. The rows already exist, but an upsert is sure to find
+/// them by the index.
 const SET: Sql = Sql {
     sqlite: "insert into places (player, world, match_id, version)
              select r.value ->> 0, $2, r.value ->> 1, r.value ->> 2 from json_each($1) as r where true
@@ -106,13 +108,14 @@ const HELD: Sql = Sql::both("select player from places where match_id = $1");
 
 #[boxed]
 impl Store {
-    /// A player's place in a world; none if they have never had one, which counts as free under version 0.
+    /// Returns the row that says which zone of a world holds a player. `None` if they have never had one, which counts as a free place with
+    /// version 0.
     pub async fn place_of(&self, player: PlayerId, world: &str) -> Result<Option<Place>, StoreError> {
         let rows = self.read("read_place", &READ, args![player.to_string(), world]).await?;
         rows.first().map(place).transpose()
     }
 
-    /// A player's places in all worlds.
+    /// Returns, for each world, the row that says which zone holds the player.
     pub async fn places_of(&self, player: PlayerId) -> Result<Vec<Place>, StoreError> {
         let rows = self.read("read_place", &LIST, args![player.to_string(), WORLDS_MAX]);
         rows.await?.iter().map(place).collect()
@@ -135,8 +138,8 @@ fn place(row: &Row) -> Result<Place, StoreError> {
     })
 }
 
-/// Applies a zone's changes, and returns the players whose places it has not got. A repeat has the same result. All rows are locked by
-/// one statement, in the order of their keys, so two zones never deadlock.
+/// Applies a zone's changes to the `places` table, and returns the players whose places it failed to acquire. A retry has the same result.
+/// One statement locks all rows in key order, so two zones never deadlock.
 pub(super) async fn change(
     transaction: &mut Transaction,
     (zone, world): (MatchId, &str),

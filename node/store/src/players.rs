@@ -66,11 +66,11 @@ pub struct NewCredential {
     pub secret: Option<String>,
 }
 
-/// A family of tokens to be stored.
+/// A new family of refresh tokens (the chain of tokens that begins with one sign-in), to be stored.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewFamily {
     pub family: String,
-    /// The hash of its first refresh token.
+    /// The hash of the family's first refresh token.
     pub hash: String,
     pub expires_in_ms: u64,
 }
@@ -86,9 +86,9 @@ pub enum OnExisting {
 /// A request for an account with a credential and a family of tokens. The player may exist already.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewAccount {
-    /// The id if the player is new.
+    /// The id that the player gets if the account is new.
     pub player: PlayerId,
-    /// The name if the player is new.
+    /// The name that the player gets if the account is new.
     pub name: String,
     /// Whether an existing player gets the name, too. One who has a password, or has renamed themselves, keeps theirs.
     pub rename: bool,
@@ -124,7 +124,8 @@ pub struct CredentialRow {
 pub enum Rotation {
     /// The token was replaced by its successor.
     Done(Player),
-    /// The token was replaced a moment ago by the other successor, which is the valid one.
+    /// The token was replaced a moment ago by `other_successor`, which a node with the other secret issued. That successor is the valid
+    /// one.
     DoneByOther(Player),
     /// The token was replaced before, so somebody has a copy of it. The whole family is revoked now.
     Reused,
@@ -132,16 +133,16 @@ pub enum Rotation {
     Unknown,
 }
 
-/// Revoked families.
+/// The refresh token families that were revoked since a given time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Revocations {
     pub families: Vec<String>,
-    /// The database's time of this reading. The next reading must start a little earlier, because a transaction that is
-    /// still under way has an earlier time.
+    /// The database's time of this read. The next read must start a little earlier, because a transaction that was still running has an
+    /// earlier timestamp.
     pub as_of_ms: u64,
 }
 
-/// Each row `[kind, key, player, secret]`.
+/// Inserts credentials. Each input row is `[kind, key, player, secret]`.
 pub(super) const INSERT_CREDENTIALS: Sql = Sql {
     sqlite: "insert into credentials (kind, key, player, secret, created_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, (select now_ms from clock)
@@ -151,7 +152,8 @@ pub(super) const INSERT_CREDENTIALS: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v) on conflict do nothing returning kind, key",
 };
 
-/// Locks each player and then the credential, so that a change of the password either sees the new sign-in or has removed the device.
+/// Reads credentials with their players. It locks each player and then the credential, so that a concurrent password change either sees the
+/// new sign-in or has already removed the device.
 const READ_CREDENTIALS: Sql = Sql {
     sqlite: "select c.kind, c.key, p.id, p.name, p.renames_until,
                  (select count(*) from credentials o where o.player = p.id and o.kind = 'password') as passwords
@@ -164,7 +166,7 @@ const READ_CREDENTIALS: Sql = Sql {
                order by p.id for no key update of p for key share of c",
 };
 
-/// Each row `[id, name]`.
+/// Inserts players, skipping those that exist. Each input row is `[id, name]`.
 pub(super) const INSERT_PLAYERS: Sql = Sql {
     sqlite: "insert into players (id, name, created_at)
              select r.value ->> 0, r.value ->> 1, (select now_ms from clock)
@@ -174,7 +176,7 @@ pub(super) const INSERT_PLAYERS: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v) on conflict do nothing",
 };
 
-/// Each row `[id, name]`.
+/// Renames players. Each input row is `[id, name]`.
 pub(super) const RENAME_PLAYERS: Sql = Sql {
     sqlite: "update players set name = r.value ->> 1, renamed_at = max((select now_ms from clock), coalesce(renamed_at, 0) + 1)
              from json_each($1) as r where players.id = r.value ->> 0",
@@ -182,7 +184,7 @@ pub(super) const RENAME_PLAYERS: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v) where players.id = r.v ->> 0",
 };
 
-/// Each row `[family, player, hash, lifetime]`.
+/// Inserts refresh token families. Each input row is `[family, player, hash, lifetime]`.
 const INSERT_FAMILIES: Sql = Sql {
     sqlite: "insert into refresh_tokens (family, player, hash, rotated_at, expires_at, created_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, c.now_ms, c.now_ms + (r.value ->> 3), c.now_ms
@@ -218,7 +220,7 @@ const REVOKE: Sql = Sql::both(
 
 const DELETE_FAMILY: Sql = Sql::both("delete from refresh_tokens where family = $1");
 
-/// Returns at least one row, for its time.
+/// Selects the token families that were revoked since $1. It always returns at least one row, which carries the database's time.
 const REVOKED_SINCE: Sql =
     Sql::both("select c.now_ms, r.family from clock c left join revocations r on r.revoked_at >= $1");
 
@@ -254,12 +256,12 @@ macro_rules! sweep {
 const SWEEP_REVOCATIONS: Sql = sweep!("revocations", "revoked_at");
 const SWEEP_FAMILIES: Sql = sweep!("refresh_tokens", "expires_at");
 
-/// The rows of each table that one transaction of a sweep deletes, and the most transactions of a sweep. A node sweeps every ten minutes,
-/// which makes seven million tokens a day.
+/// The maximum number of rows that one transaction of the token sweep deletes from each table. With `SWEEP_STEPS_MAX` transactions per
+/// sweep and a sweep every ten minutes, a node can delete seven million tokens a day.
 const SWEPT_AT_ONCE: u64 = 1_000;
 const SWEEP_STEPS_MAX: u32 = 50;
 
-/// The pause between two of them, in which other processes get their turn on a SQLite file.
+/// The pause between two transactions of the token sweep, which lets other processes write to a SQLite file.
 const SWEEP_PAUSE: Duration = Duration::from_millis(5);
 
 const GROUPED_OPEN: Kind<Box<NewAccount>, AccountOutcome> = Kind {
@@ -274,7 +276,7 @@ const GROUPED_OPEN: Kind<Box<NewAccount>, AccountOutcome> = Kind {
 
 #[boxed]
 impl Store {
-    /// Creates an account, or finds the one that the credential belongs to. May be repeated with the same credential.
+    /// Creates an account, or finds the one that the credential belongs to. Safe to retry with the same credential.
     #[near]
     pub async fn open_account(&self, new: NewAccount) -> Result<AccountOutcome, StoreError> {
         self.submit(&GROUPED_OPEN, Box::new(new)).await
@@ -435,7 +437,7 @@ async fn revoke(transaction: &mut Transaction, family: &str) -> Result<(), Store
     Ok(())
 }
 
-/// Creates the group's accounts. No two of them have the same credential.
+/// Creates a batch of accounts. No two of them may have the same credential.
 pub(super) async fn open(
     transaction: &mut Transaction,
     accounts: &[Box<NewAccount>],
@@ -491,7 +493,7 @@ pub(super) async fn open(
 /// The player who has a credential.
 struct Holder {
     player: Player,
-    /// A sign-in does not change the name.
+    /// Whether the player keeps their current name when a sign-in supplies another one.
     keeps_name: bool,
 }
 
@@ -553,7 +555,8 @@ async fn claim_credentials<'a>(
     Ok(existing)
 }
 
-/// Reads the columns `passwords` and `renames_until`.
+/// Whether a player keeps their name when a sign-in supplies another one: true if they have a password or have renamed themselves. Reads
+/// the columns `passwords` and `renames_until`.
 pub(super) fn keeps_name(row: &Row) -> Result<bool, StoreError> {
     Ok(row.get::<i64>("passwords")? > 0 || row.unsigned_opt("renames_until")?.is_some())
 }

@@ -1,6 +1,6 @@
-//! The tokens that a sign-in provider wants revoked when its player leaves.
+//! Stores the tokens that a sign-in provider requires to be revoked when the player leaves.
 //!
-//! Invariant: a row has a player who has that provider's credential, or else a time at which it is to be revoked.
+//! Invariant: each row has either a player who holds that provider's credential, or a time at which the token is to be revoked.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -13,10 +13,10 @@ use super::{Store, StoreError};
 /// A refresh token of a provider.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderToken {
-    /// Equal for all tokens of one subject and client. The newest replaces the others.
+    /// The row's id, which is the same for all tokens of one subject and client. So the newest token replaces the others.
     pub id: String,
     pub provider: String,
-    /// The application to which the provider has issued it.
+    /// The application to which the provider issued the token.
     pub client_id: String,
     pub token: String,
 }
@@ -28,7 +28,8 @@ pub struct DueToken {
     pub attempt: u64,
 }
 
-/// A subject that returns before its old token is revoked keeps its authorization: the new token takes the row.
+/// Stores a provider's token, replacing the previous one. If a user returns before their old token is revoked, this cancels the revocation,
+/// so they keep their authorization.
 const KEEP: Sql = Sql::both(
     "insert into provider_tokens (id, provider, client_id, token, player, revoke_at)
      values ($1, $2, $3, $4, $5, case when $5 = '' then (select now_ms from clock) end)
@@ -36,7 +37,8 @@ const KEEP: Sql = Sql::both(
      set token = excluded.token, player = excluded.player, revoke_at = excluded.revoke_at, attempts = 0",
 );
 
-/// Moves the time of a due row on, so that no other node takes it meanwhile, and so that any node repeats an attempt that fails.
+/// Claims a token that is due for revocation by postponing its due time. No other node takes it meanwhile, and any node retries it if the
+/// attempt fails.
 const CLAIM: Sql = Sql {
     sqlite: "update provider_tokens
              set attempts = attempts + 1, revoke_at = (select now_ms from clock) + min($2 * (attempts + 1) * (attempts + 1), $3)
@@ -56,7 +58,8 @@ const DELETE: Sql = Sql::both("delete from provider_tokens where id = $1 and tok
 
 #[boxed]
 impl Store {
-    /// Keeps a token for the player who has the credential `key`. If they have lost it meanwhile, the token is due at once.
+    /// Stores a provider's token for the player who has the credential `key`. If they no longer have that credential, the token is due for
+    /// revocation at once.
     #[near]
     pub async fn keep_provider_token(
         &self,
@@ -79,8 +82,8 @@ impl Store {
         .await
     }
 
-    /// Takes one due token of these providers. It is due again after `wait_ms` times the square of the attempt's number, or after
-    /// `wait_ms_max`.
+    /// Claims one token of these providers that is due for revocation. For a retry, it becomes due again after `wait_ms` times the square
+    /// of the attempt number, but at most `wait_ms_max`.
     pub async fn claim_provider_token(
         &self,
         providers: &[&str],

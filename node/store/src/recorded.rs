@@ -1,7 +1,8 @@
-//! Whole recordings: a row for each recorded match, and its pieces, whose bytes mean nothing here. `append` writes them, and `removal`
-//! deletes them. The last moments of failed matches are in `recordings`.
+//! Stores recordings of whole matches: one row for each recorded match, and the recording's pieces as opaque bytes. `append` writes them,
+//! and `removal` deletes them. The last moments of failed matches are in `recordings`.
 //!
-//! A recording is deleted in two steps. It becomes void at once, and nobody reads or continues it. Its pieces then go in small transactions.
+//! A recording is deleted in two steps. It is first marked void, after which it is neither read nor continued. Its pieces are then deleted
+//! in small transactions.
 
 mod append;
 pub(crate) mod keeping;
@@ -21,7 +22,7 @@ use super::{Store, StoreError};
 
 const PIECES_AT_ONCE: u32 = 500;
 
-/// The setting at whose bound a recording has stopped.
+/// The configured limit that made a recording stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordingBound {
     Size,
@@ -37,12 +38,12 @@ impl RecordingBound {
     }
 }
 
-/// What the store has of a match's whole recording.
+/// The stored metadata of the recording of a whole match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordedMatch {
-    /// The epoch of its first piece. A recording that is deleted and begun again has another.
+    /// The epoch of the recording's first piece. A recording that is deleted and started again has a different one.
     pub epoch: u64,
-    /// The number of its last piece, counted from 1.
+    /// The number of the recording's last piece, counted from 1.
     pub pieces: u64,
     pub bytes: u64,
     pub stopped: Option<RecordingBound>,
@@ -55,7 +56,8 @@ pub struct StoredPiece {
     pub piece: Bytes,
 }
 
-/// A match that is marked for an erased player counts as unrecorded, also if its recording is still there.
+/// Reads the metadata of matches' recordings. A match that is marked for an erased player counts as unrecorded, even if its recording still
+/// exists.
 const READ: Sql = in_list!(
     "select match_id, epoch, pieces, bytes, stopped from recorded_matches r where match_id",
     "and written_at <> 0 and (select 1 from erased_matches e where e.match_id = r.match_id) is null"
@@ -71,7 +73,7 @@ const USES_MODULE: Sql = Sql::both("select digest from recording_pieces where di
 
 #[boxed]
 impl Store {
-    /// Those of these matches that have a whole recording.
+    /// Returns the metadata of the given matches that have a recording of the whole match.
     pub async fn recorded_matches(&self, ids: &[MatchId]) -> Result<BTreeMap<MatchId, RecordedMatch>, StoreError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());

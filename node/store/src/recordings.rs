@@ -1,4 +1,5 @@
-//! Recordings of matches that failed or were lost. They are kept for as long as the row of their match, whatever becomes of its node.
+//! Stores the recordings of matches that failed or were lost. Each is kept for as long as its match's row, even if the match's node is
+//! gone.
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
@@ -17,7 +18,7 @@ const KEEP: Sql = Sql::both(
 
 const READ: Sql = Sql::both("select recording from recordings where match_id = $1");
 
-/// The most recordings. Their sizes are added up for each new one.
+/// The maximum number of stored recordings of failed matches. It is limited because their sizes are summed on each insert.
 const KEPT_MAX: u64 = 10_000;
 
 #[boxed]

@@ -16,14 +16,15 @@ use super::sql::{Arg, Row, Sql, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
-/// The most players that are returned with one record. The others find it among their own records.
+/// The maximum number of players that are returned with one match record. Players beyond this limit still find the match in their own list
+/// of records.
 pub(crate) const RECORD_PLAYERS_MAX: u32 = 256;
 
 /// An ended match and its players.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecordRow {
     pub row: MatchRow,
-    /// At most [`RECORD_PLAYERS_MAX`], ordered by id.
+    /// The match's players, ordered by id. At most [`RECORD_PLAYERS_MAX`] are listed.
     pub players: Vec<PlayerId>,
 }
 
@@ -37,7 +38,7 @@ pub struct RecordQuery {
     pub limit: u32,
 }
 
-/// Each row `[match, player]`. Matches whose row is deleted already are skipped.
+/// Records which players had a seat in which match, and skips matches that have already been deleted. Each input row is `[match, player]`.
 const NOTE_PLAYERS: Sql = Sql {
     sqlite: "insert into match_players (match_id, player)
              select m.id, r.value ->> 1 from jsonb_each($1) as r join matches m on m.id = r.value ->> 0 where true
@@ -49,7 +50,7 @@ const NOTE_PLAYERS: Sql = Sql {
                on conflict do nothing",
 };
 
-/// At most $3 records before the end time $1 and the id $2.
+/// Builds a statement that lists at most $3 ended matches, newest first, that come before end time $1 and id $2.
 macro_rules! list {
     ($filter:literal) => {
         Sql::both(concat!(
@@ -74,7 +75,7 @@ const LIST_OF_PLAYER: Sql = Sql::both(concat!(
       order by m.ended_at desc, m.id desc limit $3"
 ));
 
-/// By their ids, the newest first.
+/// Lists ended matches that have a recording, ordered by id, newest first.
 const LIST_RECORDED: Sql = Sql::both(concat!(
     "select ",
     columns!(),
@@ -84,7 +85,7 @@ const LIST_RECORDED: Sql = Sql::both(concat!(
       order by r.match_id desc limit $2"
 ));
 
-/// The first $2 players of each match. A zone may have had a hundred thousand.
+/// Selects the first $2 players of each match. The limit is needed because a zone may have had a hundred thousand.
 const PLAYERS: Sql = Sql {
     sqlite: "select p.match_id, p.player from json_each($1) as r cross join match_players p on p.match_id = r.value
                  and p.player in (select player from match_players where match_id = r.value order by player limit $2)
@@ -104,7 +105,7 @@ impl Store {
         Ok(!self.read("list_records", &HAS_PLAYED, args).await?.is_empty())
     }
 
-    /// Records which players were seated in which match. May be repeated.
+    /// Records which players were seated in which match. Safe to retry.
     pub async fn note_players(&self, seated: &[(MatchId, PlayerId)]) -> Result<(), StoreError> {
         for (id, player) in seated {
             self.with_held(|held| held.live.get_mut(id).map(|held| held.seat(*player)));

@@ -1,4 +1,4 @@
-//! Friends, blocks, groups and their members. They belong to the cluster, and no player needs a row in `players`.
+//! Stores friends, blocks, groups and group members. These relations are cluster-wide, and a player needs no row in `players` to have them.
 //!
 //! A transaction locks the names of new groups, then groups, then players (their rows in `inboxes`), each in order, so two never
 //! deadlock. It changes a relation only while it has locked the relation's player, and so limits hold under any race.
@@ -34,7 +34,7 @@ pub struct Related {
     pub news: SocialNews,
 }
 
-/// Finds a player who is known, with the name if they have an account.
+/// Finds a player who has an account or an inbox. Returns the name if they have an account, and null otherwise.
 const PLAYER: Sql = Sql::both(
     "select name from players where id = $1
      union all select null from inboxes where player = $1 and not exists (select 1 from players where id = $1)",
@@ -55,15 +55,16 @@ const FORGET_ENDED: Sql = Sql {
                    order by at limit $2 for update skip locked))",
 };
 
-/// Invitations that one sweep ends. Each may lock a group with all its admins.
+/// The maximum number of invitations that one sweep expires. It is small because each may lock a group and all its admins.
 const EXPIRED_AT_ONCE: u32 = 100;
 
-/// Rows of ended invitations that one sweep deletes.
+/// The maximum number of rows of ended invitations that one sweep deletes.
 const FORGOTTEN_AT_ONCE: u32 = 2_000;
 
 #[boxed]
 impl Store {
-    /// Changes relations. A refused change changes nothing. The session `answered` is not sent the relation that is returned.
+    /// Applies a change to friends, blocks or groups. A refused change has no effect. The session `answered` gets the returned relation as
+    /// its response, so it is not also sent that relation as a push.
     #[near]
     pub async fn relate(
         &self,
@@ -133,7 +134,8 @@ impl Store {
         self.write_by_age("sweep", expire).await
     }
 
-    /// Deletes some rows of invitations that have ended and count no longer. Returns whether more may be left.
+    /// Deletes a batch of rows of ended invitations that no longer count towards the limit on invitation attempts. Returns whether more may
+    /// be left.
     #[near]
     pub async fn sweep_relations(&self) -> Result<bool, StoreError> {
         let args = args![rules::TRIES_COUNT_MS, FORGOTTEN_AT_ONCE];

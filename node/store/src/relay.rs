@@ -1,9 +1,11 @@
-//! Lets a node that is near the database run whole operations for one that is far from it. `rookery_cluster::relay` carries them.
+//! Lets a node with high latency to the database (a far node) have a near node run whole operations for it. `rookery_cluster::relay`
+//! transports the requests.
 //!
-//! A method takes part by the marker `#[near]` and its name in the list below. Every transaction has the marker, so that no lock is held
-//! across a long way, and so do the reads that players wait for, which would otherwise queue for a far node's few connections. Leases
-//! and witnesses do not: they must show that this very node reaches the database. An operation that is too large for one
-//! message between nodes also uses the node's own connections, as all do while no node is near.
+//! A method is relayed if it has the attribute `#[near]` and is named in the list below. Every transaction has the attribute, so that no
+//! lock is held across slow round trips. So do the reads that players wait for, which would otherwise queue for a far node's few
+//! connections. Operations on leases and witnesses are not relayed, because they must prove that this node itself reaches the database. An
+//! operation that is too large for one message between nodes also uses the node's own connections, as all operations do while no node is
+//! near.
 
 pub(crate) mod carrier;
 
@@ -20,10 +22,11 @@ use serde::{Deserialize, Serialize};
 pub use self::carrier::{Asking, Carrier};
 use crate::{Store, StoreError};
 
-/// The encoded result of an operation. None if it cannot be read.
+/// A future for the encoded result of an operation that this node runs for another node. It yields `None` if the request cannot be decoded.
 pub type Serving<'a> = BoxFuture<'a, Option<Bytes>>;
 
-/// The operations after which a far node would call [`Store::note_notable_write`]. They move the position of the near node instead.
+/// The operations after which the caller would call [`Store::note_notable_write`]. When they are relayed, the node that runs them calls it
+/// instead, because its commit counters are the ones that advance.
 const NOTABLE: [&str; 6] = [
     "begin_erasure",
     "impose",
@@ -37,34 +40,34 @@ tokio::task_local! {
     static HERE: ();
 }
 
-/// Runs work whose operations are not handed on.
+/// Runs `work` so that its store operations use this node's own connections, and are never relayed to another node.
 pub fn here<F: Future>(work: F) -> impl Future<Output = F::Output> {
     HERE.scope((), work)
 }
 
-/// Decodes arguments or a result.
+/// Decodes the arguments or the result of a store operation that is relayed between nodes.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, StoreError> {
     peer::decode_borrowed(bytes)
         .map_err(|error| StoreError::away(&format!("has answered through a node in an unknown way: {error}")))
 }
 
 impl Store {
-    /// Only the first call counts.
+    /// Sets the transport that relays operations to a node closer to the database. Only the first call has an effect.
     pub fn relay_by(&self, carrier: Weak<dyn Carrier>) {
         self.inner.carrier.get_or_init(|| carrier);
     }
 
-    /// Whether this task's operations go to a nearer node.
+    /// Whether this task's store operations are relayed to a node closer to the database.
     pub fn is_relayed(&self) -> bool {
         self.carrier().is_some()
     }
 
-    /// Hands an operation to a nearer node, if there is one.
+    /// Relays an operation to a node closer to the database. `None` if there is no such node.
     pub fn hand_over(&self, operation: &'static str, arguments: &impl Serialize) -> Option<Asking> {
         Some(self.observed(self.carrier()?.carry(operation, peer::encode(arguments))))
     }
 
-    /// Runs an operation that a far node has handed over.
+    /// Runs an operation that a node farther from the database has relayed to this one.
     pub fn serve_relayed<'a>(&'a self, operation: &str, arguments: &'a [u8]) -> Serving<'a> {
         match SERVED
             .iter()
@@ -105,7 +108,8 @@ impl Store {
 
 type Served = for<'a> fn(&'a Store, &'a [u8]) -> Serving<'a>;
 
-/// The compiler reports a method that is missing here as unused.
+/// Builds the table of methods that other nodes may relay to this one. The compiler reports a `#[near]` method that is missing from it as
+/// unused.
 macro_rules! served {
     ($($method:ident)*) => {
         const SERVED: &[(&str, Served)] = &[$((stringify!($method), Store::$method)),*];

@@ -1,7 +1,7 @@
-//! Releases: which are retained and which is active. Manifests are not looked into here.
+//! Stores which game releases are retained and which one is active. Their manifests are not interpreted here.
 //!
-//! Invariant: whoever activates or removes something names the mark of the state that they have read, and holds the lock on that state.
-//! So a decision never takes effect on other releases than those it was made for.
+//! Invariant: each activation or removal passes the `mark` (the version number) of the state that the caller has read, and holds the lock
+//! on that state. So a decision never takes effect on a state other than the one it was made for.
 
 mod activation;
 mod chunks;

@@ -1,4 +1,4 @@
-//! A player changes their own name, and nodes follow all changes of names. The rules for a name's characters are not here.
+//! Lets a player change their own name, and lets nodes read all name changes. The rules for a name's characters are not here.
 //!
 //! Invariant: a player with a password signs in with the name that they have, and no other player with a password has it.
 
@@ -13,14 +13,14 @@ use super::players::{RENAME_PLAYERS, keeps_name};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// A player's wish for another name.
+/// A player's request to change their name.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Rename {
     pub player: PlayerId,
     pub name: String,
     /// The key under which a password account of this name is stored.
     pub key: String,
-    /// All keys under which another player may have the name.
+    /// All credential keys under which another player may already have registered the new name.
     pub known_as: Vec<String>,
     pub limit: RenameLimit,
 }
@@ -37,14 +37,14 @@ pub struct RenameLimit {
 pub struct Renamed {
     pub player: PlayerId,
     pub name: String,
-    /// The database's time. It rises with each change for this player, and is 0 if none is known.
+    /// The time of the name change, by the database's clock. It rises with each change for this player, and is 0 if no change is known.
     pub at_ms: u64,
 }
 
 /// The outcome of a [`Rename`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RenameOutcome {
-    /// The player has the name, since now or before.
+    /// The player has the requested name, by this call or already before.
     Done(Renamed),
     /// Both this player and another one have a password, and the other one has the name.
     NameTaken,
@@ -54,10 +54,10 @@ pub enum RenameOutcome {
     UnknownPlayer,
 }
 
-/// What a change that is allowed will write.
+/// What an allowed name change will write.
 struct Plan {
     renames_until: u64,
-    /// The keys of the player's password.
+    /// The keys under which the player's password credential is stored.
     keys: Vec<String>,
 }
 
@@ -77,7 +77,8 @@ const SINCE: Sql = Sql::both(
 );
 
 impl RenameLimit {
-    /// Counts a change for a player who has all changes back at `until_ms`. Returns when they have them back after it.
+    /// Charges one name change to the rate limit. `until_ms` is when the player's allowance will be fully restored. Returns the new such
+    /// time.
     ///
     /// # Errors
     /// The milliseconds until a change is allowed.
@@ -92,7 +93,7 @@ impl RenameLimit {
 
 #[boxed]
 impl Store {
-    /// Gives a player another name. May be repeated.
+    /// Gives a player another name. Safe to retry.
     #[near]
     pub async fn rename_player(&self, rename: &Rename) -> Result<RenameOutcome, StoreError> {
         self.write("rename_player", async |transaction| {
@@ -128,7 +129,7 @@ impl Store {
         rows.first().map_or(Ok(false), keeps_name)
     }
 
-    /// The last change of each name that was changed after this time and player, in that order.
+    /// Returns each player's latest name change, ordered by time and player, beginning after the given `(at_ms, player)`.
     pub async fn renamed_after(
         &self,
         (at_ms, player): (u64, PlayerId),
@@ -141,7 +142,7 @@ impl Store {
     }
 }
 
-/// Returns what the change would write, or else its outcome.
+/// Checks a name change. Returns what it would write, or the final outcome if it needs no write.
 async fn plan(transaction: &mut Transaction, rename: &Rename) -> Result<Result<Plan, RenameOutcome>, StoreError> {
     let id = rename.player.to_string();
     let Some(row) = transaction.row(&READ, args![id.as_str()]).await? else {
@@ -172,7 +173,8 @@ async fn plan(transaction: &mut Transaction, rename: &Rename) -> Result<Result<P
     Ok(Ok(Plan { renames_until, keys }))
 }
 
-/// Moves a password from these keys to that of the new name. Returns false, and has written nothing, if another player was faster.
+/// Moves a password credential from `keys` to the key of the new name. Returns false, having written nothing, if another player took that
+/// key first.
 async fn move_password(transaction: &mut Transaction, rename: &Rename, keys: &[String]) -> Result<bool, StoreError> {
     let Some(old) = keys.first() else { return Ok(true) };
     let key = rename.key.as_str();

@@ -1,4 +1,5 @@
-//! The codes that reset a password. Only their hashes are stored, each in the event of its issue. `passwords.rs` uses them up.
+//! Stores password reset codes. Only their hashes are stored, each in the password event that records its issue. `passwords.rs` redeems
+//! them.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -14,10 +15,10 @@ use super::{Store, StoreError};
 pub struct NewResetCode {
     pub player: PlayerId,
     pub hash: String,
-    /// The operator or the module that issues it.
+    /// The operator or module that issues the reset code.
     pub author: String,
     pub valid_ms: u64,
-    /// It is refused if the player has this many valid codes already.
+    /// The new code is refused if the player already has this many valid codes.
     pub valid_max: Option<u64>,
 }
 

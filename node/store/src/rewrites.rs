@@ -1,6 +1,6 @@
-//! Writes again what nodes remember of players and channels, after the database has lost writes. The rows of matches are not here.
+//! Rewrites what nodes remember about players and chat channels, after the database has lost writes. Match rows are handled elsewhere.
 //!
-//! Invariant: nothing here replaces a later state. So all nodes may write what they know, in any order and any number of times.
+//! Invariant: nothing here overwrites a later state. So all nodes may write what they know, in any order and any number of times.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,8 @@ use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
 use super::{Passage, Store, StoreError};
 
-/// The time that nodes get to write their latest sign-ins again, from when statements go on: a dozen round trips at 300 ms.
+/// How long nodes get to rewrite their latest sign-ins after the database has lost writes, counted from when statements resume. It allows a
+/// dozen round trips of 300 ms.
 const REWRITTEN_WITHIN: Duration = Duration::from_secs(4);
 
 /// What a node knows of a player who has signed in.
@@ -33,11 +34,11 @@ pub struct KnownSignIn {
     pub family: Option<NewFamily>,
 }
 
-/// The sign-in of a session whose account or row the database lacks.
+/// A session's sign-in whose account or refresh token row is missing from the database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostSignIn {
     pub player: PlayerId,
-    /// None for a player of another issuer.
+    /// The sign-in's refresh token family. `None` for a player whose token is from an external issuer.
     pub family: Option<String>,
     pub has_account: bool,
     pub has_credential: bool,
@@ -55,27 +56,28 @@ macro_rules! over_rows {
     };
 }
 
-/// Each row `[kind, key, player, secret]`. A player who has any credential may have removed this one.
+/// Restores lost credentials. Each input row is `[kind, key, player, secret]`. Players who have any credential are skipped, because they
+/// may have removed this one on purpose.
 const CREDENTIALS: Sql = over_rows!(
     "insert into credentials (kind, key, player, secret, created_at)
      select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, (select now_ms from clock)",
     "where (select kind from credentials where player = r.value ->> 2 limit 1) is null on conflict do nothing"
 );
 
-/// Each row `[family, player, hash, lifetime]`.
+/// Restores lost refresh token families. Each input row is `[family, player, hash, lifetime]`.
 const FAMILIES: Sql = over_rows!(
     "insert into refresh_tokens (family, player, hash, rotated_at, expires_at, created_at)
      select r.value ->> 0, r.value ->> 1, r.value ->> 2, c.now_ms, c.now_ms + cast(r.value ->> 3 as bigint), c.now_ms",
     ", clock as c where (select revoked_at from revocations where family = r.value ->> 0) is null on conflict do nothing"
 );
 
-/// Each row `[family]`.
+/// Records token families as revoked. Each input row is `[family]`.
 const REVOCATIONS: Sql = over_rows!(
     "insert into revocations (family, revoked_at) select r.value ->> 0, (select now_ms from clock)",
     "where true on conflict do nothing"
 );
 
-/// Each row `[player, family]`.
+/// Finds the sign-ins whose account or token family is missing from the database. Each input row is `[player, family]`.
 const LOST: Sql = over_rows!(
     "select r.value ->> 0 as player, r.value ->> 1 as family,
          (select count(*) from players where id = r.value ->> 0) as accounts,
@@ -97,7 +99,7 @@ const SANCTION: Sql = Sql::both(
      where sanctions.changed_at < excluded.changed_at",
 );
 
-/// Each row `[channel, last]`, ordered by name.
+/// Raises chat channels' last line numbers, and never lowers them. The input rows are sorted by name, each `[channel, last]`.
 const CHANNELS: Sql = over_rows!(
     "insert into channels (name, last) select r.value ->> 0, cast(r.value ->> 1 as bigint)",
     "where true on conflict (name) do update set last = excluded.last where channels.last < excluded.last"
@@ -105,13 +107,15 @@ const CHANNELS: Sql = over_rows!(
 
 #[boxed]
 impl Store {
-    /// Whether the next statement may find a database that lacks sign-ins which nodes are about to write again.
+    /// Whether the database may currently be missing sign-ins that nodes are about to rewrite, because it is failing over or has just lost
+    /// writes.
     pub fn may_lack_sign_ins(&self) -> bool {
         let is_changing = |gate: &super::Gate| gate.passage() != Passage::Open || !*self.inner.up.borrow();
         self.gate().is_some_and(is_changing) || self.rewritten_by().is_some()
     }
 
-    /// Waits until nodes have had the time to write lost sign-ins again. False at once if no loss is that recent.
+    /// Waits until nodes have had time to rewrite the sign-ins that the database has lost. Returns false at once if there was no recent
+    /// loss.
     pub async fn await_lost_sign_ins(&self) -> bool {
         let Some(by) = self.rewritten_by() else { return false };
         sleep_until(by).await;

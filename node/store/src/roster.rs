@@ -12,7 +12,7 @@ use super::sanctions::{Sanction, SanctionKind, in_force};
 use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
-/// The names that get their keys in one transaction.
+/// How many player names get their search keys in one transaction.
 const KEYED_AT_ONCE: u32 = 1_000;
 
 /// The most live matches that are listed for one player.
@@ -35,11 +35,12 @@ pub enum Roster<'a> {
     Newest,
     /// The players whose names begin with this text, in any letter case and Unicode form, ordered by name.
     Named(&'a str),
-    /// The latest first.
+    /// The players under this kind of sanction, most recently sanctioned first.
     Under(SanctionKind),
 }
 
-/// Adds the sanctions to a page of players, which has their order in `place`.
+/// Builds a statement that selects a page of players together with their sanctions. The inner query returns its sort key as the column
+/// `place`.
 macro_rules! page {
     ($order:literal, $($select:expr),+) => {
         Sql {
@@ -74,7 +75,7 @@ macro_rules! page {
     };
 }
 
-/// The key is the expression of the index `players_name`.
+/// Builds a statement that selects a page of players by name prefix. `$key` must be the expression of the index `players_name`.
 macro_rules! named {
     ($dialect:ident $key:literal) => {
         page!(
@@ -113,13 +114,14 @@ const UNDER: Sql = page!(
     " order by s.changed_at desc, s.player desc limit $3"
 );
 
-/// The condition is that of the index `players_unkeyed`.
+/// Selects players with a non-ASCII name whose search key is missing or outdated. The condition must match that of the partial index
+/// `players_unkeyed`.
 const UNKEYED: Sql = Sql {
     sqlite: "select id, name from players where name glob '*[^ -~]*' and keyed_name is not name order by id limit $1",
     postgres: "select id, name from players where name !~ '^[ -~]*$' and keyed_name is distinct from name order by id limit $1",
 };
 
-/// Each row `[id, name, key]`.
+/// Stores the search keys of player names. Each input row is `[id, name, key]`.
 const SET_KEYS: Sql = Sql {
     sqlite: "update players set keyed_name = name, name_key = r.value ->> 2 from json_each($1) as r
              where players.id = r.value ->> 0 and players.name = r.value ->> 1",
@@ -187,7 +189,7 @@ impl Store {
         Ok(Ok(Page { rows, cursor }))
     }
 
-    /// Gives keys to some names that have none, or have changed. Returns whether more may be left.
+    /// Computes search keys for a batch of player names that have none or have changed. Returns whether more may be left.
     #[near]
     pub async fn key_names(&self) -> Result<bool, StoreError> {
         let mut keys = Vec::new();
@@ -205,7 +207,7 @@ impl Store {
         Ok(keyed.await? == u64::from(KEYED_AT_ONCE))
     }
 
-    /// The names of those ids that are players'.
+    /// Returns the names of the given players. Ids that belong to no player are omitted.
     #[near]
     pub async fn player_names(&self, ids: &[&str]) -> Result<BTreeMap<String, String>, StoreError> {
         let rows = self.read("read_player", &NAMES, vec![Arg::list(ids)]).await?;
@@ -217,7 +219,7 @@ impl Store {
         self.matches_with(player, "").await
     }
 
-    /// The same without those that sleep.
+    /// Returns the live matches in which a player has had a seat, excluding sleeping matches. The result may be a few seconds out of date.
     pub async fn awake_matches_with(&self, player: PlayerId) -> Result<Vec<MatchRow>, StoreError> {
         self.matches_with(player, super::matches::row::SLEEPING_OWNER).await
     }
@@ -229,8 +231,8 @@ impl Store {
     }
 }
 
-/// Folds case and Unicode forms letter by letter, so that the key of a name's beginning is the beginning of its key: `ß` is `ss`, both
-/// Greek sigmas are one, and so are the Turkish i with and without a dot.
+/// Returns the search key of a name. It folds case and Unicode forms letter by letter, so that the key of a name's prefix is a prefix of
+/// its key. `ß` becomes `ss`, the two Greek sigmas become one, and so do the Turkish dotted and dotless i.
 pub(super) fn search_key(name: &str) -> String {
     let key = GroupRow::key_of(&GroupRow::key_of(name).to_uppercase());
     key.replace('ς', "σ").replace("i\u{307}", "i")

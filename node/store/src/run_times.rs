@@ -1,5 +1,5 @@
-//! Until when each life of a node has run its matches. A match in which nothing happens is not saved again, so this is how its next owner
-//! learns how far its timers had come: with one row for the node, however many such matches it has.
+//! Records until when each node process was running its matches. An idle match is not saved again, so this is how its next owner learns how
+//! far its timers had advanced. It takes one row per node process, however many idle matches that has.
 
 use rookery_boxed::boxed;
 use rookery_database::gate::Counting;
@@ -20,27 +20,28 @@ const READ: Sql = Sql::both(
      )",
 );
 
-/// By count and not by age, since a cluster may be stopped for any time.
+/// Deletes all but the newest 1,000 rows of `run_times`. It goes by count and not by age, because a cluster may be stopped for any length
+/// of time.
 const SWEEP: Sql = Sql::both(
     "delete from run_times where ran_until < (select ran_until from run_times order by ran_until desc limit 1 offset 999)",
 );
 
 #[boxed]
 impl Store {
-    /// Notes that this life runs its matches at this time of its own clock.
+    /// Records that this node process is still running its matches at `unix_ms`, by its own clock.
     pub async fn note_run_time(&self, life: &NodeLife, unix_ms: u64) -> Result<(), StoreError> {
         let args = args![format!("{}/{}", life.name, life.generation), unix_ms];
         let writing = Box::pin(self.inner.database.write_alone(&WRITE, args, Counting::Uncounted));
         self.timed("run_time", self.deadline(), writing).await.map(drop)
     }
 
-    /// The last time that the life has noted which saved this match last.
+    /// Returns the last time at which the node process that last saved this match was known to be running.
     pub async fn ran_until(&self, id: MatchId) -> Result<Option<u64>, StoreError> {
         let rows = self.read("run_time", &READ, args![id.to_string()]).await?;
         rows.first().map(|row| row.unsigned("ran_until")).transpose()
     }
 
-    /// Deletes the times of all but the last 1,000 lives.
+    /// Deletes the recorded run times of all but the last 1,000 node processes.
     pub async fn sweep_run_times(&self) -> Result<(), StoreError> {
         let writing = Box::pin(self.inner.database.write_alone(&SWEEP, args![], Counting::Uncounted));
         self.timed("sweep", self.deadline(), writing).await.map(drop)

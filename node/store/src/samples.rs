@@ -1,4 +1,4 @@
-//! The recent figures of all nodes. They are in the database so that those of a node outlive it.
+//! Stores recent metric samples of all nodes. They are in the database so that a node's samples outlive it.
 
 use rookery_boxed::boxed;
 
@@ -8,7 +8,8 @@ use super::{Store, StoreError};
 /// How long a sample is kept.
 pub const SAMPLES_KEPT_MS: u64 = 3_600_000;
 
-/// Each row `[age_ms, figures]`. Times are the database's, so that nodes with different clocks share one axis.
+/// Inserts a node's metric samples. Each input row is `[age_ms, figures]`. Timestamps use the database's clock, so that nodes with
+/// different clocks share one time axis.
 const APPEND: Sql = Sql {
     sqlite: "insert into node_samples (at, node, figures)
              select (select now_ms from clock) - (r.value ->> 0), $2, r.value ->> 1 from jsonb_each($1) as r where true
@@ -29,13 +30,13 @@ const READ: Sql = Sql::both(
      left join node_samples on at > $1 and at >= now_ms - $2 order by at, node",
 );
 
-/// The figures of one node at one time.
+/// The metrics of one node at one time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SampleRow {
     /// Unix milliseconds of the database's clock.
     pub at: u64,
     pub node: String,
-    /// JSON.
+    /// The sampled metrics, as JSON text.
     pub figures: String,
 }
 

@@ -13,7 +13,8 @@ use super::players::CredentialKind;
 use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
-/// The expiry of the refresh tokens of a player who is banned for good.
+/// The time that stands for the end of a permanent ban when the player's refresh tokens are extended. It is so far in the future that they
+/// never expire.
 pub(super) const NEVER_MS: u64 = 253_370_764_800_000;
 
 /// The two kinds of sanctions.
@@ -36,24 +37,24 @@ impl SanctionKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sanction {
     pub reason: String,
-    /// The operator.
+    /// The operator who imposed the ban or mute.
     pub author: String,
     pub until_ms: Option<u64>,
 }
 
-/// The ways in which somebody who signs in names a player.
+/// How a sign-in request identifies the player.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Claimant<'a> {
     Player(PlayerId),
     Credential(CredentialKind, &'a str),
-    /// The hash is that of the family's current refresh token, or of the one before.
+    /// Identifies the player by a refresh token. `hash` is that of the family's current token, or of the previous one.
     RefreshToken {
         family: &'a str,
         hash: &'a str,
     },
 }
 
-/// The condition that the sanction of this alias is in force.
+/// Expands to the SQL condition that the `sanctions` row with this alias is still in force.
 macro_rules! in_force {
     ($alias:literal) => {
         concat!(
@@ -99,13 +100,15 @@ const LIFT: Sql = Sql::both(concat!(
     " returning changed_at"
 ));
 
-/// A guest may have nothing but a refresh token. So its lifetime $3 counts from the end of the ban $2, or else from now.
+/// Extends a banned player's refresh tokens, because a guest may have no other way to sign in. Their lifetime $3 counts from the end of the
+/// ban $2, or from now if that is null.
 pub(super) const KEEP_TOKENS: Sql = Sql::both(
     "update refresh_tokens set expires_at = coalesce($2, (select now_ms from clock)) + $3
      where player = $1 and expires_at > (select now_ms from clock)",
 );
 
-/// Guests who have expired had no valid token, so nodes need not know of them.
+/// Selects the ban changes and erasures since $1. Guests erased by expiry are left out, because they had no valid token and nodes need not
+/// know of them.
 const CHANGED_SINCE: Sql = Sql::both(
     "select player, changed_at, reason, until from sanctions where kind = 'ban' and changed_at >= $1
      union all select player, erased_at, null, null from erased_players where cause <> 'expiry' and erased_at >= $1",

@@ -42,8 +42,8 @@ pub struct Saved {
     pub saved_at_ms: u64,
 }
 
-/// Each row `[id, epoch, incarnation, event, saved by, where its state begins in $2, its length, that of the part after it]`.
-/// The match's row is locked meanwhile.
+/// Writes saved states, with each match's row locked. Each input row is `[id, epoch, incarnation, event, saved by, offset of its state in
+/// $2, the state's length, the length of the host part that follows it]`.
 const WRITE: Sql = Sql {
     sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),

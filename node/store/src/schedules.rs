@@ -1,7 +1,7 @@
-//! How far each schedule has got. The schedules themselves are in the manifests of modules.
+//! Stores how far each cron schedule has advanced. The schedules themselves are in the manifests of modules.
 //!
 //! Any node may advance a schedule. It is one compare-and-swap on `done_until`, in the transaction that enqueues the jobs, so each due
-//! time gets one job. Every change names the version that it was decided by, and is refused once the module has another one.
+//! time gets one job. Every change names the module version that it is based on, and is refused if that version is no longer current.
 
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
@@ -23,11 +23,11 @@ pub struct ScheduleRow {
     pub now_ms: u64,
 }
 
-/// One step of a schedule.
+/// A request to advance a schedule and enqueue the jobs that are due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleStep {
     pub name: String,
-    /// The module's version that declares it.
+    /// The module version that declares the schedule.
     pub digest: Digest,
     pub from_ms: u64,
     pub until_ms: u64,
@@ -45,13 +45,14 @@ const LIST_OF: Sql = Sql::both(
     "select module, name, rule, done_until, (select now_ms from clock) as now_ms from schedules where module = $1",
 );
 
-/// Also keeps a publication, and other nodes' changes of the module's schedules, waiting.
+/// Locks a module's current version, if that is still $2. The lock makes a publication, and other nodes' changes to the module's schedules,
+/// wait.
 const LOCK_HEAD: Sql = Sql {
     sqlite: "select published_at from module_heads where name = $1 and digest = $2",
     postgres: "select published_at from module_heads where name = $1 and digest = $2 for no key update",
 };
 
-/// Each row of both statements `[name, rule]`.
+/// Deletes a module's schedules that are not in the list $2. Each input row is `[name, rule]`, as for `DECLARE`.
 const DROP_OTHERS: Sql = Sql {
     sqlite: "delete from schedules where module = $1 and name not in (select value ->> 0 from json_each($2))",
     postgres: "delete from schedules where module = $1
@@ -75,7 +76,7 @@ const ADVANCE: Sql =
 
 #[boxed]
 impl Store {
-    /// Those of the game.
+    /// Lists the schedules of the game's own modules, without those of mods.
     pub async fn list_schedules(&self) -> Result<Vec<ScheduleRow>, StoreError> {
         self.read_schedules(&LIST, args![]).await
     }
@@ -98,8 +99,8 @@ impl Store {
         rows.iter().map(schedule).collect()
     }
 
-    /// Makes a module's rows those of these names and rules. A new or changed schedule counts from the publication. False, and nothing
-    /// is changed, if `digest` is not the module's current version.
+    /// Replaces a module's stored schedules with these names and rules. A new or changed schedule starts from the time of the module's
+    /// publication. Returns false, and changes nothing, if `digest` is not the module's current version.
     #[near]
     pub async fn declare_schedules(
         &self,

@@ -1,4 +1,4 @@
-//! The current refresh token of a sign-in: reading its hash, and replacing it by a later one. Which token is later is not decided here.
+//! Reads the hash of a sign-in's current refresh token, and replaces the token with a later one. The caller decides which token is later.
 
 use rookery_boxed::boxed;
 use rookery_protocol::peer::players::Access;
@@ -15,10 +15,10 @@ use super::{Store, StoreError};
 pub struct SignInRow {
     pub family: String,
     pub player: Player,
-    /// The hashes of its current refresh token, and of the one before.
+    /// The hash of the sign-in's current refresh token. `previous` is the hash of the token before it.
     pub hash: String,
     pub previous: Option<String>,
-    /// The ban in force against its player.
+    /// The ban in force against the signed-in player, if any.
     pub ban: Option<Access>,
 }
 
@@ -26,9 +26,9 @@ pub struct SignInRow {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TokenStep {
     pub family: String,
-    /// The token that the row must have.
+    /// The hash of the refresh token that must still be current for the replacement to succeed.
     pub from: String,
-    /// The token that was shown for `to`.
+    /// The hash of the refresh token that the client presented to get `to`.
     pub previous: String,
     pub to: String,
     /// How long ago `to` was issued.
@@ -65,7 +65,7 @@ const REPLACE: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Those of these sign-ins that last.
+    /// Returns the given sign-ins that have neither expired nor been revoked.
     #[near]
     pub async fn read_sign_ins(&self, families: &[String]) -> Result<Vec<SignInRow>, StoreError> {
         let families = Arg::list(families.iter().filter(|family| is_storable(family)));

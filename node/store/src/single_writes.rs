@@ -1,4 +1,4 @@
-//! One line or one value: a player's goes through the group commit, and a match's is applied as an effect.
+//! Writes a single chat line or stored value. A player's write goes through the group commit, and a match's write is applied as an effect.
 
 use rookery_boxed::boxed;
 
@@ -27,10 +27,10 @@ const GROUPED_VALUE: Kind<Box<ValueWrite>, WriteOutcome> = Kind {
 
 #[boxed]
 impl Store {
-    /// Writes a line and returns its number. Lines of one channel are numbered in the order in which they are queued. The line
-    /// of a player who is muted, banned or erased is fenced.
+    /// Writes a chat line and returns its number. Lines of one channel are numbered in the order in which they are queued. A line from a
+    /// player who is muted, banned or erased is refused with `Fenced`.
     ///
-    /// If this fails with an outage, the line may have been written all the same. Only an effect may be repeated.
+    /// If this fails with an outage, the line may have been written anyway. Only a line with an effect id is safe to retry.
     #[near]
     pub async fn append_line(&self, line: NewLine) -> Result<Result<WrittenLine, Fenced>, StoreError> {
         let NewLine {

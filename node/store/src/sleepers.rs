@@ -18,29 +18,31 @@ use super::personal::marks::in_list;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::{Store, StoreError, pairs, transact};
 
-/// After so many failures to wake a match, its timers no longer try. Each pause is a minute longer than the last.
+/// After this many failures to wake a match, its timers stop trying to wake it. Each pause between attempts is a minute longer than the
+/// last.
 pub const WAKE_TRIES_MAX: u64 = 5;
 
 /// A match that is to sleep.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Sleep {
     pub id: MatchId,
-    /// The configuration under which it was frozen.
+    /// The match's owner, backup and epoch at the time it was frozen for sleep.
     pub from: Configuration,
     pub state: SleepState,
     pub players: Vec<PlayerId>,
-    /// Those whom quick play and queues lead back to it.
+    /// The players whom quick play and matchmaking queues send back to this match.
     pub awaited: Vec<PlayerId>,
     pub label: Vec<(String, String)>,
     pub wakes_in_ms: Option<u64>,
 }
 
-/// The state of a sleeper.
+/// The saved state of a sleeping match.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum SleepState {
-    /// Never empty. Whoever wakes the match saves it in the usual form first.
+    /// The match's state packed into one byte string, which is never empty. The node that wakes the match first stores it as an ordinary
+    /// save.
     Packed(Bytes),
-    /// Under the epoch after that of [`Sleep::from`].
+    /// A snapshot of the match's memory. Its epoch is the one after that of [`Sleep::from`].
     Image(ImageSave),
 }
 
@@ -54,20 +56,20 @@ pub struct SleeperRow {
     pub players: Vec<PlayerId>,
     pub label: Vec<(String, String)>,
     pub failures: u64,
-    /// Why it did not wake at the last try.
+    /// Why the last attempt to wake the match failed, if it did.
     pub trouble: Option<String>,
-    /// The version that it gets when it wakes, and whether without precautions.
+    /// The module version to which the match is upgraded when it wakes, and whether the upgrade is forced (no trial run and no rollback).
     pub upgrade: Option<(Digest, bool)>,
-    /// The database has lost writes since it fell asleep, so it may have been awake meanwhile.
+    /// Whether the database has lost writes since the match fell asleep, so that it may have been awake in between.
     pub is_in_doubt: bool,
 }
 
-/// A sleeper whose time has come.
+/// A sleeping match that is due to wake, now or soon.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueSleeper {
     pub id: MatchId,
     pub region: Option<String>,
-    /// Negative while its time is still to come.
+    /// How long the match is overdue for waking. Negative if it is not due yet.
     pub late_ms: i64,
 }
 
@@ -75,7 +77,7 @@ pub struct DueSleeper {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct PlayedMatch {
     pub row: MatchRow,
-    /// Its label, if it sleeps and the player still has the seat.
+    /// The match's label, if the match is asleep and the player still has their seat.
     pub seated_label: Option<Vec<(String, String)>>,
 }
 
@@ -84,11 +86,12 @@ pub struct PlayedMatch {
 pub struct SleeperCount {
     pub all: u64,
     pub troubled: u64,
-    /// The matches that have woken, and whose upgrade has no outcome yet.
+    /// The number of matches that have woken and whose upgrade is still pending.
     pub pending_upgrades: u64,
 }
 
-/// Each row `[id, epoch, time until it wakes, players, label, awaited, where its state begins in $3, its length]`.
+/// Inserts rows for sleeping matches. Each input row is `[id, epoch, time until it wakes, players, label, awaited, offset of its state in
+/// $3, its length]`.
 const WRITE: Sql = Sql {
     sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures, state)
              select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, r.value ->> 5, 0,
@@ -113,7 +116,7 @@ const LEAVE_QUICK_PLAY: Sql = in_list!(
 const DROP_SAVES: Sql = in_list!("delete from saves where match_id");
 const DROP_IMAGES: Sql = in_list!("delete from images where match_id");
 
-/// A consistent zone wakes from its state, and then writes a new base.
+/// Deletes the journals of zones that go to sleep. A consistent zone wakes from its saved state, and then writes a new base snapshot.
 const DROP_JOURNALS: Sql = in_list!("delete from journals where match_id");
 
 macro_rules! select_sleepers {
@@ -166,7 +169,8 @@ const COUNT: Sql = Sql::both(
          (select count(*) from sleeper_upgrades where module like '@%') as owed",
 );
 
-/// $3 is 1 if the failure counts. A timer that is far away stays as it is.
+/// Records a failed attempt to wake a match, and postpones its next timer. $3 is 1 if the failure counts towards the limit. A timer that is
+/// more than a minute away is left unchanged.
 const NOTE_FAILURE: Sql = Sql::both(
     "update sleepers set failures = failures + $3, trouble = $2, wake_at = case
          when wake_at > (select now_ms from clock) + 60000 then wake_at
@@ -183,7 +187,7 @@ const COUNT_BEHIND: Sql = Sql::both(
     "select count(*) as behind from matches where owner = '_asleep_' and ended_at is null and module = $1 and digest <> $2",
 );
 
-/// The matches wake, and find that the player is banned or erased.
+/// Makes the sleeping matches in which player $1 has a seat due now, so that they wake and learn that the player is banned or erased.
 pub(crate) const ROUSE: Sql = Sql::both(
     "update sleepers set wake_at = (select now_ms from clock)
      where match_id in (select match_id from match_players where player = $1) and players like '%' || $1 || '%'",
@@ -222,7 +226,8 @@ const AWAITING: Sql = Sql::both(concat!(
 
 #[boxed]
 impl Store {
-    /// Puts those of these matches to sleep whose rows still equal `from`, in one transaction, and returns them.
+    /// Puts the given matches to sleep in one transaction, each only if its owner, backup and epoch still equal `from`. Returns those that
+    /// were put to sleep.
     #[near]
     pub async fn sleep_matches(
         &self,
@@ -239,14 +244,14 @@ impl Store {
         }
     }
 
-    /// Those of these matches that sleep.
+    /// Returns the given matches that are asleep.
     #[near]
     pub async fn read_sleepers(&self, ids: &[MatchId]) -> Result<Vec<SleeperRow>, StoreError> {
         let rows = self.read("read_sleepers", &READ, vec![Arg::list(ids)]).await?;
         rows.iter().map(sleeper_row).collect()
     }
 
-    /// The packed state of a match that sleeps under this epoch. It is empty if the match has an image instead.
+    /// The packed state of a match that sleeps under this epoch. It is empty if the match was stored as a memory snapshot instead.
     #[near]
     pub async fn read_sleeper_state(&self, id: MatchId, epoch: u64) -> Result<Option<Bytes>, StoreError> {
         let rows = self
@@ -257,12 +262,12 @@ impl Store {
             .transpose()
     }
 
-    /// The sleepers after this id, ordered by id.
+    /// Lists sleeping matches, ordered by id and beginning after `after`.
     pub async fn list_sleepers(&self, after: Option<MatchId>, limit: u32) -> Result<Vec<SleeperRow>, StoreError> {
         self.page_of_sleepers(&LIST, after, limit).await
     }
 
-    /// The same of those that did not wake at the last try.
+    /// Lists the sleeping matches whose last attempt to wake failed, ordered by id and beginning after `after`.
     pub async fn list_troubled_sleepers(
         &self,
         after: Option<MatchId>,
@@ -282,7 +287,7 @@ impl Store {
         rows.iter().map(sleeper_row).collect()
     }
 
-    /// The sleepers that have something to do within this time, the earliest first.
+    /// Returns the sleeping matches that are due to wake within `within_ms`, earliest first.
     pub async fn due_sleepers(&self, within_ms: u64, limit: u32) -> Result<Vec<DueSleeper>, StoreError> {
         let due = |row: &Row| {
             Ok(DueSleeper {
@@ -314,7 +319,7 @@ impl Store {
         rows.first().map_or(Ok(0), |row| row.unsigned("sleepers"))
     }
 
-    /// Makes the sleepers due in which a player has a seat.
+    /// Makes the sleeping matches in which a player has a seat due to wake now.
     #[near]
     pub async fn rouse_sleepers_of(&self, player: PlayerId) -> Result<(), StoreError> {
         let work =
@@ -330,7 +335,7 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// Notes why a match did not wake, and puts its timers off. Not each failure `counts` towards [`WAKE_TRIES_MAX`].
+    /// Records why a match failed to wake, and postpones its timers. `counts` is whether this failure counts towards [`WAKE_TRIES_MAX`].
     #[near]
     pub async fn note_wake_failure(&self, id: MatchId, why: String, counts: bool) -> Result<(), StoreError> {
         let args = args![
@@ -343,7 +348,8 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// Has the matches of a module that sleep now upgraded when they wake. Returns how many have another version.
+    /// Orders all currently sleeping matches of a module to be upgraded to version `to` when they wake. Returns how many of them have a
+    /// different version.
     pub async fn order_sleeper_upgrade(&self, module: &str, to: Digest, is_forced: bool) -> Result<u64, StoreError> {
         self.write_sleeper_upgrade(module.to_owned(), to, is_forced).await?;
         let counting = self
@@ -361,7 +367,8 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// The newest live matches of a module in which a player has had a seat, without the sleepers that do not await them.
+    /// Returns the newest live matches of a module in which a player has had a seat. A sleeping match is included only if it lists the
+    /// player as awaited.
     #[near]
     pub async fn matches_awaiting(
         &self,

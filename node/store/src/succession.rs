@@ -18,11 +18,11 @@ use super::nodes::NodeLife;
 use super::sql::{Arg, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// What became of the matches of a node that has stopped.
+/// What happened to the matches of a node that has stopped.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct WrittenOff {
     pub lost: Vec<MatchId>,
-    /// Matches that it had not started, and that have another owner now.
+    /// The matches that the stopped node had not started, and that now have another owner.
     pub reassigned: Vec<MatchRow>,
 }
 
@@ -31,13 +31,14 @@ pub struct WrittenOff {
 pub struct Swap {
     pub id: MatchId,
     pub from: Configuration,
-    /// Its epoch must be above that of `from`.
+    /// The match's new owner, backup and epoch. The epoch must be higher than that of `from`.
     pub to: Configuration,
-    /// Whether the match continues from an older state than the one that it had released.
+    /// Whether the match gets a new incarnation, because it continues from an older state than the one whose outputs it has already sent.
     pub new_incarnation: bool,
 }
 
-/// `|| ''` keeps PostgreSQL from looking for the row among all of its owner.
+/// Compare-and-swaps one match's owner, backup and epoch. `|| ''` keeps PostgreSQL from searching for the row among all matches of its
+/// owner.
 const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = $7, owner = $8, owner_generation = $9, backup = $10, backup_generation = $11,
                  incarnation = incarnation + $12
@@ -51,15 +52,16 @@ const SWAP: Sql = Sql {
                returning id",
 };
 
-/// Matches that are held under their node's lease. No other node may change them before it expires.
+/// Expands to the SQL condition that a match is held under its node's lease. No other node may change such a match before the lease
+/// expires.
 macro_rules! leased {
     () => {
         "ended_at is null and (kind = 'zone' or name is not null or durability = 'stored')"
     };
 }
 
-/// The node's lease is valid by the database's clock. A renewal far in the future was made before that clock was set
-/// back, and does not count.
+/// Expands to the SQL condition that the lease of node `n` is valid by the database's clock. A renewal far in the future was made before
+/// that clock was set back, and does not count.
 macro_rules! holds_lease {
     () => {
         "n.renewed_at > (select now_ms from clock) - $1 and n.renewed_at <= (select now_ms from clock) + $1"
@@ -68,7 +70,8 @@ macro_rules! holds_lease {
 
 pub(super) use holds_lease;
 
-/// The owner's lease has expired, or another life of it is registered. For reading only; statements that take matches use [`lapsed`].
+/// Expands to the SQL condition that a match has no backup, and that its owner's lease has expired or another run of that node is
+/// registered. Use it only for reading; statements that take matches over use [`lapsed`].
 macro_rules! lease_is_over {
     () => {
         concat!(
@@ -80,9 +83,10 @@ macro_rules! lease_is_over {
     };
 }
 
-/// Lives whose lease has expired, locked until the end of the transaction. Without the lock, PostgreSQL would let a node renew its
-/// lease and read that it still owns its matches, while an earlier statement is taking them. With it one of them comes first: either
-/// the renewal waits and then sees what was taken, or the node is renewing and nothing is taken from it.
+/// Builds the SQL for `lapsed`: the node processes whose lease has expired, locked until the end of the transaction.
+///
+/// Without the lock, PostgreSQL would let a node renew its lease and read that it still owns its matches while an earlier statement is
+/// taking them. With it, either the renewal waits and then sees what was taken, or the renewal comes first and nothing is taken.
 macro_rules! lapsed {
     ($lock:literal) => {
         concat!(
@@ -97,7 +101,8 @@ macro_rules! lapsed {
     };
 }
 
-/// The owner is one of [`lapsed`], or another life of it is registered, which is final.
+/// Expands to the SQL condition that a match has no backup and its owner is gone: the owner is in [`lapsed`], or another run of that node
+/// is registered, which is final.
 macro_rules! owner_is_over {
     () => {
         "backup is null and owner_generation > 0 and (
@@ -107,7 +112,7 @@ macro_rules! owner_is_over {
     };
 }
 
-/// Matches that another node can continue: those that were never started, and those that are saved.
+/// Expands to the SQL condition that another node can continue a match, because it was never started or is saved.
 macro_rules! can_return {
     () => {
         "(status = 'starting' or kind = 'zone' or durability = 'stored')"
@@ -116,13 +121,15 @@ macro_rules! can_return {
 
 pub(super) use can_return;
 
-/// The lives that a statement leaves alone, in the form in which it compares them.
+/// Encodes the node processes whose matches a statement must skip, as a list of `name generation` strings.
 pub(super) fn spared_list(spared: &[NodeLife]) -> Arg {
     Arg::list(spared.iter().map(|life| format!("{} {}", life.name, life.generation)))
 }
 
-/// Here and in other statements about a node's matches, `owner_generation > 0` selects an index without the sleepers. Where most matches
-/// sleep, PostgreSQL expects any owner to have them all, and would read them.
+/// Marks a dead node's running matches that have neither a backup nor a lease as lost.
+///
+/// Here and in other statements about a node's matches, `owner_generation > 0` selects an index that excludes sleeping matches. Without it,
+/// when most matches sleep, PostgreSQL expects any owner to have them all, and would read them.
 const LOSE: Sql = Sql::both(
     "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
      where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
@@ -142,13 +149,13 @@ macro_rules! has_stopped {
     };
 }
 
-/// Whether a life is superseded or has stopped renewing its row. Its row is locked as those of [`lapsed`] are.
+/// Checks whether a node process is superseded or has stopped renewing its row. It locks the row as [`lapsed`] does.
 const HAS_STOPPED: Sql = Sql {
     sqlite: has_stopped!(""),
     postgres: has_stopped!("for share of n skip locked"),
 };
 
-/// Named matches without a saved state.
+/// Builds the statement that marks named matches without a saved state as lost, once their owner's lease has expired.
 macro_rules! lose_unleased {
     ($lock:literal, $spared:literal) => {
         concat!(
@@ -174,7 +181,7 @@ const LOSE_UNLEASED: Sql = Sql {
     ),
 };
 
-/// Matches without a lease, of nodes that are neither in the cluster ($2) nor renew their row.
+/// Builds the statement that marks matches without a lease as lost, if their node is neither in the cluster ($2) nor renewing its row.
 macro_rules! lose_abandoned {
     ($lock:literal, $present:literal) => {
         concat!(
@@ -206,8 +213,8 @@ const COUNT_UNLEASED: Sql = Sql::both(concat!(
     lease_is_over!()
 ));
 
-/// If the match was running, it continues from an older state than the one that it had released, under a new
-/// incarnation. If it was not, it is only started elsewhere.
+/// Builds the statement that takes over matches whose owner's lease has expired. A match that was running gets a new incarnation, because
+/// it continues from an older state than the one whose outputs it has sent. Any other match is simply started on the new owner.
 macro_rules! take_over {
     ($lock_node:literal, $lock:literal) => {
         concat!(
@@ -317,8 +324,9 @@ impl Store {
         .await
     }
 
-    /// Marks the running matches of a dead node (up to this generation of it) as lost that have neither a backup nor a lease: unnamed,
-    /// no zone, nothing saved. For a life that is known to be over, such as the caller's own; for any other see [`Store::write_off`].
+    /// Marks a dead node's running matches as lost, up to the given generation of the node. It covers the matches with neither a backup nor
+    /// a lease: those that are unnamed, not zones and not saved. Use it only for a node process that is known to have ended, such as the
+    /// caller's own. For any other, see [`Store::write_off`].
     #[near]
     pub async fn lose_matches_of(&self, node: &NodeName, up_to_generation: u64) -> Result<Vec<MatchId>, StoreError> {
         self.write("lose_matches", async |transaction| {
@@ -330,8 +338,9 @@ impl Store {
         .await
     }
 
-    /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a life that the caller takes for dead. None if the store
-    /// does not bear that out: the life has renewed its row within `silent_ms`, or the database was not up for so long.
+    /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a node process that the caller suspects is dead.
+    /// Returns `None` if the database does not confirm that: the node has renewed its row within `silent_ms`, or the database has not been
+    /// up for that long.
     #[near]
     pub async fn write_off(
         &self,
@@ -362,7 +371,7 @@ impl Store {
         .await
     }
 
-    /// Marks a running match as lost that its owner does not have. Returns whether the row still had this epoch.
+    /// Marks a match as lost whose row says `running`, but which its owner does not have. Returns whether the row still had this epoch.
     #[near]
     pub async fn lose_missing(&self, id: MatchId, epoch: u64) -> Result<bool, StoreError> {
         self.write("lose_matches", async |transaction| {
@@ -373,7 +382,7 @@ impl Store {
         .await
     }
 
-    /// All running matches of this life of a node, and their epochs.
+    /// Returns all running matches of this node process, with their epochs.
     pub async fn running_on(&self, owner: &NodeLife) -> Result<BTreeMap<MatchId, u64>, StoreError> {
         let rows = self
             .read(
@@ -410,7 +419,7 @@ impl Store {
     }
 
     /// Marks matches without a lease as lost if neither their node nor one that saw it die will do it: the node is not in `present` and
-    /// has not renewed its row for `silent_ms`, or another life of it is registered. Each match is returned to the node that marked it.
+    /// has not renewed its row for `silent_ms`, or another run of it is registered. Each match is returned to the node that marked it.
     #[near]
     pub async fn lose_abandoned(&self, present: &[&str], silent_ms: u64) -> Result<Vec<MatchId>, StoreError> {
         let args = args![silent_ms, json!(present).to_string()];
@@ -424,7 +433,7 @@ impl Store {
     }
 
     /// Makes `to` the owner of matches whose owner's lease has expired by the database's clock, or whose owner is
-    /// superseded by a later life of its node. Their status is `starting`, under the next epoch, and under the next
+    /// superseded by a later run of its node. Their status is `starting`, under the next epoch, and under the next
     /// incarnation if they were running. Any node may request this; each match is returned to one of them.
     #[near]
     pub async fn take_over_unleased(
@@ -456,7 +465,7 @@ impl Store {
         .await
     }
 
-    /// The running matches that this life of a node holds under its lease, and their epochs.
+    /// Returns the running matches that this node process holds under its lease, with their epochs.
     pub async fn leased_by(&self, owner: &NodeLife) -> Result<BTreeMap<MatchId, u64>, StoreError> {
         let args = args![owner.name.as_str(), owner.generation];
         let rows = super::sql::urgently(self.read("list_matches", &LEASED_BY, args)).await?;

@@ -32,10 +32,10 @@ pub use self::sweep::SweepOutcome;
 pub struct NewTickets {
     pub queue: String,
     pub party: Option<PartyId>,
-    /// JSON objects as text, the same for the whole party.
+    /// The tickets' matchmaking properties, as a JSON object in text form. Like `query`, it is the same for the whole party.
     pub properties: String,
     pub query: String,
-    /// Where the players are, as JSON. None in a cluster without regions.
+    /// The players' region information for matchmaking, as JSON. `None` in a cluster without regions.
     pub regions: Option<String>,
     pub players: Vec<NewTicket>,
     /// How many tickets may wait in the queue.
@@ -103,7 +103,7 @@ pub struct TicketRow {
 pub struct DepthRow {
     pub queue: String,
     pub waiting: u64,
-    /// How long the oldest of them has waited.
+    /// How long the queue's oldest ticket has waited.
     pub oldest_ms: u64,
 }
 
@@ -112,8 +112,8 @@ const DEPTHS: Sql = Sql::both(
      from tickets where state = 'waiting' group by queue order by queue",
 );
 
-/// Each row `[id, queue, player, name, party, party size, properties, query, expires in ms, regions]`. A player who queues
-/// alone is connected now; for members of a party, the time at which each was last seen is known.
+/// Inserts matchmaking tickets. Each input row is `[id, queue, player, name, party, party size, properties, query, expires in ms,
+/// regions]`. A player who queues alone counts as seen now. For a party member, the last-seen time that the party has recorded is used.
 const INSERT: Sql = Sql {
     sqlite: "insert into tickets (id, queue, player, name, party, party_size, properties, query, state, created_at, seen_at,
                  expires_at, regions)
@@ -135,7 +135,7 @@ const INSERT: Sql = Sql {
                on conflict do nothing returning id",
 };
 
-/// Each row `[queue, player]`.
+/// Finds the waiting or matched tickets that players already have in a queue. Each input row is `[queue, player]`.
 const HOLDERS: Sql = Sql {
     sqlite: "select t.id, t.queue, t.player from json_each($1) as r join tickets t
                  on t.queue = r.value ->> 0 and t.player = r.value ->> 1 where t.state in ('waiting', 'matched')",
@@ -190,7 +190,8 @@ const OF_ID: Sql = Sql::both(concat!(
     "where t.id = $1 and t.player = $2"
 ));
 
-/// The tickets that leave together with this one: those of its party that still wait. `|| ''` keeps PostgreSQL from reading the queue.
+/// Selects a ticket that is being withdrawn, and the still waiting tickets of its party, which leave with it. `|| ''` keeps PostgreSQL from
+/// scanning the whole queue.
 const LEAVING: Sql = Sql {
     sqlite: "select o.id, o.player, o.match_id from tickets t
              join tickets o on o.id = t.id or (o.party = t.party and o.queue = t.queue and o.state = 'waiting'
@@ -207,7 +208,8 @@ const LEAVING_OF_PARTY: Sql = Sql {
     postgres: "select id, player, state from tickets where party = $1 and state = 'waiting' order by id for update",
 };
 
-/// The player who leaves gets the response; the other members are notified that their tickets expired.
+/// Marks tickets as expired. When a party member leaves a queue, that player gets the response, and the other members are notified that
+/// their tickets expired.
 const EXPIRE: Sql = Sql {
     sqlite: "update tickets set state = 'expired', match_id = null, team = null
              where id in (select value from json_each($1)) and state <> 'expired' returning id",
@@ -215,12 +217,13 @@ const EXPIRE: Sql = Sql {
                where id in (select v from jsonb_array_elements_text($1::jsonb) as a (v)) and state <> 'expired' returning id",
 };
 
-/// A ticket whose player was not seen for longer than this could not be matched, so that time does not count against
-/// its expiry. The database's clock may also have stepped meanwhile, forward or back, and no ticket may expire because
-/// of that. (`seen_at` is 0 after the player left.)
+/// The longest gap in seeing a player that still counts towards their ticket's expiry. During a longer gap the ticket could not be matched,
+/// so its expiry is shifted by the gap. This also keeps a ticket from expiring because the database's clock jumped forward or back.
+/// (`seen_at` is 0 after the player left.)
 const UNSEEN_MS: u64 = 15_000;
 
-/// Rows that another transaction is changing are skipped until the next time.
+/// Expands to the start of the statement that records tickets' players as connected now. That statement skips rows that another transaction
+/// is changing, until the next time.
 macro_rules! seen {
     () => {
         "update tickets set seen_at = (select now_ms from clock),
@@ -246,7 +249,8 @@ const SEEN: Sql = Sql {
     ),
 };
 
-/// The player left, which counts as not having been seen for long. Claims that were decided before check it, too.
+/// Marks the waiting tickets of players who have left, by setting `seen_at` to 0 as if they had not been seen for a long time. Claims that
+/// were decided earlier check this too.
 const GONE: Sql = Sql {
     sqlite: "update tickets set seen_at = 0
              where state = 'waiting' and player in (select value from json_each($1)) returning id",
@@ -257,7 +261,7 @@ const GONE: Sql = Sql {
                returning id",
 };
 
-/// Also marks the player as absent in the party. The place in it is kept for as long as that of other absent members.
+/// Marks players who have left as absent in their party. They keep their membership for as long as other absent members do.
 const GONE_FROM_PARTY: Sql = Sql {
     sqlite: "update party_members set seen_at = (select now_ms from clock) - $2
              where player in (select value from json_each($1)) and seen_at > (select now_ms from clock) - $2 returning player",
@@ -273,7 +277,8 @@ const ABSENT: Sql = Sql::both(
     "select player from party_members where party = $1 and seen_at <= (select now_ms from clock) - $2 order by number",
 );
 
-/// Each row `[player, match]`. A ticket may wait again already, if it was sent to a running match that ended as its player came.
+/// Deletes the tickets of players who have joined their match. Each input row is `[player, match]`. A ticket may already be waiting again,
+/// if it was sent to a running match that ended as its player arrived.
 const JOINED: Sql = Sql {
     sqlite: "delete from tickets where state <> 'expired' and (player, coalesce(match_id, backfill_match)) in (
                  select value ->> 0, value ->> 1 from json_each($1)) returning id",
@@ -426,7 +431,7 @@ pub(super) async fn leave_with_party(
     rows.iter().map(|row| row.parse("player")).collect()
 }
 
-/// Adds the players of each write of the group to their queues.
+/// Applies a batch of requests to join matchmaking queues, and returns the outcome of each.
 pub(super) async fn insert(
     transaction: &mut Transaction,
     new: &[Box<NewTickets>],

@@ -1,9 +1,9 @@
-//! Keeps writes that come late from bringing an erased player back. Every transaction that stores something of players first asks which
-//! of them have a tombstone, and leaves those out.
+//! Keeps late writes from recreating an erased player's data. Every transaction that stores player data first checks which of the players
+//! have a tombstone, and skips those.
 //!
-//! Invariant: after [`Store::outwait_writers`], no transaction that has missed an earlier tombstone is still running. SQLite has one
-//! writer at a time. On PostgreSQL the question locks the table in a mode that blocks nobody, before its snapshot is taken, and the
-//! eraser waits for those who hold that lock.
+//! Invariant: after [`Store::outwait_writers`], no transaction that has missed an earlier tombstone is still running. SQLite has one writer
+//! at a time. On PostgreSQL the check locks the table in a mode that blocks nobody, before its snapshot is taken, and the erasure waits for
+//! the transactions that hold that lock.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +22,7 @@ const ERASED: Sql = Sql {
                    select player from erased_players where player = r.v for key share) as e",
 };
 
-/// The players who are erased, banned or muted.
+/// Selects the given players who are erased, banned or muted.
 const SILENCED: Sql = Sql {
     sqlite: "select r.value as id from json_each($1) as r
              where exists (select 1 from erased_players where player = r.value) or exists (
@@ -40,12 +40,12 @@ const WRITERS: Sql = Sql {
                    and database = (select oid from pg_database where datname = current_database())",
 };
 
-/// Some players for whom a transaction writes nothing.
+/// The players whose writes a transaction must skip, such as erased players.
 #[derive(Debug, Default)]
 pub(crate) struct Excluded(BTreeSet<String>);
 
 impl Excluded {
-    /// Finds the erased ones among these owners. Without a player among them it costs no statement.
+    /// Finds the erased players among these owners of data. No statement runs if none of the owners is a player id.
     pub(crate) async fn erased(transaction: &mut Transaction, owners: Vec<String>) -> Result<Self, StoreError> {
         Self::read(transaction, &ERASED, owners).await
     }
@@ -77,7 +77,7 @@ impl Excluded {
 }
 
 impl Store {
-    /// Returns when the transactions have ended that may not have seen the tombstones which are committed now.
+    /// Waits until all transactions have ended that might have missed a tombstone that is committed by now.
     pub(super) async fn outwait_writers(&self) -> Result<(), StoreError> {
         if matches!(*self.inner.database, Database::Sqlite { .. }) {
             return Ok(());

@@ -1,7 +1,8 @@
-//! Queries for an upgrade of many matches: the matches that are left, that have missed it, or that have woken and still await it.
+//! Queries for upgrading many matches at once: the matches that remain to be upgraded, that missed the upgrade, or that have woken with the
+//! upgrade still pending.
 //!
-//! `sleeper_upgrades` has a module's last order under its name. Waking deletes the row by which a match is subject to that order, so
-//! the order is first copied under `@` and the match's id. That copy stays until the upgrade has an outcome.
+//! `sleeper_upgrades` holds each module's last upgrade order under the module's name. Waking a match deletes the row that makes it subject
+//! to that order, so the order is first copied under the key `@` plus the match's id. That copy stays until the upgrade succeeds or fails.
 
 use rookery_boxed::boxed;
 use rookery_protocol::{Digest, MatchId};
@@ -10,17 +11,18 @@ use super::matches::{MatchRow, columns, match_row};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// The live matches of a module that have another version, and do not get the ordered one by waking, now or later.
+/// The live matches of a module that run a version other than the upgrade's target, and will not get it by waking from sleep, now or later.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct LeftBehind {
     pub count: u64,
-    /// How many of them sleep.
+    /// How many of the matches that remain to be upgraded are asleep.
     pub sleeping: u64,
-    /// The first ones, each with whether it could not be woken at the last try.
+    /// The first of the matches that remain to be upgraded, each with whether the last attempt to wake it failed.
     pub rows: Vec<(MatchRow, bool)>,
 }
 
-/// The matches of a module that were live when its current version was ordered, and have neither got it nor wait for it.
+/// The matches of a module that missed an upgrade: they were live when the upgrade to its current version was ordered, but neither run that
+/// version nor have it pending.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MissedUpgrade {
     pub module: String,
@@ -34,7 +36,7 @@ pub struct PendingUpgrade {
     pub id: MatchId,
     pub to: Digest,
     pub is_forced: bool,
-    /// False if the order was replaced or rolled back since.
+    /// Whether the upgrade is still wanted. False if its order has since been replaced or rolled back.
     pub is_ordered: bool,
 }
 
@@ -100,7 +102,8 @@ const OWED: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Reads what an order of this version has left, with up to `limit` rows. Those that have an owner come first.
+    /// Returns the matches that an upgrade of sleeping matches to version `to` does not cover, with up to `limit` rows. Matches that have
+    /// an owner come first.
     pub async fn left_behind(&self, module: &str, to: Digest, limit: u32) -> Result<LeftBehind, StoreError> {
         let reading = (self.inner.database).large_rows(&LEFT, args![module, to.to_string(), limit]);
         let rows = self.large("count_matches", Box::pin(reading)).await?;
@@ -142,7 +145,7 @@ impl Store {
         rows.iter().map(missed).collect()
     }
 
-    /// Notes that a match which is about to wake is owed the upgrade that its module's order names.
+    /// Records a pending upgrade for a match that is about to wake, by copying its module's upgrade order.
     #[near]
     pub async fn owe_upgrade(&self, id: MatchId, module: String) -> Result<(), StoreError> {
         let args = args![id.to_string(), module];
@@ -150,7 +153,7 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// Notes that the upgrade which a match was owed has an outcome, good or bad.
+    /// Clears a match's pending upgrade, once that has succeeded or failed.
     #[near]
     pub async fn settle_upgrade(&self, id: MatchId) -> Result<(), StoreError> {
         let args = args![id.to_string()];
@@ -158,7 +161,7 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// The upgrades that have been owed for at least this long.
+    /// Returns the upgrades that have been pending for at least `for_ms`.
     pub async fn pending_upgrades(&self, for_ms: u64) -> Result<Vec<PendingUpgrade>, StoreError> {
         let owed = |row: &Row| {
             Ok(PendingUpgrade {

@@ -23,17 +23,18 @@ use super::{Store, StoreError};
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ValueWrite {
     pub key: ValueKey,
-    /// None deletes the value.
+    /// The new value, or `None` to delete it.
     pub value: Option<Bytes>,
     pub expect: Expect,
-    /// If a match writes, the effect that this is and the epoch under which the match produced it.
+    /// For a write by a match: the id of the effect, and the epoch under which the match produced it.
     pub effect: Option<(EffectId, u64)>,
     /// How many values of their own the player may have, this one included. Two nodes that write for the same player at
     /// the same moment do not see each other's values, so the limit may be exceeded.
     pub owned_max: Option<u32>,
 }
 
-/// Each row of the writes: `[module, owner, collection, key, value in hex, version, expected version]`.
+/// Inserts or overwrites values, whatever their current version. As for the other write statements, each input row is `[module, owner,
+/// collection, key, value in hex, version, expected version]`.
 pub(super) const WRITE_ANYTHING: Sql = Sql {
     sqlite: "insert into storage (module, owner, collection, key, value, version, updated_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, unhex(r.value ->> 4), r.value ->> 5,
@@ -113,7 +114,7 @@ const READ: Sql = Sql::both(
     "select key, value, version from storage where module = $1 and owner = $2 and collection = $3 and key = $4",
 );
 
-/// Each row `[module, owner, collection, key, number]`. The limit keeps PostgreSQL to the index.
+/// Reads many values. Each input row is `[module, owner, collection, key, number]`. The `limit` makes PostgreSQL use the index.
 const READ_MANY: Sql = Sql {
     sqlite: "select r.value ->> 4 as no, s.key, s.value, s.version from json_each($1) as r cross join storage s
              on s.module = r.value ->> 0 and s.owner = r.value ->> 1 and s.collection = r.value ->> 2
@@ -125,8 +126,9 @@ const READ_MANY: Sql = Sql {
                    limit 1) as s",
 };
 
-/// The keys from $4 and below $5, but for $6. Each side has one bound, because SQLite uses only one. The limit is hidden from
-/// PostgreSQL's planner, which would sort the whole collection if it took that for smaller than a page.
+/// Selects a page of a collection's values whose key is at least $4 and below $5, excluding $6. Each side of the range has a single bound,
+/// because SQLite uses only one. The limit is hidden from PostgreSQL's planner, which would sort the whole collection if it estimated that
+/// to be smaller than a page.
 const SCAN: Sql = Sql {
     sqlite: "select key, value, version from storage
              where module = $1 and owner = $2 and collection = $3 and key >= $4 and key < $5 and key <> $6 order by key limit $7",
@@ -136,7 +138,8 @@ const SCAN: Sql = Sql {
                  order by key collate "C" limit (select $7)"#,
 };
 
-/// So many of the highest character are longer than any key, which has at most 512 bytes.
+/// How many times `char::MAX` is appended to a prefix to get an upper bound for all keys with that prefix. That many exceed the maximum key
+/// length of 512 bytes.
 const BEYOND_KEYS: usize = 129;
 
 #[boxed]
@@ -202,12 +205,13 @@ pub struct Scan<'a> {
     pub limit: u32,
 }
 
-/// Whether this database can have a value under the key. SQLite may have some from earlier versions that are not storable.
+/// Whether this database can contain a value under the key. Keys with a NUL character cannot be stored, but SQLite may have some from
+/// earlier Rookery releases.
 pub(super) fn may_be_in(database: &Database, key: &ValueKey) -> bool {
     matches!(database, Database::Sqlite { .. }) || is_storable(&key.collection) && is_storable(&key.key)
 }
 
-/// Applies the group's writes. No two of them write the same value.
+/// Applies a batch of value writes. No two of them may write the same value.
 pub(super) async fn write(
     transaction: &mut Transaction,
     writes: &[Box<ValueWrite>],
@@ -376,7 +380,7 @@ pub(super) fn new_version() -> String {
     format!("{:016x}", rand::random::<u64>())
 }
 
-/// The key of a row, as [`ValueKey::columns`] has it.
+/// Reads a value's key from a row, in the form that [`ValueKey::columns`] returns.
 pub(super) fn key_columns(row: &Row) -> Result<[String; 4], StoreError> {
     Ok([
         row.get("module")?,

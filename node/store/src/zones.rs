@@ -27,7 +27,7 @@ impl ZoneRow {
         self.owner.generation == super::matches::row::PARKED_GENERATION && !self.is_sleeping()
     }
 
-    /// Its part of the mark of [`Watched::Zones`](crate::Watched::Zones).
+    /// This zone's contribution to the sum that the change poll reports for [`Watched::Zones`](crate::Watched::Zones).
     pub fn mark(&self) -> u64 {
         2 * self.epoch + u64::from(self.status == MatchStatus::Running)
     }
@@ -42,7 +42,7 @@ const ZONES: Sql = Sql {
                where m.kind = 'zone' order by m.name",
 };
 
-/// The names from $1 and before $2, by the order of their bytes.
+/// Selects the live zones whose name is at least $1 and below $2, in byte order.
 const NAMED: Sql = Sql {
     sqlite: "select name, id from matches where kind = 'zone' and ended_at is null and name >= $1 and name < $2",
     postgres: "select name, id from matches

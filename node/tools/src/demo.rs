@@ -29,7 +29,7 @@ use crate::local::process::{self, Log, NodeProcess, Report};
 use crate::local::{self, ASK_EVERY, Ports, check_free, listen_for_stop};
 use crate::secret;
 
-/// More nodes than this on one machine show nothing new.
+/// The maximum number of nodes in the demo. More on one machine would show nothing new.
 pub const NODES_MAX: u16 = 20;
 
 /// The time from starting the processes until all nodes see each other. A debug build on a busy machine needs most of it.
@@ -39,10 +39,10 @@ const RESTART_AFTER: Duration = Duration::from_secs(2);
 /// A node that ends this many times in a row, each time soon after its start, is given up.
 const SHORT_LIVES_MAX: u32 = 3;
 const SETTLED_AFTER: Duration = Duration::from_secs(20);
-/// Two bots for each node keep the arena busy and leave room for people.
+/// How many arena bots the demo starts for each node. Two keep the arena busy and leave room for people.
 const BOTS_PER_NODE: usize = 2;
 
-/// What to start.
+/// The options of `rookery demo`.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub nodes: u16,
@@ -77,7 +77,7 @@ struct Nodes<'a> {
 struct RunningNode {
     process: NodeProcess,
     began: Instant,
-    /// How many lives in a row before this one were short.
+    /// How many runs of this node in a row, before the current one, ended soon after starting.
     short: u32,
 }
 

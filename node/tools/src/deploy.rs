@@ -1,5 +1,5 @@
-//! The steps of `rookery deploy`: it builds a project's page (`page`), hashes it with the modules (`bundle`), and sends the server what that
-//! lacks (`server`, `upload`). Only the last request changes the game.
+//! The steps of `rookery deploy`. It builds a project's web page (`page`), hashes it together with the modules (`bundle`), and uploads what
+//! the server does not have yet (`server`, `upload`). Only the last request changes the live game.
 
 mod bundle;
 mod folder;

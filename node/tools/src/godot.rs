@@ -13,7 +13,7 @@ use crate::state_types::{ClassName, HEAD, Language, Naming, Schemas, source_of};
 pub const DIR: &str = "godot";
 pub const ADD_ON_DIR: &str = "addons/rookery";
 
-/// Begins the line of a generated file that names its module.
+/// The prefix of the line that names the module in a generated GDScript file.
 const MODULE: &str = "# Module: ";
 
 /// Returns the folder of a game's Godot project, if it has one.
@@ -30,7 +30,8 @@ pub(crate) fn how_to_open(root: &Path) -> Option<String> {
     ))
 }
 
-/// Writes the classes of a module into the game's Godot project. Returns their file, or none without the add-on or synced state.
+/// Writes a module's generated classes into the game's Godot project, and returns the file's path. `None` if the project lacks the Rookery
+/// add-on, or the module has no synced state.
 pub fn keep_current(root: &Path, manifest: &Manifest) -> anyhow::Result<Option<PathBuf>> {
     // A project without the add-on may use the C# client.
     let Some(dir) = project_in(root).filter(|dir| dir.join(ADD_ON_DIR).is_dir()) else {
@@ -68,7 +69,7 @@ pub fn class_in(file: &Path) -> Option<ClassName> {
         .find_map(|line| line.strip_prefix("class_name ")?.parse().ok())
 }
 
-/// Writes generated classes, unless the file is somebody's own script.
+/// Writes generated classes to `file`. Fails if the file is a script that `rookery sdk` did not generate.
 pub fn write_classes(file: &Path, module: &str, source: &str) -> anyhow::Result<()> {
     let there = text_of(file);
     ensure!(

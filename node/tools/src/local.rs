@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::operator::OpsClient;
 
-/// Nine zones start within a second or two after their module is published.
+/// How long to wait for worlds to come online. Nine zones start within a second or two after their module is published.
 const WORLDS_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) const ASK_EVERY: Duration = Duration::from_millis(100);
 
@@ -35,7 +35,7 @@ impl Ports {
         }
     }
 
-    /// Ports that are free now, for so many nodes.
+    /// Finds ports that are currently free, for this many nodes.
     pub(super) fn any(nodes: u16) -> std::io::Result<Vec<Self>> {
         let (any, mut held) = ((Ipv4Addr::LOCALHOST, 0), Vec::new());
         let one = |_| {

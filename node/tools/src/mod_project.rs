@@ -1,7 +1,9 @@
-//! The files of a new mod, whose schemas and pace are those of the game that it is for, its base. `schemas.rs` reads the base's schemas,
-//! and each language has a file that writes them with a match around them. Nothing here asks a server or writes to a disk.
+//! Generates the files of a new mod project. The mod takes its schemas and input rate from its base, the game that it is for. `schemas.rs`
+//! reads the base's schemas, and each language has a file that writes them together with a starter match. Nothing here contacts a server or
+//! writes to disk.
 //!
-//! Invariant: the code is valid whatever a server says. Its texts stand in escaped literals, and never in a comment.
+//! Invariant: the generated code is valid whatever the server sends. Text from the server appears only in escaped literals, never in a
+//! comment.
 
 mod rust;
 mod schemas;
@@ -15,7 +17,8 @@ use serde::Deserialize;
 
 use self::schemas::Schemas;
 
-/// The schemas of a mod without a base. A base without a synced state leaves its mod this state, which then stays on the server.
+/// The default state schema, for a mod without a base game. A mod whose base has no synced state also gets this state, which then stays on
+/// the server.
 const OWN_STATE: &str = r#"{"tables":[{"key":"none"},
     {"parent":0,"path":["players"],"key":"seat","fields":[{"path":["name"],"type":"text"},{"path":["score"],"type":"int"}]}]}"#;
 const OWN_INPUTS: &str = r#"[{"type":"score","fields":[{"name":"points","kind":"int","min":1,"max":3}]}]"#;
@@ -27,7 +30,7 @@ pub struct Modding {
     pub base: Option<Base>,
 }
 
-/// The game whose page plays the mods.
+/// The base game of a mod: the game whose web page plays it.
 #[derive(Debug, Deserialize)]
 pub struct Base {
     pub module: String,
@@ -37,19 +40,21 @@ pub struct Base {
 /// Files by their paths in the project.
 pub type Files = Vec<(&'static str, String)>;
 
-/// A new mod, in no language yet.
+/// A new mod project, independent of the language in which it will be generated.
 #[derive(Debug)]
 pub struct ModProject<'a> {
     name: &'a str,
     modding: &'a Modding,
     schemas: Schemas,
-    /// Paced inputs a second, and the types that are excepted.
+    /// The base game's input pacing, if any: the inputs per second, and the input types that are exempt.
     pace: Option<(u32, Vec<String>)>,
 }
 
 impl<'a> ModProject<'a> {
+    /// Prepares a new mod project from the server's description of the modder and the base game.
+    ///
     /// # Errors
-    /// The server has said something that no node of this version says.
+    /// The server has sent something that no node of this version would send.
     pub fn new(name: &'a str, modding: &'a Modding) -> anyhow::Result<Self> {
         let base = modding.base.as_ref();
         let is_name = |name: &String| name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
@@ -74,7 +79,7 @@ impl<'a> ModProject<'a> {
         })
     }
 
-    /// Returns the files of a project in TypeScript, but for its types and `package.json`. `ops` is the server's address.
+    /// Returns the files of a TypeScript mod project, except its type files and `package.json`. `ops` is the server's address.
     pub fn in_typescript(&self, ops: &str) -> Files {
         let mut files = typescript::files(self);
         files.push(self.readme(ops, "rookery test", ["match.ts", "schema.ts", "match.test.ts"]));
@@ -153,7 +158,8 @@ fn property<'a>(manifest: &'a Manifest, key: &str) -> Option<&'a str> {
         .map(|(_, value)| value.trim())
 }
 
-/// Replaces each `«NAME»` of a text. The lines of a value get the indentation of its place, and a line with only an empty value goes.
+/// Fills in a template by replacing each `«NAME»` with its value. A multi-line value is indented like its placeholder, and a line that
+/// holds only an empty value is removed.
 fn filled(text: &str, values: &[(&str, &str)]) -> String {
     let value = |name: &str| {
         values

@@ -31,22 +31,23 @@ use self::ssh::Prompts;
 
 pub(crate) const TOKEN_VARIABLE: &str = "ROOKERY_OPS_TOKEN";
 
-/// Publishing returns when the module is compiled, which takes seconds for a large one on a busy machine.
+/// How long to wait for a node's response. It is long because publishing returns only when the module is compiled, which takes seconds for
+/// a large one on a busy machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long an upload may stand still. On a slow line, buffers take minutes to drain after the last write.
+/// How long an upload may make no progress. On a slow connection, buffers take minutes to drain after the last write.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A node that does not answer a health check within this time is not healthy.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROBE_BYTES_MAX: u64 = 64 << 10;
-/// A page of matches is smaller than 1 MiB. A much larger response does not come from a node.
+/// The maximum size of a response. A page of matches is smaller than 1 MiB, so a much larger response does not come from a node.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// A recording contains a component and compressed memory.
+/// The maximum size of a downloaded file. It is large because a recording contains a component and compressed memory.
 const FILE_BYTES_MAX: u64 = 512 << 20;
 
-/// How long a login without prompts may take.
+/// How long an SSH login without prompts may take.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// An idle connection through SSH outlasts a build, so that a password is asked once.
+/// How long an idle SSH connection is kept open. It outlasts a build, so that the user is asked for a password only once.
 const LOGIN_KEPT_FOR: Duration = Duration::from_secs(240);
 
 type Sent = Result<Response<Body>, ureq::Error>;
@@ -103,7 +104,7 @@ pub struct OpsClient {
     agent: ureq::Agent,
     address: Address,
     token: Option<String>,
-    /// Requests through SSH take turns, because a second connection would be a second login.
+    /// A lock that runs requests through SSH one at a time, because a second connection would need a second login.
     turn: Option<Arc<Mutex<()>>>,
 }
 
@@ -141,7 +142,7 @@ impl OpsClient {
         }
     }
 
-    /// Returns a client whose requests do not wait for this one's. Through SSH there is none if a login may need the user.
+    /// Returns a second client whose requests can run in parallel with this one's. `None` over SSH if another login might prompt the user.
     pub(crate) fn second(&self) -> Option<Self> {
         let Some(login) = &self.address.login else {
             return Some(self.clone());
@@ -184,7 +185,8 @@ impl OpsClient {
         })
     }
 
-    /// Has the sleeping matches of a module upgraded when they wake, and returns how many they are, and which others are left.
+    /// Orders the sleeping matches of a module to be upgraded when they wake. Returns how many there are, and which other matches still
+    /// need an upgrade.
     pub fn upgrade_sleeping(
         &self,
         route: &str,
@@ -212,7 +214,7 @@ impl OpsClient {
         })
     }
 
-    /// Posts a large body. That may take any time, as long as bytes move.
+    /// Posts a large body. There is no overall timeout, as long as the upload makes progress.
     pub(crate) fn upload<T: DeserializeOwned>(&self, path: &str, kind: &str, body: &[u8]) -> Result<T, OpsError> {
         self.json(path, |url| {
             let request = self.authorised(self.agent.post(url)).content_type(kind);

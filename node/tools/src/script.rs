@@ -22,27 +22,27 @@ use rookery_script::{Cache, ENGINE, Project, is_script};
 
 use self::mock_backends::MockBackends;
 
-/// What the match logic of a project may be called.
+/// The file names that a project's match logic may have.
 const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
 
-/// For the top level of a script. It holds a `Set` of all English words. The engine first collects cycles when its heap has grown by half,
-/// which must happen within the 64 MiB of a match.
+/// The CPU and memory budget for evaluating a script's top level. It has room for a `Set` of all English words. The engine first collects
+/// cycles when its heap has grown by half, which must happen within a match's 64 MiB.
 const EVALUATION: Budget = Budget {
     cpu: Duration::from_secs(5),
     memory_bytes: 40 << 20,
 };
 
-/// For all tests together.
+/// The CPU and memory budget for all of a project's tests together.
 const TESTS: Budget = Budget {
     cpu: Duration::from_secs(120),
     memory_bytes: 512 << 20,
 };
 
-/// How a script's functions run. It is part of the module, so all nodes agree.
+/// Whether a script's functions are compiled or interpreted. The choice is part of the module, so all nodes agree on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     Compiled,
-    /// The module is slower, and ready sooner.
+    /// The script is interpreted. The module runs slower, but builds sooner.
     Interpreted,
 }
 
@@ -54,7 +54,8 @@ pub struct Script {
 }
 
 impl Script {
-    /// The script that a path names, or that its directory has. A crate has none, whatever lies beside its sources.
+    /// Returns the script at `path`, which is the script's file or its directory. `None` for a Rust crate, even if a script lies beside its
+    /// sources.
     pub fn at(path: &Path) -> Option<Self> {
         let (root, file) = if path.is_dir() {
             let file = ENTRIES.into_iter().find(|file| path.join(file).is_file());
@@ -72,17 +73,18 @@ impl Script {
         })
     }
 
-    /// Whether its directory has no other script that is the game's match logic by its name.
+    /// Whether this is the directory's main script: true unless another script there has the standard name of the match logic (`match.ts`
+    /// or `match.js`).
     pub fn is_main(&self) -> bool {
         Self::at(&self.root).is_none_or(|main| main.file == self.file)
     }
 
-    /// For one build. Afterwards it knows which files that depended on.
+    /// Returns the project's sources for one build. After the build, the value knows which files the build depended on.
     pub fn sources(&self) -> Project {
         sources(&self.root)
     }
 
-    /// What the script logs while it is evaluated goes to stderr.
+    /// Compiles the script into a component. Whatever the script logs while it is evaluated goes to stderr.
     pub fn component(&self, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
         self.component_in(Mode::Compiled, engine, sources)
     }
@@ -103,12 +105,12 @@ fn sources(root: &Path) -> Project {
     Project::new(root, |path| text::read(path).map_err(|error| error.to_string())).with_cache(&CACHE)
 }
 
-/// Where this user's compiled engines are kept; none without a home.
+/// Returns the folder in which this user's compiled script engines are cached. `None` if the user has no home directory.
 pub fn engines_dir() -> Option<PathBuf> {
     Some(rookery_platform::paths::cache_dir()?.join("rookery").join("engines"))
 }
 
-/// For commands. It compiles the engine of scripts once for each user.
+/// Creates the WebAssembly engine that commands use. It caches the compiled script engine, so that is compiled only once per user.
 pub fn engine() -> anyhow::Result<Engine> {
     let caches = EngineConfig {
         cache_dir: None,
@@ -160,7 +162,8 @@ pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Relative paths in order, without what is hidden or installed. Links to directories are not followed.
+/// Lists the files below `root` as sorted relative paths, without hidden files and installed packages. Links to directories are not
+/// followed.
 fn files_below(root: &Path) -> anyhow::Result<Vec<String>> {
     let (mut files, mut waiting) = (Vec::new(), vec![String::new()]);
     while let Some(dir) = waiting.pop() {
@@ -185,7 +188,7 @@ fn files_below(root: &Path) -> anyhow::Result<Vec<String>> {
     Ok(files)
 }
 
-/// Writes a file with its directories, unless it is so already: editors watch it.
+/// Writes a file and creates its directories. Does nothing if the file already has this content, because editors watch it.
 pub fn write(path: &Path, bytes: impl AsRef<[u8]>) -> anyhow::Result<()> {
     if std::fs::read(path).is_ok_and(|there| there == bytes.as_ref()) {
         return Ok(());

@@ -1,5 +1,5 @@
-//! The types of a module's synced state as source code, for clients that cannot import the module's own. This file turns a schema's tables
-//! back into a tree of named types; each language has a file that writes them.
+//! Generates the types of a module's synced state as source code, for clients that cannot import the module's own. This file turns a
+//! schema's tables back into a tree of named types; each language has a file that writes them.
 //!
 //! Invariant: the code is valid whatever the schema's names are. Names of types and members are made of letters and digits (`names.rs`),
 //! and all other text stands in escaped literals.
@@ -21,7 +21,7 @@ pub use csharp::{BadNamespace, Namespace};
 pub use gdscript::{BadClassName, ClassName};
 use names::{identifier, pascal_case, spelled, unique, words};
 
-/// The comment at the top of each file. `godot.rs` knows the files of earlier versions by it.
+/// The comment at the top of each generated file. `godot.rs` uses it to recognize files that earlier versions generated.
 pub(crate) const HEAD: &str =
     "The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.";
 
@@ -61,7 +61,7 @@ pub struct Schemas {
 }
 
 impl Schemas {
-    /// Returns none for a module without synced state.
+    /// Reads the schemas from a module's manifest. `None` for a module without synced state.
     pub fn of(manifest: &Manifest) -> anyhow::Result<Option<Self>> {
         let text = |key: &str| Some(&manifest.extra.iter().rfind(|(other, _)| other == key)?.1);
         let state = text(MANIFEST_KEY).map(|text| Schema::parse(text)).transpose()?;
@@ -79,7 +79,7 @@ pub struct Naming {
     pub class: Option<ClassName>,
 }
 
-/// Returns what [`source_of`] does for a module without a schema of inputs. Released programs call it.
+/// Generates the same source as [`source_of`], for a module without an input schema. It is kept for already released programs that call it.
 pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
     let (state, namespace) = (schema.clone(), namespace.cloned());
     source_of(
@@ -114,7 +114,7 @@ enum Type {
     Child(Box<Type>),
     List(Box<Type>),
     Map(KeyKind, Box<Type>),
-    /// A map of `true` that the TypeScript client makes a `Set` of.
+    /// A set. The schema stores it as a map whose values are `true`, and the TypeScript client turns it into a `Set`.
     Set(KeyKind, Box<Type>),
 }
 
@@ -134,7 +134,7 @@ enum Definition {
     Enum(Vec<String>),
 }
 
-/// A field or a child table, with what is left of its path.
+/// A field or child table of a schema table, with the part of its path that is not yet resolved into nested structs.
 #[derive(Clone, Copy)]
 struct Member<'a> {
     path: &'a [String],
@@ -149,7 +149,7 @@ enum Part<'a> {
 
 #[derive(Debug, Default)]
 struct Types {
-    /// Each type comes before those in it.
+    /// The named types and their definitions. Each comes before the types that it contains.
     named: Vec<(String, Definition)>,
     taken: BTreeSet<String>,
 }
@@ -230,7 +230,8 @@ mod tests {
 
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_types/odd");
 
-    /// The compiler checks the Rust here, and `tsc -p script` the TypeScript.
+    /// Includes the generated Rust types of a schema with odd names, so that the compiler checks them. `tsc -p script` checks the
+    /// TypeScript ones.
     #[expect(unreachable_pub, reason = "the file is written for a module of an application")]
     mod odd {
         include!("../tests/state_types/odd.rs");
@@ -247,7 +248,8 @@ mod tests {
         }
     }
 
-    /// The tests of the C# client compile these files. `Clashes` has the names that are odd in C# alone.
+    /// Compares the generated C# types with the golden files, which the C# client's tests compile. `Clashes` has the names that are a
+    /// problem only in C#.
     #[test]
     fn the_csharp_types_of_schemas_with_odd_names_are_the_golden_ones() {
         let root = env!("CARGO_MANIFEST_DIR");
@@ -266,7 +268,8 @@ mod tests {
         }
     }
 
-    /// The tests of the add-on for Godot run these files. `ClashingState` has the names that are odd in GDScript alone.
+    /// Compares the generated GDScript types with the golden files, which the Godot add-on's tests run. `ClashingState` has the names that
+    /// are a problem only in GDScript.
     #[test]
     fn the_gdscript_types_of_schemas_with_odd_names_are_the_golden_ones() {
         let root = env!("CARGO_MANIFEST_DIR");

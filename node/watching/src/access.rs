@@ -1,4 +1,4 @@
-//! Which views of a match a viewer may take. Pure.
+//! Decides from which seats' points of view a viewer may watch a match. Pure logic, without IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,7 +7,7 @@ use rookery_protocol::client::PlayerInfo;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{PlayerId, Seat};
 
-/// The view of the audience. Seats are counted from 1.
+/// The seat number that stands for the audience's view. Real seats are counted from 1.
 pub(crate) const AUDIENCE: Seat = 0;
 
 #[derive(Debug, Clone)]
@@ -38,7 +38,7 @@ impl Access {
         self.own.last().copied().unwrap_or(AUDIENCE)
     }
 
-    /// The seats that may be taken; none for all.
+    /// Returns the seats whose view this viewer may take. `None` means all seats.
     pub(crate) fn seats(&self) -> Option<Vec<Seat>> {
         match &self.granted {
             _ if self.is_playing => Some(self.own.clone()),

@@ -1,4 +1,5 @@
-//! The thread that serves all watchers of this node. It owns their shows, so no task of a player ever waits for a lock of theirs.
+//! Runs the thread that serves all live watchers on this node. It owns the state of every watched match (`Show`), so players' tasks never
+//! wait for a lock on that state.
 
 mod crowd;
 mod feed;
@@ -29,7 +30,8 @@ use crate::stage::end_of;
 /// How long a watcher waits for the owner's first answer. A take-over is done within this time.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-/// The shows without watchers that one player may have begun. A show comes before the gate, which needs its roster.
+/// The maximum number of match subscriptions without watchers that one player may have started. A subscription starts before the game's
+/// `watch` gate admits the player, because the gate needs the match's roster.
 const UNWATCHED_MAX: usize = 8;
 
 const PASS: Duration = Duration::from_millis(EVERY_MS_MIN);
@@ -38,16 +40,17 @@ const PASS: Duration = Duration::from_millis(EVERY_MS_MIN);
 pub(crate) struct Audiences(Background<Command>);
 
 enum Command {
-    /// With the delay of the module's newest version.
+    /// Subscribes to a match for a session, and replies with its roster. The `u64` is the watching delay of the module's newest version, in
+    /// milliseconds.
     Open(Arc<Session>, Box<MatchRow>, u64, Reply<Arc<Roster>>),
     Admit(MatchId, Entrant, Reply<()>),
-    /// By the match's link, and with the id of the request.
+    /// Stops a session's watching. Holds the match's watch link (its public alias), the session and the id of the client's request.
     Leave(MatchId, Arc<Session>, Option<i64>, Reply<()>),
     Down(Instant, NodeLife, Down),
 }
 
 impl Audiences {
-    /// Subscribes to a match unless this node has, and returns its roster.
+    /// Subscribes this node to a match's audience stream, unless it is already subscribed, and returns the match's roster.
     pub(crate) async fn open(
         &self,
         session: &Arc<Session>,
@@ -60,7 +63,8 @@ impl Audiences {
         answer.map_err(|_| try_again("the match's node does not answer"))?
     }
 
-    /// The thread sends the answer, so that it stands between the clips of two views.
+    /// Adds a watcher to a match, or changes their view. The audience thread sends the response itself, so that it arrives after the old
+    /// view's updates and before the new view's.
     pub(crate) async fn admit(&self, hub: &Hub, match_id: MatchId, entrant: Entrant) -> Result<(), Refusal> {
         self.ask(hub, |reply| Command::Admit(match_id, entrant, reply)).await
     }
@@ -70,7 +74,8 @@ impl Audiences {
         self.ask(session.hub(), leave).await
     }
 
-    /// A feed notices what is dropped here, and asks again.
+    /// Passes a message from a match's owner to the audience thread. If the message is dropped, the match's feed notices the gap and asks
+    /// again.
     pub(crate) fn down(&self, from: &NodeLife, message: Down) {
         self.0.send(Command::Down(Instant::now(), from.clone(), message));
     }
@@ -147,7 +152,8 @@ impl Shows {
         }
     }
 
-    /// A show that exists is returned even if its match is over: its delay may not be.
+    /// Returns the state of a watched match, and creates it if needed. An existing one is returned even if the match has ended, because its
+    /// delayed stream may still be playing.
     fn open(&mut self, now_ms: u64, session: &Session, row: &MatchRow) -> Result<&mut Show, Refusal> {
         if !self.by_match.contains_key(&row.id) {
             if let Some(end) = end_of(row) {

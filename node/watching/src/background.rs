@@ -5,7 +5,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use parking_lot::Mutex;
 use rookery_protocol::error::{ErrorCode, Refusal};
 
-/// As for slow matches: a tenth of an ordinary thread's claim to a processor.
+/// The thread's nice value. As for slow matches, it gives a tenth of an ordinary thread's CPU share.
 const NICE: i32 = 10;
 
 const INBOX_MAX: usize = 16_384;
@@ -19,7 +19,7 @@ impl<T> Default for Background<T> {
 }
 
 impl<T: Send + 'static> Background<T> {
-    /// Starts the thread unless it runs. `work` must return when the inbox is closed.
+    /// Starts the thread unless it is already running. `work` must return when the inbox is closed.
     pub(crate) fn start(&self, name: &str, work: impl FnOnce(Receiver<Box<T>>) + Send + 'static) {
         let mut sender = self.0.lock();
         if sender.is_some() {

@@ -1,6 +1,7 @@
-//! One view of a stage, written as cues. All who share the view get the same bytes. Pure.
+//! Encodes one view of a watched match (the audience's or a seat's) as cues: timestamped frames for the client. All viewers who share the
+//! view get the same bytes. Pure logic, without IO.
 //!
-//! Invariant: a client that has an [opening](Camera::opening) and all cues after it has what the view's seat had.
+//! Invariant: a client that has an [opening](Camera::opening) and all cues after it has the same state as the view's seat had.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -26,7 +27,7 @@ pub(crate) struct Camera {
 #[derive(Default)]
 pub(crate) struct Cues(Vec<u8>);
 
-/// Plays a beat on the stage, before these cameras.
+/// Applies one event's changes (a beat) to the match state in `stage`, and lets each camera encode them for its view.
 ///
 /// # Errors
 /// As [`Stage::apply`].
@@ -49,7 +50,8 @@ impl Camera {
         Self { view, viewer, cues }
     }
 
-    /// A camera with a [widest](Viewer::widest) viewer. Its cues are for nobody.
+    /// Creates a camera with a [widest](Viewer::widest) viewer, which has every row that the seat's client could have. It is used only for
+    /// comparison, and its output is never sent.
     pub(crate) fn widest(view: Seat, stage: &mut Stage) -> Self {
         let (mut camera, eye) = (Self::new(view, stage), stage.eye_of(view));
         if let Some((replica, sight)) = &mut stage.state {
@@ -62,7 +64,7 @@ impl Camera {
         (stage.state.as_ref()).is_none_or(|(replica, _)| self.viewer.has_rows_of(&other.viewer, replica))
     }
 
-    /// The cues with which a client begins now.
+    /// Returns the frames that give a new client the full current state of this view.
     pub(crate) fn opening(&mut self, stage: &mut Stage) -> Cues {
         let mut cues = Cues::default();
         let joined = MatchJoined {
@@ -97,7 +99,7 @@ impl Camera {
         cues
     }
 
-    /// Writes a change that the stage has just had.
+    /// Encodes, for this camera's view, a change that was just applied to `stage`.
     fn film(&mut self, stage: &mut Stage, change: &Change) {
         match change {
             Change::Scene(_) => self.begin_anew(stage),

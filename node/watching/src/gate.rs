@@ -1,4 +1,4 @@
-//! What a match's module says of its viewers: the delay, and the answers of the gates `watch` and `replay`.
+//! Asks a match's module about its viewers: the watching delay, and whether its gate functions `watch` and `replay` admit a viewer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use rookery_session::listener::Listener;
 use rookery_store::MatchRow;
 use serde::Serialize;
 
-/// The recording of a zone has ever more players.
+/// The maximum number of a match's players that are listed for a gate or a replay's viewer. It is needed because the recording of a zone
+/// keeps accumulating players.
 pub(crate) const PLAYERS_MAX: usize = 1_000;
 
 #[derive(Serialize)]
@@ -31,7 +32,8 @@ struct Asked<'a> {
     data: Option<JsonText>,
 }
 
-/// Returns the delay of the module's newest version, or refuses if that lacks the gate.
+/// Returns the watching delay of the module's newest version. Refuses the request if that version does not define the gate function named
+/// `gate`.
 pub(crate) async fn newest_delay_ms(hub: &Hub, row: &MatchRow, gate: &str) -> Result<u64, Refusal> {
     let manifest = hub.matches().modules().resolve_newest(&row.module).await?.manifest;
     if !manifest.has_gate(gate) {

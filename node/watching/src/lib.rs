@@ -1,4 +1,4 @@
-//! Shows matches to those who have no seat, live or from a recording. docs/reference/watching.md has the rules.
+//! Shows matches to viewers who have no seat, live or from a recording. docs/reference/watching.md has the rules.
 //!
 //! ```text
 //! the owner's stream ──▶ audience/feed ──┐
@@ -8,8 +8,8 @@
 //!
 //! `watch` and `replay` serve the clients' requests, by the rules of `access`.
 //!
-//! Invariants: only a camera turns a match into bytes for a viewer. No viewer is told a match's id. All work that grows with the viewers of a
-//! match runs on threads of low priority. A replay is computed from the stored recording alone.
+//! Invariants: only a camera turns a match into bytes for a viewer. No viewer is told a match's id. All work that grows with the viewers of
+//! a match runs on threads of low priority. A replay is computed from the stored recording alone.
 
 mod access;
 mod audience;
@@ -47,12 +47,12 @@ pub struct Watching {
     replays: Arc<Replays>,
     shelf: Arc<Shelf>,
     passes: Passes,
-    /// A request of a replay holds a recording in memory, so each player has one at a time.
+    /// Limits concurrent replay requests to one per player, because each holds a recording in memory.
     replaying: Places,
 }
 
 impl Watching {
-    /// Its threads start with their first viewer.
+    /// Creates the service for watching and replays. Its threads start only when their first viewer arrives.
     pub fn new(context: &Arc<NodeContext>, peers: &Peers, matches: &Arc<Matches>, backend: &Arc<Backend>) -> Arc<Self> {
         Arc::new(Self {
             peers: peers.clone(),
@@ -65,12 +65,12 @@ impl Watching {
         })
     }
 
-    /// Replays without gates, for operators.
+    /// Returns the replay service for direct use by operators, which bypasses the game's gate functions.
     pub fn replays(&self) -> &Arc<Replays> {
         &self.replays
     }
 
-    /// Takes a message of an owner.
+    /// Handles a message of the audience stream from a match's owner.
     pub fn down(&self, from: &NodeLife, message: Down) {
         self.audiences.down(from, message);
     }

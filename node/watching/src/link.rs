@@ -1,5 +1,5 @@
-//! The link of a match. It has the form of an id, so frames can name it: the id's time with the highest bit set, and 80 bits of the id's hash
-//! in place of its 80 random bits.
+//! Derives and resolves a match's watch link: a public alias that does not reveal the match's id. It has the form of an id, so that frames
+//! can carry it. It is the id's timestamp with the highest bit set, and 80 bits of the id's hash in place of its 80 random bits.
 
 use ring::digest::{SHA256, digest};
 use rookery_hosting::modules::unavailable;
@@ -8,7 +8,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_session::hub::Hub;
 use rookery_store::{MatchRow, StoreError};
 
-/// No id has this bit of its time before the year 6429.
+/// The timestamp bit that tells a watch link from a match id. No real id has this bit set before the year 6429.
 const IS_LINK: u64 = 1 << 47;
 
 pub(crate) fn link_of(id: MatchId) -> MatchId {
@@ -17,7 +17,7 @@ pub(crate) fn link_of(id: MatchId) -> MatchId {
     MatchId::from_parts(id.unix_ms() | IS_LINK, u128::from_be_bytes(*bits))
 }
 
-/// Reads a link, or an id as its link.
+/// Parses a match's watch link. If the text is a match id, returns the link for that id.
 pub(crate) fn parse(text: &str) -> Result<MatchId, Refusal> {
     let id: MatchId = trimmed(text).parse().map_err(|_| not_found())?;
     Ok(if id.unix_ms() & IS_LINK == 0 { link_of(id) } else { id })

@@ -1,4 +1,5 @@
-//! The requests `replay.*`. Opening a recording gives the connection a pass with the gate's answer. All other rules are applied to each clip.
+//! Handles the `replay.*` requests. Opening a recording gives the connection a pass, which stores the answer of the game's gate. All other
+//! rules are checked for each clip that is read.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::{Watching, gate, link};
 
 const PASS_FOR: Duration = Duration::from_secs(600);
 
-/// The passes of one session. The oldest goes first.
+/// The maximum number of replay passes (stored permissions for opened recordings) of one session. The oldest is dropped first.
 const PASSES_MAX: usize = 8;
 
 const ASK_WITHIN: Duration = Duration::from_secs(2);
@@ -165,7 +166,8 @@ impl Watching {
         })
     }
 
-    /// Asks the owner's index of seats. The recording is some seconds behind, and may have stopped.
+    /// Returns whether the session's player has a seat in a live match. It asks the owner's index of seats, because the recording is some
+    /// seconds behind and may have stopped.
     async fn is_seated(&self, row: &MatchRow, session: &Session) -> Result<bool, Refusal> {
         let player = session.player();
         let unknown = || try_again("the match's node does not say who plays in it");

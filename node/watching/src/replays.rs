@@ -1,4 +1,4 @@
-//! Computes replays, on threads of their own and in turns. A player pays for that time from their share.
+//! Computes replays on dedicated threads, with requests taking turns. The CPU time is charged to the requesting player's quota.
 
 mod projector;
 mod reels;
@@ -31,7 +31,8 @@ use crate::stage::end_of;
 
 const CLIP_MS_MAX: u64 = 60_000;
 
-/// Replays use half of the cores, and at most so many. A low priority would not keep them from using up a container's quota.
+/// The maximum number of replay threads. Replays use half of the cores, up to this many, because low priority alone would not keep them
+/// from using up a container's CPU quota.
 const THREADS_MAX: usize = 8;
 
 /// How long a request waits for its turn.
@@ -40,14 +41,14 @@ pub(crate) const TURN_WITHIN: Duration = Duration::from_secs(10);
 /// A part of a recording, as `replay.read` asks for it.
 #[derive(Debug, Clone)]
 pub struct Wanted {
-    /// 0 for the audience's view.
+    /// The seat whose view is wanted, or 0 for the audience's view.
     pub seat: Seat,
     pub from: u64,
     pub until: u64,
     pub cursor: Option<String>,
 }
 
-/// As in `replay.clip`.
+/// A computed section of a replay, as it is sent in `replay.clip`.
 #[derive(Debug, Clone)]
 pub struct Clip {
     pub data: Bytes,
@@ -99,7 +100,7 @@ impl Replays {
         self.in_turn(move |projector| projector.reels.roster(&film)).await
     }
 
-    /// The recording with the versions that it runs between these match times.
+    /// Returns the recording together with the module versions that are needed to replay it between these match times.
     async fn film(&self, row: &MatchRow, whole: &Arc<WholeRecording>, from: u64, until: u64) -> Result<Film, Refusal> {
         let mut modules = BTreeMap::new();
         let chapters = whole.chapters().iter().take(whole.chapter_at(until) + 1);

@@ -1,6 +1,7 @@
-//! The recordings that players replay through this node. They come from the store alone, so no viewer causes work for a running match.
+//! Caches the recordings that players replay through this node. They are read only from the database, so no viewer causes work for a
+//! running match.
 //!
-//! Invariant: what is handed out was compared with the store a second ago at most, so an erasure ends its replays.
+//! Invariant: a returned recording was checked against the database at most a second ago, so a player's erasure ends its replays.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ const OPENED_EVERY: Duration = Duration::from_millis(2);
 const KEPT_FOR: Duration = Duration::from_secs(120);
 const BYTES_MAX: usize = 256 << 20;
 
-/// What a player pays for the decoding of a recording, which runs on other threads.
+/// The CPU time per byte that is charged to a player's quota for decoding a recording, which runs on other threads.
 const DECODING_NS_PER_BYTE: u64 = 10;
 
 /// A match and its recording, as the store had them.
@@ -35,30 +36,33 @@ pub(crate) struct Recorded {
     pub(crate) row: MatchRow,
     pub(crate) whole: Arc<WholeRecording>,
     pub(crate) cast: Vec<PlayerInfo>,
-    /// 0 once the match is over.
+    /// The watching delay that also applies to replays of this match. 0 once the match is over.
     pub(crate) delay_ms: u64,
-    /// That after the last event, once somebody has asked.
+    /// The roster after the recording's last event, computed on first use.
     roster: Arc<tokio::sync::Mutex<Option<Roster>>>,
     stored: Stored,
     read: Instant,
-    /// The match time was at least this at this instant, had it never paused.
+    /// A match time, and an instant at which the match had reached at least that time if it never paused. The current match time is
+    /// estimated from this pair.
     clock: (u64, Instant),
-    /// What could be shown before the last events came.
+    /// The latest match time that viewers could be shown before the newest events were read. The replayable range never ends earlier than
+    /// this.
     shown_ms: Option<u64>,
 }
 
 pub(crate) struct Shelf {
     slots: Mutex<HashMap<MatchId, Slot>>,
-    /// For reading a recording that is not here yet.
+    /// Limits how many recordings that are not cached yet are loaded at once.
     loading: Places,
 }
 
 struct Slot {
-    /// Locked while the store is read, which all viewers of the match wait for.
+    /// The cached recording. It is locked while the database is read, so all viewers of the match wait for that one read.
     recorded: Arc<tokio::sync::Mutex<Option<Arc<Recorded>>>>,
     used: Instant,
     bytes: usize,
-    /// It is kept so much longer: a quiet match passes its delay by the recording's clock alone.
+    /// The match's watching delay, by which the recording stays cached longer. For a match without new events, only the cached recording's
+    /// clock shows that the delay has passed.
     delay: Duration,
 }
 
@@ -142,7 +146,8 @@ impl Shelf {
         }
     }
 
-    /// Returns a match's recording. With `row`, it is no older than that.
+    /// Returns a match's recording, from the cache if that is fresh. If `row` is given, the result is at least as new as that row of the
+    /// match.
     pub(crate) async fn get(
         self: &Arc<Self>,
         hub: &Hub,
@@ -189,7 +194,8 @@ impl Shelf {
         Arc::clone(&slot.recorded)
     }
 
-    /// Drops the recordings that were used least recently, but not this one.
+    /// Records the size and delay of a match's cached recording, and evicts other recordings, least recently used first, while the cache is
+    /// over its limit.
     fn make_room(&self, match_id: MatchId, bytes: usize, delay: Duration) {
         let mut slots = self.slots.lock();
         slots
@@ -201,7 +207,7 @@ impl Shelf {
         }
     }
 
-    /// Runs until the shelf is empty.
+    /// Periodically evicts recordings that have not been used for a while. Returns once the cache is empty.
     async fn sweep(self: Arc<Self>) {
         loop {
             tokio::time::sleep(KEPT_FOR / 4).await;

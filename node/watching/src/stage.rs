@@ -1,4 +1,5 @@
-//! A match as far as its beats have been played: all that any viewer could see of it. Pure.
+//! Holds the state of a watched or replayed match, as of the last event applied: everything that any viewer could see. Pure logic, without
+//! IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -26,7 +27,7 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    /// An empty stage, which waits for a scene.
+    /// Creates an empty match state, which waits for its first scene (full snapshot).
     pub(crate) fn new(link: MatchId, head: MatchHead) -> Self {
         Self {
             link,
@@ -62,8 +63,10 @@ impl Stage {
         Some(change)
     }
 
+    /// Applies a change that happened at match time `at_ms`.
+    ///
     /// # Errors
-    /// The synced state cannot be read. The stage then has none until the next scene.
+    /// The synced state cannot be read. The stage then has none until the next scene (full snapshot).
     pub(crate) fn apply(&mut self, at_ms: u64, change: &Change) -> Result<(), StepError> {
         match change {
             Change::Scene(scene) => self.set(scene)?,
@@ -78,7 +81,8 @@ impl Stage {
         Ok(())
     }
 
-    /// The seat whose rows a view has now. A player's client gets none before the state knows the seat.
+    /// Returns the seat whose visibility of the synced state applies to this view now, if any. A player's client gets no seat-specific rows
+    /// until the state knows the seat.
     pub(crate) fn eye_of(&self, view: Seat) -> Option<Seat> {
         let (player, (replica, _)) = self.players.get(&view).zip(self.state.as_ref())?;
         (player.role == Role::Bot || replica.input_of(view).is_some()).then_some(view)

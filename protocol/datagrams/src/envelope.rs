@@ -1,28 +1,30 @@
-//! The bytes of a datagram, and of the mark that numbers frames on the socket. No bytes make anything here panic.
+//! Encodes and decodes datagrams, and the mark that numbers frames on the WebSocket. No input makes anything here panic.
 //!
 //! ```text
 //! datagram = flags, count, echo, varint(received), [varint(first), (varint(length), frame)…]
 //! mark     = 0xC1, 0x07, varint(number)
 //! ```
 //!
-//! One input is much like the next. With the flag for it, each frame but the first leaves out one span that the frame before has at the same
-//! place, and has `varint(start), varint(span's length)` after its length.
+//! Consecutive inputs are usually similar, so frames can be delta-compressed. If the flag for that is set, each frame but the first omits
+//! one span of bytes that the previous frame has at the same offset, and has `varint(start), varint(span's length)` after its length.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// The largest datagram, also with its spans filled in. Every path that carries QUIC has room for it, and every browser sends it.
+/// The maximum size of a datagram, even after its omitted spans are filled in. Every path that carries QUIC has room for this size, and
+/// every browser can send it.
 pub const DATAGRAM_MAX: usize = 1_024;
 
-/// The room for frames with their lengths, after the longest header.
+/// The bytes of a datagram that are available for frames and their length prefixes, after the longest possible header.
 pub const FRAMES_ROOM: usize = DATAGRAM_MAX - 3 - 2 * VARINT_MAX;
 
-/// Numbers stay below 2^49, so JavaScript counts them exactly.
+/// The maximum length of a varint in bytes. Numbers then stay below 2^49, so JavaScript represents them exactly.
 const VARINT_MAX: usize = 7;
 
-/// A frame of synced state of a kind that no other has, in both directions.
+/// The prefix of a mark, the WebSocket frame that announces the next frame's number. It looks like a synced-state frame of a kind that is
+/// otherwise unused in both directions.
 const MARK: [u8; 2] = [0xC1, 0x07];
 
 const SEES_LOSS: u8 = 1;
@@ -30,7 +32,7 @@ const ASKS: u8 = 2;
 const SEES_FRESH_LOSS: u8 = 4;
 const HAS_SPANS: u8 = 8;
 
-/// The most that it takes to name a span.
+/// The maximum number of bytes needed to encode the start and length of an omitted span.
 const SPAN_BYTES: usize = 4;
 
 /// The peer has broken the format or its rules.
@@ -38,16 +40,16 @@ const SPAN_BYTES: usize = 4;
 #[error("a datagram or a mark is damaged: {0}")]
 pub struct Damaged(pub &'static str);
 
-/// What every datagram says.
+/// The header of every datagram.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Header {
-    /// The sender has missed datagrams of late.
+    /// Whether the sender has missed any of its peer's datagrams recently.
     pub sees_loss: bool,
-    /// It has missed one in the last seconds.
+    /// Whether the sender has missed one of its peer's datagrams in the last few seconds.
     pub sees_fresh_loss: bool,
     /// The sender wants an answer at once.
     pub asks: bool,
-    /// Counts the sender's datagrams from 1, and wraps.
+    /// The datagram's sequence number. It starts at 1, and wraps around.
     pub count: u8,
     /// The `count` of the last datagram that the sender got; 0 before the first.
     pub echo: u8,
@@ -55,7 +57,7 @@ pub struct Header {
     pub received: u64,
 }
 
-/// A datagram whose lengths are checked.
+/// A parsed datagram, whose frame lengths have been validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope<'a> {
     pub header: Header,
@@ -139,7 +141,7 @@ pub fn write<'a>(out: &mut Vec<u8>, header: Header, first: u64, frames: impl Ite
     }
 }
 
-/// The first of the longest spans in which two frames are equal.
+/// Returns the longest byte range in which two frames are equal, or the first one if there is a tie.
 fn common_span(before: &[u8], frame: &[u8]) -> Range<usize> {
     let (mut longest, mut start) = (0..0, 0);
     for (at, (old, new)) in before.iter().zip(frame).enumerate() {
@@ -152,7 +154,7 @@ fn common_span(before: &[u8], frame: &[u8]) -> Range<usize> {
     longest
 }
 
-/// Returns the frames whole, each after its length.
+/// Decompresses a datagram's frames by filling in the spans omitted from each. Returns the whole frames, each prefixed by its length.
 fn fill_spans(mut bytes: &[u8]) -> Result<Vec<u8>, Damaged> {
     let (mut out, first) = (Vec::with_capacity(2 * bytes.len()), read_frame(&mut bytes)?);
     write_varint(&mut out, first.len() as u64);
@@ -185,10 +187,10 @@ pub fn mark(number: u64) -> Vec<u8> {
     out
 }
 
-/// Returns the number in a mark; none for any other frame.
+/// Parses a mark, the WebSocket frame that announces the next frame's number, and returns that number. `None` for any other frame.
 ///
 /// # Errors
-/// The frame begins as a mark, and is none.
+/// The frame begins like a mark, but is malformed.
 pub(crate) fn read_mark(frame: &[u8]) -> Result<Option<u64>, Damaged> {
     let Some(mut rest) = frame.strip_prefix(&MARK) else {
         return Ok(None);

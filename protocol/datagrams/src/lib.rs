@@ -1,4 +1,4 @@
-//! A connection's frames over WebTransport datagrams, for nodes and for the Rust client. It knows nothing of what the frames mean.
+//! Carries a connection's frames over WebTransport datagrams, for nodes and for the Rust client. It knows nothing of what the frames mean.
 //!
 //! ```text
 //!                              ┌─▶ datagrams, each with repeats of the frames before ─┐
@@ -6,8 +6,8 @@
 //!                              └─▶ the WebSocket: large frames, bursts, repairs ──────┘
 //! ```
 //!
-//! Invariant: the frames of a direction arrive in order and each once, whichever way each takes. So all that holds on a WebSocket holds
-//! here, and nothing above this crate knows the difference. docs/reference/datagrams.md has the format, and
+//! Invariant: the frames of each direction arrive in order and exactly once, whichever transport each takes. So every guarantee of a
+//! WebSocket holds here too, and nothing above this crate knows the difference. docs/reference/datagrams.md has the format, and
 //! `clients/typescript/src/datagrams` the same rules.
 
 pub mod envelope;
@@ -19,7 +19,7 @@ pub mod webtransport;
 pub use self::envelope::Damaged;
 pub use self::sequencer::{Counts, Sequencer, Transport, Wires};
 
-/// The cryptography of all TLS in this crate and in the clients.
+/// Returns the cryptography provider for all TLS in this crate and in the clients.
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but is small and builds for every system with a C compiler alone"

@@ -18,23 +18,24 @@ use self::outgoing::{Outgoing, Repeats};
 use self::path::Path;
 use crate::envelope::{self, Damaged, Envelope};
 
-/// On a path with loss, unconfirmed frames are repeated after so long without a new one. A game of 15 Hz or more never waits for it.
+/// On a lossy path, unacknowledged frames are resent after this long without a new frame. A game at 15 Hz or more never waits for this
+/// timer.
 const REPEAT_MS: u64 = 70;
 
-/// While loss is fresh, new frames are sent a second time after so long. A lost datagram then costs this and not a whole tick, which a paced
-/// match would add to the delay of all that player's inputs.
+/// Shortly after a loss, new frames are sent a second time after this delay. A lost datagram then costs this delay instead of a whole tick,
+/// which a match with paced inputs would add to the latency of all that player's inputs.
 const COPY_MS: u64 = 20;
 
-/// The way that an end's frames take.
+/// The transport over which one end of the connection currently sends its frames.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum Transport {
     #[default]
     WebSocket,
-    /// All but large frames and bursts.
+    /// Frames are sent in datagrams, except for large frames and bursts.
     Datagrams,
 }
 
-/// Where a [`Sequencer`] writes.
+/// The two outputs that a [`Sequencer`] writes to: the WebSocket and the datagram channel.
 pub trait Wires {
     /// Sends one message on the socket, which delivers them in order.
     fn socket(&mut self, frame: &[u8]);
@@ -42,22 +43,23 @@ pub trait Wires {
     fn datagram(&mut self, datagram: &[u8]);
 }
 
-/// What has happened since the counts were last taken.
+/// The sequencer's traffic counters since they were last taken.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     pub sent: u64,
     pub received: u64,
-    /// Datagrams of the peer that had not come when a later one did.
+    /// The number of the peer's datagrams that had not arrived when a later one did.
     pub missed: u64,
     /// Frames that were sent again over the socket, because they were not confirmed in time.
     pub repaired: u64,
-    /// Frames that took the socket because they were too large, or too many.
+    /// The number of frames that were sent over the WebSocket because they were too large, or came in a burst.
     pub oversized: u64,
     pub fallbacks: u64,
 }
 
-/// See the top of this file. After each call that takes something, call [`Sequencer::next_frame`] until it returns none. Call
-/// [`Sequencer::flush`] after frames were pushed, and at [`Sequencer::next_wake`].
+/// One end of a connection that delivers frames in order and exactly once, over both a WebSocket and datagrams. After passing in a received
+/// datagram or message, call [`Sequencer::next_frame`] until it returns `None`. Call [`Sequencer::flush`] after pushing frames, and at
+/// [`Sequencer::next_wake`].
 #[derive(Debug, Default)]
 pub struct Sequencer {
     outgoing: Outgoing,
@@ -84,13 +86,14 @@ impl Sequencer {
         self.outgoing.push(frame);
     }
 
-    /// No more datagrams can be sent, or the socket is about to be closed. The next flush puts all unconfirmed frames on the socket.
+    /// Stops using datagrams, because no more can be sent or the WebSocket is about to close. The next flush sends all unacknowledged
+    /// frames over the WebSocket.
     pub fn close(&mut self) {
         self.path.close();
         self.copy_at_ms = None;
     }
 
-    /// Takes a datagram.
+    /// Processes a datagram received from the peer.
     ///
     /// # Errors
     /// The peer has broken the rules. Nothing has changed.
@@ -105,7 +108,8 @@ impl Sequencer {
         Ok(())
     }
 
-    /// Takes a message from the socket. Returns whether it is the next frame, and neither a repeat nor a mark.
+    /// Processes a message received on the WebSocket. Returns true if it is the next frame to deliver, and false for a duplicate or a mark
+    /// (a message that only numbers frames).
     ///
     /// # Errors
     /// The peer has broken the rules, and the connection must end.
@@ -121,7 +125,7 @@ impl Sequencer {
         self.incoming.pop()
     }
 
-    /// When a flush has something to do without a new frame. It may be in the past.
+    /// Returns when `flush` must next be called even if no frame is pushed. The time may be in the past.
     pub fn next_wake(&self) -> Option<u64> {
         [
             self.path.next_wake(),
@@ -181,7 +185,7 @@ impl Sequencer {
         self.counts.sent += 1;
     }
 
-    /// When the socket takes over the unconfirmed frames.
+    /// Returns when the unacknowledged frames are due to be resent over the WebSocket.
     fn repair_at_ms(&self) -> Option<u64> {
         let oldest_ms = self.outgoing.oldest_ms()?;
         Some(match self.transport() {
@@ -190,7 +194,7 @@ impl Sequencer {
         })
     }
 
-    /// When the unconfirmed frames are repeated, if no new frame takes them along.
+    /// Returns when the unacknowledged frames are due to be resent in a datagram, unless a new frame carries them along before then.
     fn repeat_at_ms(&self) -> Option<u64> {
         self.outgoing.oldest_ms()?;
         Some(match self.path.has_loss(self.sent_at_ms) {

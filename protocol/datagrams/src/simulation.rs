@@ -11,27 +11,27 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use crate::{Sequencer, Transport, Wires};
 
-/// The indexes of the two ends.
+/// The index of the node's end of the connection. `CLIENT` is the index of the other end.
 pub const NODE: usize = 0;
 pub const CLIENT: usize = 1;
 
-/// The least that TCP waits before it sends a lost packet again.
+/// TCP's minimum retransmission timeout.
 const RESEND_MS: u64 = 200;
 
-/// What the network does to packets. Chances are in thousandths.
+/// The simulated network's delay, loss and other faults. Probabilities are in thousandths.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Weather {
-    /// One way.
+    /// The one-way delay of a packet.
     pub delay_ms: u64,
-    /// A datagram takes up to so much longer.
+    /// The most extra delay of a datagram, on top of `delay_ms`.
     pub jitter_ms: u64,
     pub loss: u64,
     pub repeats: u64,
-    /// Whether all datagrams of an end are lost.
+    /// For each end, whether all datagrams that it sends are lost.
     pub blocks: [bool; 2],
 }
 
-/// A call of a sequencer, with what came of it.
+/// A recorded call to a sequencer, with its result.
 #[derive(Debug, Clone)]
 pub enum Call {
     Push(Bytes),
@@ -72,10 +72,10 @@ pub struct End {
     pub sequencer: Sequencer,
     /// The frames that have arrived, with their times. The caller takes them.
     pub delivered: Vec<(u64, Bytes)>,
-    /// All that the sequencer was asked, with the times. The caller may take it.
+    /// Every call made to this end's sequencer, with its time. The caller may take them.
     pub calls: Vec<(u64, Call)>,
     has_fresh: bool,
-    /// What is on its way to this end, with the times of arrival.
+    /// The data in flight to this end on the TCP socket, with arrival times. `datagrams` holds the datagrams in flight.
     socket: VecDeque<(u64, Bytes)>,
     datagrams: BTreeMap<(u64, u64), Bytes>,
 }
@@ -99,12 +99,12 @@ impl Connection {
         }
     }
 
-    /// A number below `limit` that the seed decides.
+    /// Draws a seeded random number below `limit`.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.rng.next_u64() % limit
     }
 
-    /// Picks any weather: fair, lossy, or with one or both directions blocked.
+    /// Picks random network conditions: good, lossy, or with one or both directions blocked.
     pub fn change_weather(&mut self) {
         self.weather = Weather {
             delay_ms: [1, 20, 75, 200][self.below(4) as usize],
@@ -125,7 +125,7 @@ impl Connection {
     /// Lets time pass. An end is flushed only when it has new frames or has asked for it.
     ///
     /// # Panics
-    /// A sequencer finds its peer at fault, or asks to be woken in the past.
+    /// If a sequencer reports a protocol violation by its peer, or asks to be woken in the past.
     pub fn run_until(&mut self, until_ms: u64) {
         while self.now_ms < until_ms {
             for index in [NODE, CLIENT] {
@@ -196,7 +196,7 @@ impl End {
         frames
     }
 
-    /// The datagrams among its calls.
+    /// The datagrams that this end has sent, taken from its recorded calls.
     pub fn datagrams_sent(&self) -> impl Iterator<Item = &Bytes> {
         self.calls.iter().flat_map(|(_, call)| match call {
             Call::Flush { sent, .. } => &sent.datagrams[..],

@@ -29,10 +29,10 @@ pub const PATH: &str = "/v1/datagrams";
 /// HTTP/3's code for a close without an error.
 const NO_ERROR: VarInt = VarInt::from_u32(0x100);
 
-/// A connection that hears nothing for so long is over. Until then datagrams can come back.
+/// The QUIC idle timeout. A connection that receives nothing for this long is closed. Until then, datagrams can start working again.
 const IDLE_MS: u32 = 60_000;
 
-/// Keeps the mappings of home routers, most of which last for 30 s.
+/// The keep-alive interval. It preserves the NAT mappings of home routers, most of which last for 30 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 /// The peer is asked to hold QUIC's acknowledgements for so long, so that they travel with the next frame of a game of 20 Hz.
@@ -53,7 +53,7 @@ pub enum HandshakeError {
     Refused(StatusCode),
 }
 
-/// Returns the settings of QUIC for both ends. They bound what a connection can make its peer keep to about 100 KiB.
+/// Returns the settings of QUIC for both ends. They limit the memory that a connection can make its peer buffer to about 100 KiB.
 pub fn transport_config() -> Arc<TransportConfig> {
     let (mut config, mut acks) = (TransportConfig::default(), AckFrequencyConfig::default());
     acks.max_ack_delay(Some(ACK_DELAY)).ack_eliciting_threshold(4_u8.into());
@@ -93,17 +93,19 @@ impl Request {
         Ok(Self { session, url })
     }
 
-    /// The ticket that the request shows.
+    /// Returns the ticket from the request's URL, which authorizes the session.
     pub fn ticket(&self) -> Option<&str> {
         let query = self.url.query().filter(|_| self.url.path() == PATH)?;
         query.split('&').find_map(|pair| pair.strip_prefix("ticket="))
     }
 
-    /// The session's datagrams, for when it is accepted.
+    /// Returns the handle for the session's datagrams, to be used once the request is accepted.
     pub fn datagrams(&self) -> Datagrams {
         self.session.datagrams()
     }
 
+    /// Accepts the request, and returns the open session.
+    ///
     /// # Errors
     /// The peer has gone.
     pub async fn accept(mut self) -> Result<Session, HandshakeError> {

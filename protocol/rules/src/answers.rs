@@ -1,16 +1,16 @@
-//! What is kept under the key of a call that ends without a commit, so that its answer is final.
+//! Decides which receipt is stored under the idempotency key of a call that ends without a commit, so that its answer is final.
 //!
-//! A client repeats a call when it gets no answer, and the earlier attempt may still wait on a node that stands still. Only a receipt
-//! under the key stops that attempt.
+//! A client retries a call when it gets no answer, while the earlier attempt may still be queued on a stalled node. Only a receipt under
+//! the key stops that attempt.
 //!
-//! Invariant: after a player or an operator has heard that a call has not counted, no earlier attempt of it commits.
+//! Invariant: once a player or an operator has been told that a call had no effect, no earlier attempt of it commits.
 
 use rookery_protocol::{ErrorCode, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::commit::Receipt;
 
-/// A failure is kept as a refusal whose reason begins like this. Stored receipts have no kind of their own for it.
+/// The prefix that marks a stored refusal as a failure of the call. Stored receipts have no separate kind for failures.
 const FAILED: &str = "the call has failed: ";
 
 /// Who waits for the answer of a call.
@@ -18,7 +18,7 @@ const FAILED: &str = "the call has failed: ";
 pub enum Asker {
     Player(Option<Origin>),
     Operator,
-    /// The queue of jobs, or the sender of a hook. They repeat what was refused, in the hope that it succeeds later.
+    /// The caller is the job queue or the sender of an incoming hook. These retry a refused call, because it may succeed later.
     Service,
 }
 
@@ -26,7 +26,7 @@ pub enum Asker {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Origin {
     pub session: SessionId,
-    /// It was opened at this time of the database's clock, or later.
+    /// The earliest time, by the database's clock, at which the connection can have been opened.
     pub opened_at_ms: i64,
 }
 
@@ -35,7 +35,7 @@ pub struct Origin {
 pub enum Ending {
     /// The function has refused, or had nothing to write.
     Answered(Receipt),
-    /// A condition of its commit does not hold, for this reason.
+    /// The call's commit was refused because one of its conditions does not hold. Holds the reason.
     Rejected(String),
     Failed(Failed),
 }
@@ -44,16 +44,17 @@ pub enum Ending {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failed {
     pub code: ErrorCode,
-    /// The kind of the trap.
+    /// The kind of WebAssembly trap with which the function failed, if it trapped.
     pub kind: Option<String>,
-    /// The session whose next attempt may run.
+    /// The session that may retry the failed call under the same key, if any.
     pub session: Option<SessionId>,
-    /// It has failed at this time of the database's clock, or earlier.
+    /// The latest time, by the database's clock, at which the call can have failed.
     pub at_ms: i64,
 }
 
 impl Asker {
-    /// The receipt that must be under the call's key before the asker hears of this ending. A fresh call has no earlier attempt.
+    /// Returns the receipt that must be stored under the call's idempotency key before the caller is told this outcome, if one is needed.
+    /// `is_fresh` means that the call has had no earlier attempt.
     pub fn receipt(self, ending: Ending, is_fresh: bool) -> Option<Receipt> {
         let receipt = match ending {
             Ending::Answered(_) | Ending::Failed(_) if is_fresh => return None,
@@ -67,8 +68,8 @@ impl Asker {
         }
     }
 
-    /// Whether the call runs although this receipt is under its key. A player may try again after a failure, but only by an attempt that
-    /// is known to be a later one. Of operators' requests that is never known.
+    /// Whether a call runs again although the receipt `first` is stored under its key. A player may retry after a failure, but only with an
+    /// attempt that is known to be later than the failure. For operators' requests that is never known.
     pub fn tries_again(self, first: &Receipt) -> bool {
         match self {
             Self::Player(Some(origin)) => Failed::of(first)
@@ -89,7 +90,7 @@ impl Asker {
 }
 
 impl Failed {
-    /// The message for a repeat.
+    /// The error message for a retry whose key belongs to a call that has failed for good.
     pub const REPEATED: &str = "an earlier call with this key has failed, and its answer is final: use another key";
 
     /// The failure that a receipt stands for.
@@ -100,8 +101,8 @@ impl Failed {
         }
     }
 
-    /// The receipt that must replace a failure before another session hears of it. The client may have left the first session, on which
-    /// a further attempt still waits.
+    /// Returns the receipt that must replace a stored failure before another session is told of it, if one is needed. It stops the first
+    /// session from retrying: the client may have left that session while a further attempt is still queued on it.
     pub fn closed(first: &Receipt) -> Option<Receipt> {
         let failed = Self::of(first).filter(|failed| failed.session.is_some())?;
         Some(

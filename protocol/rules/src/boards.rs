@@ -41,13 +41,13 @@ pub enum Order {
 pub struct Definition {
     pub keep: Keep,
     pub order: Order,
-    /// None for a board that never starts anew.
+    /// How often the leaderboard resets. `None` if it never does.
     pub period: Option<Period>,
     /// The score of an owner who has none, and the start of a sum.
     pub initial: Option<i64>,
 }
 
-/// A board at one moment.
+/// A leaderboard and its definition, as read from the database at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Board {
     pub namespace: String,
@@ -68,13 +68,13 @@ pub struct Ranking<'a> {
 }
 
 impl<'a> Ranking<'a> {
-    /// Takes the period and the bucket of a ranking that this board has given.
+    /// Rebuilds a ranking from its period start and bucket, which must come from a ranking of this board.
     pub fn new(board: &'a Board, (period, bucket): (i64, &'a str)) -> Self {
         Self { board, period, bucket }
     }
 }
 
-/// A period that a board does not have.
+/// The error for a requested period that a leaderboard does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoPeriod {
     #[error("the board has no periods, so period must be 0")]
@@ -106,7 +106,7 @@ struct Rules {
 }
 
 impl Keep {
-    /// The word of declarations and of the column.
+    /// Returns the name of this variant as used in module declarations and in the database.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Best => "best",
@@ -117,7 +117,7 @@ impl Keep {
 }
 
 impl Order {
-    /// The word of declarations and of the column.
+    /// Returns the name of this variant as used in module declarations and in the database.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::High => "high",
@@ -184,8 +184,8 @@ impl Board {
         })
     }
 
-    /// Returns the period, counted from now, that a request means by `period`. For a job that was due at `due_ms` the earlier periods
-    /// count from then, so a closing job that runs late still reads the period that it is to close. 0 is always the current one.
+    /// Converts a request's `period` into an offset from the current period. For a job that was due at `due_ms`, negative periods count
+    /// from that time, so that a job that closes a period still reads the right one if it runs late. 0 is always the current period.
     pub fn period_for(&self, period: i64, due_ms: Option<u64>) -> i64 {
         let (Some(length), Some(due_ms), ..0) = (self.definition.period, due_ms, period) else {
             return period;
@@ -194,7 +194,7 @@ impl Board {
         period.saturating_sub(late.count() as i64)
     }
 
-    /// Returns the ranking of a bucket in the period that has this time.
+    /// Returns the ranking of a bucket in the period that contains the time `at_ms`.
     pub(crate) fn ranking_at<'a>(&'a self, bucket: &'a str, at_ms: i64) -> Ranking<'a> {
         Ranking {
             board: self,
@@ -228,7 +228,7 @@ impl Ranking<'_> {
     }
 }
 
-/// Returns which `limit` of `len` entries have the entry `own` in their middle, as far as the ends allow.
+/// Returns the index range of `limit` entries out of `len` that is centered on the entry `own`, as far as the ends allow.
 pub fn around(own: usize, len: usize, limit: u32) -> Range<usize> {
     let limit = len.min(limit as usize);
     let first = own.saturating_sub((limit - 1) / 2).min(len - limit);

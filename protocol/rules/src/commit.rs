@@ -1,4 +1,5 @@
-//! A commit and its outcome as data, and how the request of a match or the end of a function becomes one. `subjects` applies it.
+//! Defines a commit and its outcome as data, and builds a commit from a match's request or from the end of a function call. `subjects`
+//! applies it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,13 +24,14 @@ use crate::values::{self, ValueChange, ValueKey};
 /// The most operations of one commit. Other commits of the node wait while they are written.
 const OPS_MAX: usize = 1_000;
 
-/// The longest key that an author or a player may choose.
+/// The maximum length of an idempotency key that an author or a player chooses.
 const KEY_BYTES_MAX: usize = 256;
 
-/// The values, counters and scores that one commit may depend on. All are locked.
+/// The maximum number of values, counters and scores that one commit may depend on. All of them are locked.
 const SEEN_MAX: usize = 5_000;
 
-/// The longest answer, and the longest reason of a refusal. They are kept with the call's key, and must fit a session's outbox.
+/// The maximum size of a function's answer. Like a refusal's reason (`REASON_CHARS_MAX`), it is stored with the call's key, and must fit
+/// into a session's outbox.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 const REASON_CHARS_MAX: usize = 1_000;
 
@@ -37,26 +39,27 @@ const REASON_CHARS_MAX: usize = 1_000;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Commit {
     pub namespace: String,
-    /// The module that has made it.
+    /// The module that made the commit.
     pub module: String,
-    /// Who has made it, for the ledger: `match:ID`, `function:MODULE.NAME` or `operator`.
+    /// Who made the commit, as recorded in the counters' ledger: `match:ID`, `function:MODULE.NAME` or `operator`.
     pub source: String,
-    /// The player whose call has made it. Their erasure removes its answer, its jobs, and the texts that it has left for others.
+    /// The player whose call made the commit. Erasing that player removes the commit's answer, its jobs, and the texts that it left for
+    /// other players.
     pub player: Option<PlayerId>,
-    /// The Unix time of the event or call that has made it.
+    /// The Unix time, in milliseconds, of the event or call that made the commit.
     pub at_ms: u64,
-    /// If any of these was used before, the commit is a repeat.
+    /// The commit's idempotency keys. If any of them was used before, the commit is a repeat and is not applied again.
     pub keys: Vec<CommitKey>,
-    /// The commit is stale unless all these still hold.
+    /// What the function read before it made the commit. The commit is stale, and is not applied, if any of it has changed.
     pub seen: Vec<Seen>,
     pub ops: Vec<Op>,
-    /// The answer that repeats get. None for the results of the operations.
+    /// The answer that is stored for repeats of this commit. `None` means that they get the results of the operations.
     pub receipt: Option<Receipt>,
-    /// The limits of its operations `relate` and `notify`. A node sets them from its configuration.
+    /// The limits for the commit's `relate` and `notify` operations. A node sets them from its configuration.
     pub social: SocialLimits,
-    /// Set if its keys count against the limit of its player. A node sets it for players' own calls.
+    /// The player's storage limit for receipts, if the commit's keys count against it. A node sets it for players' own calls.
     pub receipt_limit: Option<ReceiptLimit>,
-    /// Set for the commit of a match, whose own key is the first of `keys`.
+    /// The check that detects a reused key with different operations. It is set for a match's commit, whose own key is the first of `keys`.
     #[serde(default)]
     pub ops_check: Option<OpsCheck>,
 }
@@ -66,7 +69,7 @@ pub struct Commit {
 pub struct OpsCheck {
     /// The digest of the operations, which is stored with the key.
     pub digest: i64,
-    /// Whether a known key with another digest refuses the commit.
+    /// Whether the commit is refused if its key was used before with a different digest.
     pub is_strict: bool,
 }
 
@@ -84,11 +87,11 @@ pub struct ReceiptLimit {
 }
 
 impl ReceiptLimit {
-    /// The error of a commit that is refused for this limit.
+    /// The error code of a commit that is refused because its player has reached the storage limit for receipts.
     pub const REACHED: &str = "receipts";
 }
 
-/// A key under which a commit counts once, in its namespace.
+/// An idempotency key. Within a namespace, a commit with this key is applied only once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitKey {
     pub key: String,
@@ -98,7 +101,7 @@ pub struct CommitKey {
 /// Something that a function has read.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Seen {
-    /// The version is none if the value was absent.
+    /// A stored value that was read, with its version. The version is `None` if the value was absent.
     Value {
         key: ValueKey,
         version: Option<String>,
@@ -107,15 +110,15 @@ pub enum Seen {
     Score(SeenScore),
 }
 
-/// The first answer under a key.
+/// The stored answer of the first call or commit with an idempotency key, which retries get too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Receipt {
-    /// Of the operations of a match's commit.
+    /// The results of the operations of a match's commit.
     Results(Vec<Value>),
     /// A function's answer, as JSON text.
     Data(String),
-    /// A function's reason.
+    /// The reason with which a function refused the call.
     Refused(String),
 }
 
@@ -123,16 +126,16 @@ pub enum Receipt {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Committed {
-    /// The result of each operation.
+    /// The commit was applied. Holds the result of each operation.
     Applied(Vec<Value>),
     Repeat(Receipt),
     /// A repeat whose operations differ from the first ones under the match's own key. Only a commit with an [`OpsCheck`] gets it.
     Reused {
-        /// The key, as the match has given it.
+        /// The idempotency key, as the match gave it.
         key: String,
         first: Receipt,
     },
-    /// The places in [`Commit::seen`] of what has changed.
+    /// The commit was not applied, because data that it had read has changed. Holds the indices of those entries in [`Commit::seen`].
     Stale(Vec<usize>),
     Refused(Rejection),
 }
@@ -173,7 +176,8 @@ impl Committed {
         }
     }
 
-    /// The line for the match's log if the answer hides that the operations were dropped.
+    /// Returns a warning for the match's log if the commit's operations were dropped because its key was reused, which the answer does not
+    /// show.
     pub fn warning(&self) -> Option<String> {
         match self {
             Self::Reused { key, .. } => Some(format!(
@@ -185,7 +189,7 @@ impl Committed {
 }
 
 impl Op {
-    /// The owner of the value, counter or score that it writes.
+    /// The owner of the value, counter or score that this operation writes.
     pub fn owner(&self) -> Option<String> {
         match self {
             Self::Value(change) => Some(change.key.owner_text()),
@@ -195,7 +199,7 @@ impl Op {
         }
     }
 
-    /// The players whom it concerns.
+    /// The players whom this operation concerns.
     pub fn players(&self) -> Vec<PlayerId> {
         match self {
             Self::Relate(relate) => relate.players().collect(),
@@ -237,7 +241,7 @@ impl Op {
 }
 
 impl CommitKey {
-    /// A key that somebody has chosen, within the scope in which it counts.
+    /// Builds an idempotency key from a caller's chosen `key`, valid within `scope`.
     ///
     /// # Errors
     /// The key is empty, too long, or has control characters.
@@ -247,7 +251,7 @@ impl CommitKey {
         Ok(Self { key, keep_ms })
     }
 
-    /// A key that counts in the whole namespace.
+    /// Builds an idempotency key that is valid across the whole namespace.
     ///
     /// # Errors
     /// As [`CommitKey::chosen`].
@@ -275,12 +279,12 @@ impl Commit {
         }
     }
 
-    /// Whether the end of a function's run has anything to commit. Otherwise what it has read need not hold.
+    /// Whether the commit has any operations or keys to write. If it has none, what the function has read need not be validated.
     pub fn writes(&self) -> bool {
         !self.ops.is_empty() || !self.keys.is_empty()
     }
 
-    /// The owners of the values, counters and scores that it writes, and its player.
+    /// The owners of the values, counters and scores that the commit writes, and the player whose call made it.
     pub fn owners(&self) -> impl Iterator<Item = String> {
         let owners = self.ops.iter().filter_map(Op::owner);
         owners.chain(self.player.map(|player| player.to_string()))
@@ -336,8 +340,8 @@ impl Commit {
         Ok(self)
     }
 
-    /// Completes the commit with a function's request `return` or `refuse`, and with what the function has read. It gets the answer as
-    /// its receipt, and no key but that of `once`.
+    /// Completes the commit from a function's final request, `return` or `refuse`, and from what the function has read. The function's
+    /// answer becomes the commit's receipt. The only key that is added is the request's `once` key, if it has one.
     pub fn of_function(
         mut self,
         request: &str,
@@ -377,7 +381,7 @@ impl Commit {
         Ok(self)
     }
 
-    /// The commit with an id for each group that it founds. It must have these before it is applied.
+    /// Returns the commit with a new id assigned to each group that it creates. This must be done before the commit is applied.
     pub fn with_group_ids(&self, mut draw: impl FnMut() -> u128) -> Cow<'_, Self> {
         let mut commit = Cow::Borrowed(self);
         for (index, op) in self.ops.iter().enumerate() {
@@ -390,13 +394,14 @@ impl Commit {
         commit
     }
 
-    /// A match's own key with the namespace, and the check of the operations under it.
+    /// For a match's commit, returns its own idempotency key with the namespace, and the check that detects reuse of that key with other
+    /// operations.
     pub(crate) fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
         let check = self.ops_check?;
         Some((self.key_names().next()?, check))
     }
 
-    /// Its keys, each with the namespace.
+    /// Returns the commit's idempotency keys, each with the namespace.
     pub fn key_names(&self) -> impl Iterator<Item = (String, String)> {
         self.keys.iter().map(|key| (self.namespace.clone(), key.key.clone()))
     }

@@ -12,7 +12,7 @@ use crate::op::{self, NAME_BYTES_MAX, Rejection, WHOLE_MAX};
 
 const REASON_BYTES_MAX: usize = 256;
 
-/// The operation `add`.
+/// A commit's `add` operation, which adds an amount to a counter.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Add {
@@ -29,13 +29,13 @@ pub struct Add {
 /// A counter as a function has read it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeenCounter {
-    /// Empty for the namespace's own.
+    /// The counter's owner. Empty for a counter of the namespace itself.
     pub owner: String,
     pub name: String,
     pub value: i64,
 }
 
-/// A namespace, an owner and a name.
+/// The full name of a counter: its namespace, its owner and its name.
 pub type Name = [String; 3];
 
 /// A line of the ledger: its counter, its number, the amount, the value after it, the reason, the source, and the reason's author.
@@ -47,7 +47,7 @@ pub struct Counter {
     pub value: i64,
     pub lines: u64,
     pub is_changed: bool,
-    /// Whether it had a row before it was locked.
+    /// Whether the counter had a row in the database before it was locked.
     pub is_stored: bool,
 }
 
@@ -56,7 +56,7 @@ pub struct Counter {
 pub struct Counters {
     pub draft: Draft<Name, Counter>,
     pub lines: Vec<Line>,
-    /// How many of the lines are those of accepted commits.
+    /// How many of the ledger lines belong to accepted commits. Any further ones belong to the current commit, and can still be undone.
     kept: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Rows in memory, with the changes of one commit that can still be taken back.
+//! Holds rows in memory while commits are applied, with an undo log for the current commit's changes.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +31,12 @@ impl<K: Ord + Clone, V> Draft<K, V> {
         self.undo.push((key, was));
     }
 
-    /// The current commit is accepted.
+    /// Accepts the current commit: keeps its changes, and clears the undo log.
     pub(crate) fn keep(&mut self) {
         self.undo.clear();
     }
 
-    /// The current commit is refused.
+    /// Rolls back the changes of the current commit, which was refused.
     pub(crate) fn undo(&mut self) {
         while let Some((key, was)) = self.undo.pop() {
             match was {

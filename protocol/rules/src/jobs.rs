@@ -1,12 +1,12 @@
-//! Jobs, webhooks and signals in commits, and when a job that has failed is tried again. They are checked for their form alone: a missing
-//! function, endpoint or match fails the job, and never the commit.
+//! Parses the jobs, webhooks and signals of a commit, and computes the retry backoff of failed jobs. Only their form is validated: a
+//! missing function, endpoint or match fails the job, never the commit.
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use crate::op::{self, Json, Rejection};
 
-/// The largest `data` of a job. A node reads hundreds of jobs in one statement.
+/// The maximum size of a job's `data`, in bytes. It is limited because a node reads hundreds of jobs in one statement.
 pub const JOB_DATA_BYTES_MAX: usize = 64 << 10;
 
 const AFTER_MS_MAX: u64 = 400 * 86_400_000;
@@ -15,20 +15,21 @@ const PATH_BYTES_MAX: usize = 2_048;
 /// The longest wait between two attempts, unless `jobs.retry_after` is longer.
 const WAIT_MAX_MS: u64 = 3_600_000;
 
-/// The attempts of a job whose target this node does not know, but another node may: it has a newer module or configuration.
+/// How many attempts a job gets when this node does not know its target. It is retried because another node may have a newer module or
+/// configuration.
 pub const DOUBTED_ATTEMPTS: u32 = 4;
 
-/// The work of a job.
+/// What a job does when it runs: call a function, send a webhook or signal a match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobTarget {
-    /// One of the module's `jobs`, in its current version.
+    /// Calls one of the functions in the module's `jobs`, using the module's current version.
     Function { name: String },
     Webhook {
         endpoint: String,
         event: String,
         path: Option<String>,
     },
-    /// The signal `operator` to a match, by its id or name.
+    /// Sends the signal `operator` to a match, addressed by its id or name.
     Signal { target: String },
 }
 
@@ -41,7 +42,7 @@ impl JobTarget {
         }
     }
 
-    /// The function, the endpoint or the match.
+    /// Returns the name of the job's target: the function, the endpoint or the match.
     pub fn name(&self) -> &str {
         match self {
             Self::Function { name } => name,
@@ -50,7 +51,8 @@ impl JobTarget {
         }
     }
 
-    /// The lane of a module's jobs for this target. Jobs wait only for those of their own lane. All jobs of a modder share one.
+    /// Returns the name of the queue (lane) for a module's jobs with this target. A job waits only for jobs in its own queue. All jobs of
+    /// one modder share a queue.
     pub fn lane(&self, module: &str) -> String {
         if let Some(modder) = rookery_protocol::mods::modder_of(module) {
             return modder_lane(modder);
@@ -63,24 +65,24 @@ impl JobTarget {
     }
 }
 
-/// The beginning of the lanes of modders.
+/// The prefix in the name of each modder's job queue (lane).
 pub const MODDER_LANES: &str = "mod/";
 
 pub fn modder_lane(modder: &str) -> String {
     format!("{MODDER_LANES}{modder}")
 }
 
-/// The lane of an endpoint's webhooks.
+/// Returns the name of the job queue (lane) for an endpoint's webhooks.
 pub fn webhook_lane(endpoint: &str) -> String {
     format!("webhook/{endpoint}")
 }
 
-/// The operation `job`, `webhook` or `signal`.
+/// A commit operation that enqueues a background job: `job`, `webhook` or `signal`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Enqueue {
     pub target: JobTarget,
-    /// JSON.
+    /// The job's payload, as JSON text.
     pub data: String,
     pub after_ms: u64,
 }
@@ -159,7 +161,8 @@ impl Enqueue {
     }
 }
 
-/// The wait after so many attempts have failed, by `jobs.retry_after` and `jobs.retry_for`. None if the job has failed for good.
+/// Returns the backoff before a job's next attempt, after `attempts` failed ones. `None` if the job has failed for good. The other
+/// arguments are the settings `jobs.retry_after` and `jobs.retry_for`.
 pub fn retry_wait_ms(attempts: u32, retry_after_ms: u64, retry_for_ms: u64) -> Option<u64> {
     let longest_ms = WAIT_MAX_MS.max(retry_after_ms);
     let (mut wait_ms, mut waited_ms) = (retry_after_ms, retry_after_ms);

@@ -1,7 +1,9 @@
-//! The rules of the backend: what the requests of docs/reference/backend-requests.md may say, and what commits do to values, counters, scores and
-//! relations. The store applies them to the rows that it has locked, and [`memory`] to all rows of a namespace, for both mock hosts.
+//! The backend's rules: which requests of docs/reference/backend-requests.md are valid, and how commits change values, counters, scores and
+//! relations. The database layer applies the rules to the rows that it has locked. [`memory`] applies them to all rows of a namespace, for
+//! both mock hosts.
 //!
-//! Nothing here does IO, reads a clock or draws a random number. `cases.json` has the cases that nodes and both mocks answer alike.
+//! Nothing here does IO, reads a clock or draws a random number. `cases.json` has the test cases that nodes and both mocks must answer
+//! alike.
 
 #![deny(clippy::disallowed_methods)]
 

@@ -1,7 +1,7 @@
-//! The backend of one namespace in memory, for the mock hosts: it answers requests and applies commits as a node does with its default
-//! configuration, and keeps the jobs and schedules. It runs no module, and its clock moves only when the caller says so.
+//! An in-memory backend of one namespace, for the mock hosts. It answers requests and applies commits like a node with the default
+//! configuration, and holds the jobs and schedules. It runs no module, and its clock advances only when the caller advances it.
 //!
-//! Unlike a node it takes any name for a player, and forgets no key, period or notification.
+//! Unlike a node, it accepts any name as a player, and never expires idempotency keys, leaderboard periods or notifications.
 
 mod players;
 mod queue;
@@ -29,7 +29,7 @@ const NAMESPACE: &str = "mock";
 
 const FOR_EVER: u64 = u64::MAX;
 
-/// One namespace.
+/// The in-memory backend of one namespace, used by the mock hosts.
 #[derive(Debug, Default)]
 pub struct Memory {
     /// The clock, the jobs and the schedules.
@@ -41,11 +41,11 @@ pub struct Memory {
     content: BTreeMap<(String, String), (Bytes, String)>,
     players: Players,
     serial: u64,
-    /// How many commits matches have asked for.
+    /// The number of commits that matches have requested so far.
     asked: u64,
 }
 
-/// The key of a call, and who has chosen it.
+/// The idempotency key of a function call, with the caller who chose it.
 #[derive(Debug)]
 pub struct CallKey {
     key: CommitKey,
@@ -82,8 +82,8 @@ impl Memory {
         self.content.insert((collection, key), (json.into(), version));
     }
 
-    /// Applies a match's request `commit`, and returns the JSON of its result. If a node would write a line to the match's log, the
-    /// result has it as the field `warning`, which the mock takes out.
+    /// Applies a match's `commit` request, and returns the result as JSON. Where a node would write a line to the match's log, the result
+    /// carries that line in the field `warning`, which the mock removes.
     pub fn commit(&mut self, module: &str, match_id: &str, json: &str) -> Result<String, Rejection> {
         let commit = self.new_commit(module);
         let serial = next(&mut self.asked).to_string();
@@ -96,7 +96,8 @@ impl Memory {
         Ok(answer.to_string())
     }
 
-    /// Returns the key of a call, within the scope in which it counts. `caller` is as the function gets it.
+    /// Builds a function call's idempotency key, scoped to `caller` and `scope`. `caller` is the kind of caller as the function sees it,
+    /// such as `player`.
     pub fn call_key(caller: &str, scope: &str, key: Option<&str>) -> Result<Option<CallKey>, Rejection> {
         let asker = match caller {
             // A mock's player has one connection.
@@ -111,10 +112,10 @@ impl Memory {
         Ok(key.transpose()?.map(|key| CallKey { key, asker }))
     }
 
-    /// Returns the first answer under a call's key, unless the call is to run again.
+    /// Returns the stored answer for a call's idempotency key, or `None` if the function has to run.
     ///
     /// # Errors
-    /// The first call has failed, and that is final.
+    /// The first call with this key failed, and that failure is final.
     pub fn receipt(&mut self, key: Option<&CallKey>) -> Result<Option<Receipt>, Rejection> {
         let Some(key) = key else { return Ok(None) };
         let (name, receipts) = (key.name(), &mut self.subjects.receipts);
@@ -127,7 +128,7 @@ impl Memory {
         }
     }
 
-    /// Notes that a call has failed.
+    /// Records under a call's idempotency key that the call has failed.
     pub fn fail_call(&mut self, key: Option<&CallKey>) {
         let failed = Failed {
             code: ErrorCode::FunctionFailed,
@@ -138,14 +139,14 @@ impl Memory {
         self.keep(key, Ending::Failed(failed));
     }
 
-    /// Reads the request `return` or `refuse` of a function's run, for [`Memory::end_call`].
+    /// Parses the `return` or `refuse` request that ends a function's run into a commit for [`Memory::end_call`].
     pub fn read_end(&mut self, module: &str, json: &str, seen: Vec<Seen>) -> Result<Commit, BadEnd> {
         let commit = self.new_commit(module);
         commit.of_function(json, seen, FOR_EVER, &mut self.players.reader())
     }
 
-    /// Applies the commit of a function's run, and returns the call's answer, and whether this commit has given it.
-    /// None if the function must run again.
+    /// Applies the commit that ends a function's run. Returns the call's answer and whether that answer came from this commit, or `None` if
+    /// the function must run again.
     pub fn end_call(&mut self, key: Option<&CallKey>, mut commit: Commit) -> Result<Option<(Receipt, bool)>, BadEnd> {
         if let Some(first) = key.and_then(|key| self.subjects.receipts.get(&key.name())) {
             return Ok(Some((first.clone(), false)));
@@ -171,7 +172,7 @@ impl Memory {
         }
     }
 
-    /// Returns the key of a value in `storage` of match.wit.
+    /// Builds the key of a value that is accessed through the `storage` interface of match.wit.
     pub fn value_key(&mut self, owner: Option<&str>, collection: String, key: String) -> ValueKey {
         let (module, owner) = (Some(NAMESPACE.to_owned()), owner.map(|name| self.players.id(name)));
         ValueKey {
@@ -182,7 +183,7 @@ impl Memory {
         }
     }
 
-    /// Returns a value.
+    /// Returns the value stored under `key`, if any.
     pub fn value(&self, key: &ValueKey) -> Option<ValueRow> {
         self.values(key).next().filter(|row| row.key == key.key)
     }
@@ -225,7 +226,7 @@ impl Memory {
         all.filter(move |notify| notify.player == player)
     }
 
-    /// Makes the ending of a call final, unless its key has an answer.
+    /// Stores a call's outcome under its idempotency key, unless the key already has an answer.
     fn keep(&mut self, key: Option<&CallKey>, ending: Ending) {
         if let Some(key) = key
             && let Some(receipt) = key.asker.receipt(ending, false)

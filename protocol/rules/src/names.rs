@@ -1,4 +1,4 @@
-//! What the names of players and of groups share: which characters nobody sees, and which names count as the same.
+//! Rules shared by player names and group names: which characters are invisible, and which names count as equal.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,11 @@ use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
 /// The Braille cell without a dot, which looks like a space.
 pub(crate) const BLANK: char = '\u{2800}';
 
-/// So many `ss` of a name are also looked for as `ß`. Each doubles the look-ups.
+/// How many occurrences of `ss` in a name are also looked up as `ß`. Each one doubles the number of look-ups.
 const SHARP_S_MAX: usize = 3;
 
-/// The form that is equal for all names that count as the same: one form of each letter, single spaces, and Unicode's full case folding,
-/// which depends on no language. The form of a name's beginning is the beginning of its form.
+/// Normalizes a name so that names which count as the same become equal: one Unicode form of each letter, single spaces, and
+/// language-independent full case folding. A prefix of a name folds to a prefix of the folded name.
 pub fn fold(name: &str) -> String {
     let seen = name.chars().filter(|c| !is_joiner(*c) && !is_selector(*c));
     let mut folded = String::new();
@@ -28,8 +28,8 @@ pub fn fold(name: &str) -> String {
     folded.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The keys in lower case that have this folded form, itself among them: with `ß` for `ss`, and with `ς` at the ends of words. Releases
-/// up to 0.2.0 have stored such keys.
+/// Returns the lower-case name keys that fold to `folded`: itself, and its variants with `ß` for `ss` and `ς` at the ends of words.
+/// Releases up to 0.2.0 stored such keys.
 pub fn spellings(folded: &str) -> BTreeSet<String> {
     let mut all = BTreeSet::from([folded.to_owned()]);
     let places: Vec<usize> = folded
@@ -48,7 +48,7 @@ pub fn spellings(folded: &str) -> BTreeSet<String> {
     all
 }
 
-/// Ends the tags of a flag.
+/// The Unicode character that ends the tag sequence of a flag emoji.
 pub const TAG_END: char = '\u{e007f}';
 
 pub fn is_tag(c: char) -> bool {
@@ -60,12 +60,13 @@ pub fn is_joiner(c: char) -> bool {
     matches!(c, '\u{200c}' | '\u{200d}')
 }
 
-/// Selects the shape of the character before it: an emoji in colour, or a variant of a Han character.
+/// Whether `c` is a variation selector. It picks the shape of the preceding character, such as a coloured emoji or a variant of a Han
+/// character.
 pub fn is_selector(c: char) -> bool {
     matches!(c, '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}' | '\u{180b}'..='\u{180d}' | '\u{180f}')
 }
 
-/// Characters that are invisible, or look like a space and are none.
+/// Whether `c` is invisible, or looks like a space without being one.
 pub fn is_hidden(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180e}' | '\u{200b}'
         | '\u{2060}'..='\u{206f}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}' | '\u{fff0}'..='\u{fffb}' | '\u{e0000}'..='\u{e0fff}')

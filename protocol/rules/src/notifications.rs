@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::op::{self, ReadPlayer, Rejection, check_text};
 
-/// The longest kind of a notification, and its largest data, in bytes.
+/// The maximum sizes of a notification's kind and of its data, in bytes.
 const KIND_BYTES_MAX: usize = 64;
 const DATA_BYTES_MAX: usize = 4 << 10;
 
@@ -21,6 +21,8 @@ pub struct Notify {
 }
 
 impl Notify {
+    /// Creates a notification for `player`, checking the size limits.
+    ///
     /// # Errors
     /// `invalid`: the kind or the data is too large.
     pub fn new(player: PlayerId, kind: String, data: Option<JsonText>) -> Result<Self, Rejection> {
@@ -41,7 +43,7 @@ pub struct NewNotification {
     pub module: Option<String>,
     /// How many of the player's newest notifications are kept.
     pub keep: u32,
-    /// Another player, whose call has sent it.
+    /// The player whose function call sent the notification, if that is not the recipient.
     pub author: Option<PlayerId>,
 }
 

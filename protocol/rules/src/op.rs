@@ -9,24 +9,24 @@ use rookery_protocol::PlayerId;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// An author's JSON, which is kept as it was written.
+/// JSON supplied by a game's author, kept verbatim.
 pub type Json = Box<RawValue>;
 
-/// The largest amount or score: every language has the whole numbers up to it.
+/// The largest amount or score. Every language can represent the integers up to this one exactly.
 pub const WHOLE_MAX: i64 = (1 << 53) - 1;
 
-/// The longest owner of a counter or a score, and the longest name of a counter.
+/// The maximum length in bytes of a counter's name, and of the owner string of a counter or score.
 pub(crate) const NAME_BYTES_MAX: usize = 128;
 
-/// Reads the id of a player, given the name of its field and its text. On a node this is [`player`]; the mocks take any name.
+/// A callback that parses a player's id, given the field's name and its text. A node uses [`player`]; the mocks accept any name.
 pub type ReadPlayer<'a> = &'a mut dyn FnMut(&str, &str) -> Result<PlayerId, Rejection>;
 
-/// Why a request of a module was refused, as the module gets it.
+/// The error that a module receives when its request is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
     pub error: String,
     pub message: String,
-    /// The operation at fault.
+    /// The index of the commit's operation that caused the rejection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<usize>,
 }
@@ -40,12 +40,13 @@ impl Rejection {
         }
     }
 
-    /// The request is malformed, or beyond a limit.
+    /// Creates an `invalid` rejection, for a request that is malformed or exceeds a limit.
     pub fn invalid(message: impl fmt::Display) -> Self {
         Self::new("invalid", message)
     }
 
-    /// Whether a function whose commit is refused like this has failed. Any other refusal is an answer to its caller.
+    /// Whether the rejection is a mistake of the module's author, so that the function whose commit got it counts as failed. Any other
+    /// rejection is returned to the function's caller as the answer.
     pub fn is_authors_fault(&self) -> bool {
         matches!(&*self.error, "invalid" | "not_found")
     }
@@ -78,7 +79,7 @@ pub fn op_of(json: &str) -> Result<Cow<'_, str>, Rejection> {
     read::<Tagged>(json).map(|tagged| tagged.op)
 }
 
-/// Reads a request or an operation. Its type should deny unknown fields, and so needs one for `op`.
+/// Deserializes a request or an operation. `T` should deny unknown fields, and therefore needs a field for `op`.
 ///
 /// # Errors
 /// `invalid`.
@@ -91,7 +92,7 @@ pub fn read<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, Rejection> {
     })
 }
 
-/// Checks that a text has so many bytes, and no control characters.
+/// Checks that the length of `text` is in the range `bytes`, and that it has no control characters.
 ///
 /// # Errors
 /// `invalid`.

@@ -1,9 +1,9 @@
-//! What the function of a public read may not do. It reads like any other function, and changes nothing.
+//! Enforces that a function which serves a public read is read-only. It can read like any other function, but cannot change anything.
 
 use crate::commit::{BadEnd, Commit, Receipt};
 use crate::op::{self, Rejection};
 
-/// The answer to a request with an effect outside of the store.
+/// Returns the `read_only` error for a request that has a side effect outside the database.
 pub fn rejection(request: &str) -> Rejection {
     let op = op::op_of(request).unwrap_or_default();
     Rejection::new(
@@ -12,10 +12,10 @@ pub fn rejection(request: &str) -> Rejection {
     )
 }
 
-/// Returns the answer in the end of a run.
+/// Extracts the answer from the commit that ends a read-only function's run.
 ///
 /// # Errors
-/// The run wants to commit something.
+/// The commit contains writes.
 pub fn answer(commit: Commit) -> Result<Receipt, BadEnd> {
     if commit.writes() {
         let message = "a public read changes nothing, so it has no commit";

@@ -4,23 +4,23 @@ use serde::Deserialize;
 
 use crate::op::{self, Rejection, WHOLE_MAX};
 
-/// The marks of one match. A viewer gets all of them in one message.
+/// The maximum number of marks in one match's recording. A viewer gets all of them in one message.
 pub const MARKS_MAX: usize = 500;
 
 const MARK_BYTES_MAX: usize = 200;
 
-/// What a match says about its recording.
+/// A request that a match makes about its own recording.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "op", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Note {
-    /// Names the moment `at` of match time.
+    /// Labels the match time `at` in the recording with `text`.
     Mark { at: u64, text: String },
-    /// Without `days`, for as long as the operator allows.
+    /// Asks to keep the recording for `days`, or for as long as the operator allows if `days` is `None`.
     KeepRecording { days: Option<f64> },
 }
 
 impl Note {
-    /// None if it is another request.
+    /// Parses a `mark` or `keep_recording` request. Returns `None` for any other request.
     pub fn read(json: &str) -> Option<Result<Self, Rejection>> {
         let is_note = matches!(&*op::op_of(json).ok()?, "mark" | "keep_recording");
         is_note.then(|| op::read(json).and_then(Self::checked))
@@ -41,12 +41,12 @@ impl Note {
     }
 }
 
-/// The trouble of a note that was refused.
+/// Returns the message to report for a match whose request about its recording was refused.
 pub fn dropped(why: &Rejection) -> String {
     format!("a request about the recording is dropped: {}", why.message)
 }
 
-/// Why a mark beyond [`MARKS_MAX`] is refused.
+/// Returns the error for a mark that exceeds [`MARKS_MAX`].
 pub fn too_many_marks() -> Rejection {
     Rejection::invalid(format_args!("a match has at most {MARKS_MAX} marks"))
 }

@@ -1,4 +1,5 @@
-//! Friends, blocks and groups. `change` has what may be asked, `rules` what it does, and `graph` the relations that the rules work on.
+//! Implements friends, blocks and groups. `change` defines the changes that can be requested, `rules` applies them, and `graph` holds the
+//! relations in memory.
 
 mod change;
 mod graph;
@@ -18,18 +19,19 @@ pub use self::name::BadGroup;
 pub use self::tries::Tries;
 use crate::notifications::NewNotification;
 
-/// Relations and new notifications. They are one subject, because both lock players' inboxes.
+/// The relations and new notifications that commits work on. They are kept together because both lock players' inboxes.
 #[derive(Debug, Default)]
 pub struct Social {
     pub graph: Graph,
-    /// Players who get no relation and no notification.
+    /// Players whose data was erased. They get no new relations or notifications.
     pub erased: BTreeSet<PlayerId>,
     pub notifications: Vec<NewNotification>,
     notifications_kept: usize,
 }
 
 impl Social {
-    /// The players of the locked groups whom the changes may reach without naming them.
+    /// Returns the players of the locked groups whom `changes` may affect without naming them: the owner and admins, or for some changes
+    /// everyone.
     pub fn reached_in_groups(&self, changes: &[&Relate]) -> BTreeSet<PlayerId> {
         let mut reach_all: BTreeMap<GroupId, bool> = BTreeMap::new();
         for change in changes {
@@ -45,7 +47,7 @@ impl Social {
         reached
     }
 
-    /// Applies a change. The graph must have all that it may read.
+    /// Applies a change of relations. All relations that the change may read must already be loaded into the graph.
     pub fn relate(&mut self, change: &Relate, limits: SocialLimits) -> Result<(), RelateRefusal> {
         if !change.only_ends() && change.players().any(|player| self.erased.contains(&player)) {
             return Ok(());
@@ -60,7 +62,7 @@ impl Social {
         }
     }
 
-    /// Keeps what was done so far from being undone.
+    /// Sets a savepoint: the changes made so far can no longer be undone.
     pub fn keep(&mut self) {
         self.graph.keep();
         self.notifications_kept = self.notifications.len();
@@ -80,7 +82,8 @@ impl Social {
         Some(self.graph.group(change.group()?)?.name.clone())
     }
 
-    /// A relation as it is now, without its names. One that has ended has the present time, which says nothing of its past.
+    /// Returns a relation's current state, without display names. An ended relation gets the current time as its timestamp, so that it
+    /// reveals nothing about its history.
     pub fn relation(&self, player: PlayerId, target: Target) -> Relation {
         let link = self.graph.link(player, target);
         let at_ms = if link.state == RelationState::None {

@@ -1,5 +1,5 @@
-//! The requests of docs/reference/backend-requests.md that change nothing: their fields, their limits, and the shape of their answers. A node and
-//! the mocks only fetch the rows in between. An answer adds to `seen` what a function's commit then depends on.
+//! Parses and validates the read-only requests of docs/reference/backend-requests.md, and formats their answers. A node or mock only has to
+//! fetch the rows between these two steps. Each answer adds what was read to `seen`, the read set on which a function's commit depends.
 
 mod boards;
 mod relations;
@@ -14,7 +14,7 @@ pub use self::stored::{COUNTERS_MAX, ScanQuery, content, counter, counters, valu
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::values::ValueKey;
 
-/// A request that changes nothing.
+/// A module's read-only request to the backend.
 #[derive(Debug)]
 pub enum Read {
     Get(ValueKey),
@@ -29,7 +29,7 @@ pub enum Read {
 }
 
 impl Read {
-    /// Reads a request of a module of this namespace.
+    /// Parses a read-only request from a module in `namespace`.
     pub fn parse(namespace: &str, json: &str, players: ReadPlayer) -> Result<Self, Rejection> {
         match &*op::op_of(json)? {
             "get" => stored::read_get(namespace, json, players).map(Self::Get),
@@ -47,16 +47,16 @@ impl Read {
     }
 }
 
-/// How a request is performed.
+/// The category of a module's request, which determines how it is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
-    /// It changes nothing, or it is malformed.
+    /// A read-only request, or a malformed one.
     Read,
-    /// It has an effect outside of the store.
+    /// A request with a side effect outside the database, such as an HTTP call.
     Outside,
-    /// It is a match's commit.
+    /// A match's `commit` request.
     Commit,
-    /// It ends a function's run.
+    /// A `return` or `refuse` request, which ends a function's run.
     Over,
 }
 
@@ -71,7 +71,7 @@ impl Way {
     }
 }
 
-/// The answer as the guest gets it.
+/// Serializes a request's result or rejection to the JSON that the guest receives.
 pub fn answer_json(answer: Result<String, Rejection>) -> String {
     match answer {
         Ok(result) => format!("{{\"ok\":{result}}}"),

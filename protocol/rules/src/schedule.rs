@@ -1,4 +1,4 @@
-//! A schedule as a module declares it, and its due times. The time zones are those of this build, not of the machine.
+//! Validates a module's cron schedules and computes their due times. Time zone data comes from this build, not from the machine.
 
 use croner::parser::{CronParser, FixedTimeRule};
 use croner::{Cron, JobType};
@@ -15,7 +15,7 @@ const CRON_BYTES_MAX: usize = 256;
 #[serde(deny_unknown_fields)]
 pub struct Schedule {
     pub cron: String,
-    /// One of the module's `jobs`.
+    /// The job to run: one of the module's `jobs`.
     pub job: String,
     pub time_zone: Option<String>,
     pub missed: Option<Missed>,
@@ -23,7 +23,7 @@ pub struct Schedule {
     pub data: serde_json::Value,
 }
 
-/// Which due times are made up for after no node was there to see them.
+/// Which missed runs of a schedule are caught up on, after a time in which no node was running.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
@@ -49,7 +49,7 @@ impl Schedule {
     /// Checks the declaration against the module's `jobs`, and returns its due times.
     ///
     /// # Errors
-    /// The fault, for the author.
+    /// The declaration is invalid. The message is meant for the module's author.
     pub fn check(&self, is_job: impl Fn(&str) -> bool) -> Result<Calendar, String> {
         let calendar = self.calendar()?;
         if calendar.after(0).is_none() {
@@ -107,8 +107,8 @@ impl Calendar {
         Some(second.to_zoned_datetime(self.zone.clone()))
     }
 
-    /// Whether the clocks, which change at this instant, skip a fixed time of the schedule. Croner makes such a time due at the
-    /// change only if the day after the gap fits the schedule too, which it need not where 23:00 becomes 00:00.
+    /// Whether the clock change (daylight saving) at `change` skips a fixed time of the schedule. The croner crate makes a skipped time due
+    /// at the change, but only if the day after the gap also matches the schedule. That can fail where 23:00 becomes 00:00.
     fn skips_a_time(&self, change: Timestamp) -> bool {
         let Ok(before) = change.checked_sub(SignedDuration::from_secs(1)) else {
             return false;

@@ -1,4 +1,4 @@
-//! Scores in commits: the operation `submit`, and the period and the place that a score gets.
+//! Applies the commit operation `submit`, which writes a leaderboard score, and determines the score's period and sort position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +12,10 @@ use crate::commit::{Commit, Op, Seen};
 use crate::draft::Draft;
 use crate::op::{self, Rejection};
 
-/// A page of 100 entries then fits into a session's outbox several times.
+/// The maximum size of a score's `data`, in bytes. At this size, a page of 100 entries fits into a session's outbox several times.
 const DATA_BYTES_MAX: usize = 1 << 10;
 
-/// The operation `submit`.
+/// The commit operation `submit`, which submits a score to a leaderboard.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Submit {
@@ -28,7 +28,7 @@ pub struct Submit {
     data: Option<JsonText>,
 }
 
-/// A namespace, a board, an owner, a period and a bucket.
+/// The key of a score: namespace, board, owner, period and bucket.
 pub type Key = (String, String, String, i64, String);
 
 /// The score that a board keeps for an owner.
@@ -37,11 +37,11 @@ pub struct Score {
     pub score: i64,
     pub at_ms: i64,
     pub data: Option<String>,
-    /// See [`boards::place`].
+    /// The score's sort key within its ranking. See [`boards::place`].
     pub place: Vec<u8>,
 }
 
-/// Scores, with their boards by namespace and name.
+/// The scores that commits work on, and their leaderboards by namespace and name.
 #[derive(Debug, Default)]
 pub struct Scores {
     pub boards: BTreeMap<(String, String), Board>,
@@ -80,7 +80,8 @@ impl SeenScore {
     }
 }
 
-/// The time of a commit, however long it has waited. A node whose clock is ahead must not write to a period that nobody can read yet.
+/// Returns the timestamp for a commit's scores: when the commit was made, however long it has waited since. It is capped at the board's
+/// current time, so that a node with a fast clock cannot write to a period that nobody can read yet.
 fn time_of(commit: &Commit, board: &Board) -> i64 {
     board.now_ms.min(commit.at_ms as i64)
 }
@@ -110,7 +111,7 @@ impl Scores {
         names
     }
 
-    /// The scores that these commits change or depend on, each as if it were absent.
+    /// Returns the keys of the scores that these commits write or depend on, each mapped to `None`.
     pub fn named_by(&self, commits: &[&Commit]) -> BTreeMap<Key, Option<Score>> {
         let mut named = BTreeMap::new();
         for commit in commits {

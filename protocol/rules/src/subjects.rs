@@ -1,7 +1,7 @@
 //! Applies commits to rows in memory, one after the other.
 //!
-//! Invariants: a commit that is not applied changes nothing and leaves its keys free, and a repeat gets the first answer. A row that is
-//! not here counts as absent, so a store must first load all that its commits name.
+//! Invariants: a commit that is not applied changes nothing and does not use up its idempotency keys. A repeated commit gets the first
+//! answer. A row that is not in memory counts as absent, so the caller must first load every row that the commits refer to.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +17,14 @@ use crate::relations::{Relate, Social};
 use crate::scores::Scores;
 use crate::values::{Columns, Locked};
 
-/// The first answer under each key, by namespace and key.
+/// The first answer given for each idempotency key, by namespace and key.
 pub type Receipts = BTreeMap<(String, String), Receipt>;
 
-/// The digest of the first operations under each key of a match. A key that 0.4.0 has written has none.
+/// For each idempotency key of a match, the hash of the operations first committed with it. Keys written by 0.4.0 have no hash.
 pub type Digests = BTreeMap<(String, String), i64>;
 
-/// Rows, as the commits so far have left them. Jobs refuse nothing, so the caller takes them from the commits that are applied.
+/// The in-memory rows that commits are applied to. Jobs are not included: they never cause a rejection, so the caller takes them from the
+/// applied commits.
 #[derive(Debug, Default)]
 pub struct Subjects {
     pub receipts: Receipts,
@@ -35,12 +36,12 @@ pub struct Subjects {
 }
 
 impl Subjects {
-    /// The first answer, if the commit is a repeat.
+    /// Returns the stored answer if one of the commit's idempotency keys was used before.
     pub fn receipt(&self, commit: &Commit) -> Option<&Receipt> {
         commit.key_names().find_map(|name| self.receipts.get(&name))
     }
 
-    /// Applies a commit whole or not at all. `new_version` returns a version that no value has had.
+    /// Applies a commit atomically. `new_version` must return a version that no value has had before.
     pub fn commit(&mut self, commit: &Commit, new_version: impl FnMut() -> String) -> Committed {
         if let Some(receipt) = self.receipt(commit) {
             return self.repeat(commit, receipt.clone());
@@ -64,7 +65,7 @@ impl Subjects {
         committed
     }
 
-    /// The outcome of a commit with a known key.
+    /// Returns the outcome of a commit whose idempotency key was used before.
     fn repeat(&self, commit: &Commit, first: Receipt) -> Committed {
         let differs =
             |(name, check): &(_, OpsCheck)| self.digests.get(name).is_some_and(|known| *known != check.digest);

@@ -11,15 +11,15 @@ use serde_json::{Value, json};
 use crate::draft::Draft;
 use crate::op::{self, ReadPlayer, Rejection};
 
-/// The longest collection, and the longest key. PostgreSQL's index takes some 2,700 bytes for all columns together.
+/// The maximum length of a collection's name and of a key, in bytes. PostgreSQL's index allows about 2,700 bytes for all columns together.
 const NAME_BYTES_MAX: usize = 512;
 
 /// The key of a value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ValueKey {
-    /// None for a player's own values.
+    /// The namespace of the module that stores the value. `None` for a player's own values.
     pub module: Option<String>,
-    /// None for a module's own values.
+    /// The player whom the value belongs to. `None` for a module's own values.
     pub owner: Option<PlayerId>,
     pub collection: String,
     pub key: String,
@@ -33,7 +33,7 @@ pub struct ValueRow {
     pub version: String,
 }
 
-/// The condition of a write.
+/// The precondition of a conditional write: which version the value must currently have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Expect {
     Anything,
@@ -45,7 +45,7 @@ pub enum Expect {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ValueChange {
     pub key: ValueKey,
-    /// None deletes the value.
+    /// The new value. `None` deletes the value.
     pub value: Option<Bytes>,
     pub expect: Expect,
 }
@@ -68,20 +68,20 @@ pub enum WriteOutcome {
     },
 }
 
-/// The key of a value's row.
+/// The primary key of a value's row: module, owner, collection and key.
 pub type Columns = [String; 4];
 
-/// A locked value, as the changes so far have left it.
+/// The in-memory state of a value whose row is locked, including the changes made so far.
 #[derive(Debug, Clone, Default)]
 pub struct Locked {
-    /// None if the value is absent.
+    /// The value's current version. `None` if the value does not exist.
     pub version: Option<String>,
-    /// None if the row has the value of this version already.
+    /// The new bytes to write. `None` if the database row already holds this version's value.
     pub written: Option<Bytes>,
 }
 
 impl Locked {
-    /// Makes a change if its condition holds.
+    /// Applies `change` to the value if its version precondition holds.
     pub fn change(&mut self, change: &ValueChange, new_version: impl FnOnce() -> String) -> WriteOutcome {
         let is_expected = match &change.expect {
             Expect::Anything => true,
@@ -111,7 +111,7 @@ struct Asked<'a> {
     owner: Option<String>,
     collection: String,
     key: String,
-    /// `null` is a value too.
+    /// The value to write. A JSON `null` counts as a value, not as an absent field.
     #[serde(borrow, default, deserialize_with = "present")]
     value: Option<&'a RawValue>,
     version: Option<String>,
@@ -142,7 +142,8 @@ fn read(namespace: &str, json: &str, players: ReadPlayer) -> Result<ValueChange,
 }
 
 impl Expect {
-    /// The condition of a write that expects this version. The empty one expects no value.
+    /// Builds a write's precondition from its expected version. `None` accepts anything, and an empty string requires that the value does
+    /// not exist.
     pub fn of(version: Option<String>) -> Self {
         match version {
             None => Self::Anything,
@@ -153,7 +154,7 @@ impl Expect {
 }
 
 impl ValueKey {
-    /// The key, or the prefix of keys, that a module's request names.
+    /// Validates and builds the key, or key prefix, from a module's request.
     ///
     /// # Errors
     /// `invalid`.
@@ -191,7 +192,7 @@ impl ValueKey {
 }
 
 impl Draft<Columns, Locked> {
-    /// None if the value is absent.
+    /// Returns the current version of the value under `key`, or `None` if it does not exist.
     pub(crate) fn version(&self, key: &ValueKey) -> Option<&str> {
         self.rows().get(&key.columns())?.version.as_deref()
     }

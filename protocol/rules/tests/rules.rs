@@ -1,4 +1,4 @@
-//! The limits of operations, and the rules of relations. Nodes and the mock hosts play `cases.json`.
+//! Tests of the limits of operations, and of the rules of relations. The cases in `cases.json` are run by nodes and the mock hosts.
 
 mod rules {
     mod relations;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-/// `channel.*`: what a client asks of chat. All refusals name the channel in `details.channel`.
+/// `channel.*`: a client's chat requests. All refusals name the channel in `details.channel`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChannelRequest {
     /// Joins a channel. After the answer, every message above its `last` arrives as `channel.message`, once and in
@@ -15,7 +15,7 @@ pub enum ChannelRequest {
         /// `dm:<player>` is a direct conversation, which each side names by the other's id; it needs no join, because
         /// all sessions of both players receive it. `group:<id>` is for the members of a group.
         channel: String,
-        /// The last message that the client has. Stored messages above it are delivered first: the newest 500, up to
+        /// The number of the last message that the client has. Stored messages above it are delivered first: the newest 500, up to
         /// 256 KiB. A number above `last` counts as `last`. In a `dm:`, missed messages arrive before later ones and
         /// are not repeated; a refused join does not interrupt delivery. Default: no old messages.
         since: Option<u64>,
@@ -24,7 +24,7 @@ pub enum ChannelRequest {
     ///
     /// Answered by `channel.sent`. Refused with `channel.invalid`, `channel.forbidden`, `too_large`, `rate_limited`.
     Send {
-        /// As in `channel.join`.
+        /// The channel's name, as in `channel.join`.
         channel: String,
         /// The text: not blank, at most `chat.text_max` bytes, without control characters other than tab and line end.
         text: String,
@@ -33,23 +33,23 @@ pub enum ChannelRequest {
     ///
     /// Answered by `channel.messages`. Refused with `channel.invalid`, `channel.forbidden`.
     History {
-        /// As in `channel.join`.
+        /// The channel's name, as in `channel.join`.
         channel: String,
         /// Only messages below this number. Default: the newest.
         before: Option<u64>,
-        /// How many messages, at most 200 and 256 KiB: only an empty page is the last. Default: 50.
+        /// The page size: at most 200 messages and 256 KiB. Only an empty page marks the end. Default: 50.
         limit: Option<u32>,
     },
     /// Leaves a channel. Leaving twice is no error.
     ///
     /// Answered by `channel.left`. Refused with `channel.invalid`.
     Leave {
-        /// As in `channel.join`.
+        /// The channel's name, as in `channel.join`.
         channel: String,
     },
 }
 
-/// What chat says to a client.
+/// The chat answers and pushes that a client receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChannelMessage {
     /// The session is in the channel.
@@ -58,7 +58,7 @@ pub enum ChannelMessage {
         channel: String,
         /// The number of the channel's last message.
         last: u64,
-        /// The players who are in the channel on any node, at most 1,000; of a `dm:` the two.
+        /// The players who are in the channel on any node, at most 1,000. For a `dm:`, its two players.
         members: Vec<String>,
         /// `true` when more messages were missed than are delivered.
         truncated: bool,

@@ -21,11 +21,11 @@ mod watch;
 /// The longest password of a room.
 const PASSWORD_BYTES_MAX: usize = 256;
 
-/// A frame that is not a request. It had no effect, and the connection may go on.
+/// A frame that could not be decoded as a request. It had no effect, and the connection may stay open.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct BadFrame {
-    /// The frame's number, if it could be read in spite of the rest.
+    /// The request's `id`, if it could be read from the malformed frame.
     pub id: Option<i64>,
     /// `bad_message`, or `unknown_type` for a well-formed frame of a type that this version does not know.
     pub code: ErrorCode,
@@ -33,7 +33,7 @@ pub struct BadFrame {
 }
 
 impl BadFrame {
-    /// Returns the answer to the frame; its `id` goes beside it.
+    /// Converts the error to the refusal that answers the frame. The caller passes the frame's `id` separately.
     pub fn into_refusal(self) -> Refusal {
         Refusal::new(self.code, self.message)
     }
@@ -47,9 +47,10 @@ impl BadFrame {
     }
 }
 
-/// Reads one frame. The caller has checked its size; whatever it contains, this allocates a few times that at most.
+/// Decodes one frame into a request. The caller must have checked the frame's size. Whatever the frame contains, this allocates at most a
+/// few times that size.
 ///
-/// Text that was cut in the middle of a character is accepted, and the rest of that character becomes U+FFFD, in payloads too.
+/// Text that was cut in the middle of a character is accepted. The partial character becomes U+FFFD, in payloads too.
 pub fn decode(encoding: Encoding, frame: &Bytes) -> Result<Envelope, BadFrame> {
     let message = Value::of_frame(encoding, frame);
     let Ok(Value::Json(text)) = message else {
@@ -101,7 +102,7 @@ fn read(message: Result<Value<'_>, Fault>, frame: &Bytes) -> Result<Envelope, Ba
 
 macro_rules! fields {
     ($($name:ident = $text:literal,)*) => {
-        /// The fields that any request has.
+        /// The field names that are known in any of the request types.
         #[derive(Debug, Clone, Copy)]
         enum Field {
             $($name,)*
@@ -234,7 +235,7 @@ impl<'a> Fields<'a> {
         Ok(self.maybe_boolean(field)?.unwrap_or(false))
     }
 
-    /// An empty password is none, as in a form whose field was left empty.
+    /// Reads the `password` field. An empty password counts as none, like a form field that was left blank.
     fn password(&self) -> Result<Option<String>, Fault> {
         match self.maybe_text(Field::Password)? {
             Some(long) if long.len() > PASSWORD_BYTES_MAX => Err(Fault::new(format!(
@@ -252,7 +253,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A payload that the request needs. In a JSON frame null is a value of it like any other.
+    /// Reads a required payload. In a JSON frame, `null` counts as a payload like any other value.
     fn payload(&self, field: Field, frame: &Bytes) -> Result<Payload, Fault> {
         match self.values[field as usize] {
             Some(value) => value.payload(field.name(), frame),
@@ -276,7 +277,7 @@ impl<'a> Fields<'a> {
         Ok(label)
     }
 
-    /// The request of this type; none when there is no such type.
+    /// Parses the fields as a request of type `kind`. Returns `None` for an unknown type.
     fn request(&self, kind: &str, frame: &Bytes) -> Result<Option<Request>, Fault> {
         Ok(Some(match kind {
             "match.send" => self.match_send(frame)?,
@@ -417,7 +418,7 @@ fn positions(field: &'static str, map: Value<'_>) -> Result<Vec<(String, u64)>, 
     Ok(positions)
 }
 
-/// Sorts the keys rather than comparing each pair: a frame has room for thousands.
+/// Fails if `pairs` has a duplicate key. It sorts the keys instead of comparing each pair, because a frame can hold thousands.
 fn refuse_repeats<V>(field: &str, pairs: &[(String, V)]) -> Result<(), Fault> {
     let mut keys: Vec<&str> = pairs.iter().map(|(key, _)| key.as_str()).collect();
     keys.sort_unstable();
@@ -427,7 +428,7 @@ fn refuse_repeats<V>(field: &str, pairs: &[(String, V)]) -> Result<(), Fault> {
     }
 }
 
-/// A payload that cannot be what its module's codec says.
+/// The error for a payload that is not valid for its module's codec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadPayload {
     /// The module's codec is `binary`, and the payload of the JSON frame is not a string of base64.
@@ -442,7 +443,7 @@ pub enum BadPayload {
     ReservedKey,
 }
 
-/// Clients write base64 with and without padding; both mean the same bytes.
+/// The base64 codec for payloads. It accepts input with or without padding, since clients write both.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),

@@ -1,5 +1,5 @@
-//! Writes nodes' frames, straight into bytes: a broadcast is written once for each encoding and then shared. The same code writes both encodings, so
-//! they cannot drift apart. Golden files have the bytes of every message.
+//! Serializes a node's messages to clients directly into frame bytes. A broadcast is serialized once for each encoding and then shared. The
+//! same code writes JSON and MessagePack, so they cannot drift apart. Golden files hold the bytes of every message.
 
 use std::fmt::Write as _;
 
@@ -346,7 +346,7 @@ fn message(
     Bytes::from(writer.out)
 }
 
-/// Where one value goes next.
+/// Appends values to a frame, in JSON or MessagePack.
 struct Writer {
     encoding: Encoding,
     out: Vec<u8>,
@@ -466,7 +466,7 @@ impl Writer {
         }
     }
 
-    /// Writes a map. The count of its fields is known only after they are written, and is then put into its head.
+    /// Writes a map. The number of fields is known only after they are written, and is then patched into the MessagePack header.
     fn map(&mut self, fields: impl FnOnce(&mut MapWriter<'_>)) {
         let head = self.out.len();
         self.out.push(match self.encoding {
@@ -487,7 +487,7 @@ impl Writer {
         }
     }
 
-    /// Writes a map with keys that are not the protocol's: of a label, or of details.
+    /// Writes a map whose keys are not fixed by the protocol, such as a match's label or an error's details.
     fn entries<'a, V: 'a>(
         &mut self,
         entries: impl ExactSizeIterator<Item = (&'a String, V)>,
@@ -691,7 +691,7 @@ impl MapWriter<'_> {
     }
 }
 
-/// An id's text, on the stack.
+/// A fixed-size buffer on the stack for formatting an id.
 struct ShortText {
     bytes: [u8; 32],
     len: usize,

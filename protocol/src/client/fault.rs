@@ -1,4 +1,4 @@
-//! What is wrong with a frame, for the person who wrote the client.
+//! Describes what is wrong with a client's frame, in messages meant for the client's developer.
 
 use std::borrow::Cow;
 use std::fmt;

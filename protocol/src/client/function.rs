@@ -7,9 +7,10 @@ use super::payload::{Payload, PayloadOut};
 pub enum FunctionRequest {
     /// Calls one of a module's [functions](functions.md) as this player. Its writes are committed together with its answer.
     ///
-    /// A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with
-    /// `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer
-    /// too, also that of the commit. After an error `function.*` no earlier attempt commits. Other errors speak only of their own attempt.
+    /// A call with a `key` is idempotent: a repeat, on any node, gets the first answer. So generate a random key for each call and send it
+    /// with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal, by the
+    /// function or of its commit, also counts as an answer. After a `function.*` error, no earlier attempt can still commit. Other errors
+    /// apply only to the attempt that got them.
     ///
     /// Answered by `function.result`. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`,
     /// `module.unsigned`, `module.invalid`, `too_large`, `rate_limited`, `unavailable`.
@@ -20,10 +21,11 @@ pub enum FunctionRequest {
         function: String,
         /// The argument: JSON, whatever the module's codec. Default: `null`.
         data: Payload,
-        /// The key under which the call counts once, for this player and function, for 7 days. At most 256 bytes. Default: none, and
-        /// every request is a call of its own.
+        /// The call's idempotency key, at most 256 bytes. It holds for this player and function, for 7 days. Default: none, and every
+        /// request is a separate call.
         key: Option<String>,
-        /// Whether this key was never sent before. The node then keeps no receipt of a call that has nothing to write. Default: `false`.
+        /// Whether this `key` was never sent before. If so, the node does not store the answer of a call that writes nothing. Default:
+        /// `false`.
         fresh: bool,
     },
 }

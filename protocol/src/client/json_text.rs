@@ -1,4 +1,5 @@
-//! Authors' JSON within a message, such as the `data` of a notification. It is passed on as it was written, and never parsed into a tree.
+//! Holds JSON that a game's author supplies within a message, such as a notification's `data`. It is passed on verbatim, and never parsed
+//! into a tree.
 
 use std::sync::Arc;
 

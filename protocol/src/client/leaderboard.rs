@@ -1,4 +1,4 @@
-//! The leaderboards' part of the client protocol. Modules and operators get the same pages, as serde writes them.
+//! The leaderboard part of the client protocol. Modules and operators get the same page types, serialized by serde.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub struct LeaderboardQuery {
     pub board: String,
     /// A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket.
     pub bucket: Option<String>,
-    /// For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0.
+    /// For a board that resets periodically: 0 is the current period, -1 the one before, and so on. Default: 0.
     pub period: i64,
     /// The largest number of entries. Default: as [leaderboards.md](leaderboards.md) says.
     pub limit: Option<u32>,

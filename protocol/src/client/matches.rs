@@ -1,4 +1,4 @@
-//! The part of the client protocol that is about matches: who sits in them, and what a client hears when it joins or lists them.
+//! The match part of the client protocol: the players in a match, and the answers to joining and listing matches.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ pub struct PlayerInfo {
     pub role: Role,
 }
 
-/// Why players cannot count on the commits that went with the end of a match.
+/// Why the commits made at the end of a match may not have been written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LastCommits {
@@ -36,7 +36,7 @@ pub enum LastCommits {
 }
 
 impl LastCommits {
-    /// Returns the word that clients read.
+    /// Returns the variant's name in the client protocol.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Refused => "refused",
@@ -45,7 +45,7 @@ impl LastCommits {
     }
 }
 
-/// What became of a result that was announced as unconfirmed.
+/// The final outcome of a match result that `match.ended` announced as `unconfirmed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Settlement {
@@ -55,7 +55,7 @@ pub enum Settlement {
 }
 
 impl Settlement {
-    /// Returns the word that clients read.
+    /// Returns the variant's name in the client protocol.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Written => "written",
@@ -127,9 +127,9 @@ pub struct MatchJoined {
     pub module: String,
     /// The player's seat.
     pub seat: Seat,
-    /// Outputs above this number follow.
+    /// The client will receive the outputs with a `seq` above this one.
     pub seq: u64,
-    /// The seat's last applied input: continue with the next number.
+    /// The number of the seat's last applied input: continue with the next number.
     pub n: u64,
     /// The match's clock, in milliseconds.
     pub at: u64,
@@ -144,8 +144,8 @@ pub struct MatchJoined {
     pub rejoined: bool,
     /// `true` if the module has [synced state](#synced-state); absent otherwise.
     pub synced: bool,
-    /// `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A
-    /// client should then detach, unless the player wants to give the seat up.
+    /// `true` if the seat outlives the session, because the match can sleep and has a grace period of over five minutes; absent otherwise.
+    /// A client should then use `match.detach` rather than leave, unless the player wants to give the seat up.
     pub lasting: bool,
 }
 
@@ -169,10 +169,10 @@ pub struct ListedMatch {
     /// `true` if the match has a password; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub locked: bool,
-    /// The node that runs it.
+    /// The node that runs the match.
     pub node: String,
-    /// How many of the players have a connection now; bots count. Nodes tell each other, and clients are not told; none from a node of a
-    /// version that does not count them.
+    /// How many of the players are connected now, including bots. It is sent between nodes, never to clients. `None` from a node whose
+    /// version does not count them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected: Option<u32>,
 }
@@ -188,12 +188,12 @@ pub struct OwnMatch {
     /// Keys and values that the match logic has set, such as whose turn it is.
     #[serde(with = "label_map")]
     pub label: Vec<(String, String)>,
-    /// `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. The label of one that waits is empty, and the
-    /// player may have left it.
+    /// The match's status: `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. A waiting match has an empty
+    /// label, and the player may have left it.
     pub status: String,
 }
 
-/// A label travels as a map, in the order in which the module gave it.
+/// Serializes a match's label as a map, keeping the order in which the module gave the keys.
 mod label_map {
     use serde::de::{MapAccess, Visitor};
     use serde::{Deserializer, Serializer};

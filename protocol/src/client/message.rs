@@ -1,7 +1,8 @@
-//! What a node may send: one variant of [`ServerMessage`] a `type`, or one a family where the cluster's services speak.
+//! The messages that a node sends to clients. [`ServerMessage`] has one variant for each `type`, or for each family of types in the case of
+//! the cluster's services.
 //!
-//! The comments here are for authors of clients: `docs/reference/protocol.md` is made of them (`protocol/tests/reference`), so they call fields by
-//! their names in a frame.
+//! The comments here are for authors of clients. `docs/reference/protocol.md` is generated from them (`protocol/tests/reference`), so they
+//! use the names that fields have in a frame.
 
 use super::channel::ChannelMessage;
 use super::function::{CounterMessage, FunctionMessage};
@@ -22,7 +23,7 @@ use super::world::WorldMessage;
 use crate::error::Refusal;
 use crate::{MatchId, PlayerId, Seat, SessionId};
 
-/// Everything that a node may send, answers and pushes. The `id` of an answer is given beside it when encoding.
+/// Every answer and push that a node may send to a client. An answer's `id` is passed separately when encoding.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ServerMessage {
     /// The request with this `id` was refused and had no effect, unless the code says otherwise. Without `id` the error
@@ -38,19 +39,19 @@ pub enum ServerMessage {
         node: String,
         /// The client URLs of the cluster's nodes. Keep them for reconnecting.
         nodes: Vec<String>,
-        /// For `resume.token` of the next `session.open`.
+        /// The token to send as `resume.token` in the next `session.open`.
         resume_token: String,
         /// Whether the session of `resume.token` was resumed.
         resumed: bool,
         /// The matches of `resume.matches` in which the session still has a seat. For each, the missed outputs and then
         /// the published values follow, or [`match.reset`](#matchreset) if some outputs are no longer kept.
         matches: Vec<ResumedMatch>,
-        /// The other matches that `resume.matches` named.
+        /// The matches of `resume.matches` in which the session has no seat.
         gone: Vec<GoneMatch>,
         /// The default grace period: how long a match keeps the seat of a disconnected player. A module may set its
         /// own.
         grace_ms: u64,
-        /// A socket that sends nothing and answers no ping for twice this long is closed.
+        /// The heartbeat interval. A socket that sends nothing and answers no ping for twice this long is closed.
         heartbeat_ms: u64,
         /// The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009.
         frame_max: Option<u64>,
@@ -58,7 +59,7 @@ pub enum ServerMessage {
         now: Option<u64>,
         /// Always 1. A client need not read it.
         revision: Option<u64>,
-        /// The answer to `datagrams`, if the node has `listen.datagrams`.
+        /// How to connect by WebTransport, if the request asked for `datagrams` and the node has `listen.datagrams`.
         datagrams: Option<Box<DatagramOffer>>,
     },
     /// The node is reachable.
@@ -70,12 +71,12 @@ pub enum ServerMessage {
     },
     /// The session is over, and the node closes the socket with 1000.
     SessionClosed,
-    /// The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then
+    /// The node asks the client to move to another node. Resume the session on one of `nodes` within `within_ms`; the socket is then
     /// closed with 1001, unless the reason is `rebalance` or `direct`.
     SessionGoingAway {
-        /// `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the
-        /// other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only
-        /// after `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds.
+        /// Why the client should move. `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off
+        /// from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only after
+        /// `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds.
         reason: String,
         /// The time left until the socket is closed. 0 with `direct`, which has no deadline.
         within_ms: u64,
@@ -107,7 +108,7 @@ pub enum ServerMessage {
     },
     /// The player has a seat. Published values that the seat may see follow as `match.data`.
     MatchJoined(MatchJoined),
-    /// The node has noted the abort. The answer to the join says whether it came in time.
+    /// The node has received `match.abort`. The answer to the join shows whether the abort came in time.
     MatchAborting,
     /// The seat is given up.
     MatchLeft {
@@ -148,7 +149,7 @@ pub enum ServerMessage {
     MatchPlayers {
         /// The match's id.
         target: MatchId,
-        /// As in `match.data`.
+        /// The output's sequence number, as in `match.data`.
         seq: u64,
         /// The players who joined.
         joined: Vec<PlayerInfo>,
@@ -163,7 +164,7 @@ pub enum ServerMessage {
     MatchKicked {
         /// The match's id.
         target: MatchId,
-        /// As in `match.data`.
+        /// The output's sequence number, as in `match.data`.
         seq: u64,
         /// The reason that the match logic or the operator gave, or one of these. `replaced`: another session of the
         /// player has the seat. `restored`: the match was restored from a save older than the seat, and may be joined
@@ -184,9 +185,9 @@ pub enum ServerMessage {
     MatchWaiting {
         /// The match's id.
         target: MatchId,
-        /// `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's
-        /// node is waiting for the database. `parked`: the server is restarting, and the match continues after it.
-        /// `transfer`: the match runs, but this player has waited for 2 s on their way to another; `match.moved` follows.
+        /// The reason for the wait. `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the
+        /// match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. `transfer`: the
+        /// match runs, but this player has waited for 2 s on their way to another; `match.moved` follows.
         why: String,
     },
     /// Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those
@@ -204,9 +205,9 @@ pub enum ServerMessage {
     MatchReset {
         /// The match's id.
         target: MatchId,
-        /// Outputs above this number follow.
+        /// The client will receive the outputs with a `seq` above this one.
         seq: u64,
-        /// The seat's last applied input: continue with the next number. After a restore it may be lower than an
+        /// The number of the seat's last applied input: continue with the next number. After a restore it may be lower than an
         /// acknowledged one, because everything after the last save is lost.
         n: u64,
         /// The current players. Absent if there are none.
@@ -235,17 +236,19 @@ pub enum ServerMessage {
         /// The outcome, as the match logic gave it.
         result: PayloadOut,
         /// Absent if the match's [last commits](backend.md#commits) are written, or if it has none. `refused`: one of them was refused.
-        /// `unconfirmed`: the database has not taken them or the end yet.
+        /// `unconfirmed`: they, or the match's end, are not yet stored in the database.
         commits: Option<LastCommits>,
-        /// Comes with `unconfirmed`, and promises a `match.settled`. A client that reconnects before that names it in `resume.unconfirmed`.
+        /// Present when `commits` is `unconfirmed`: a `match.settled` will follow. A client that reconnects before then sends this number
+        /// in `resume.unconfirmed`.
         receipt: Option<u64>,
     },
-    /// Says what became of a result that `match.ended` has announced as `unconfirmed`.
+    /// Reports the final outcome of a result that `match.ended` announced as `unconfirmed`.
     MatchSettled {
         /// The match's id.
         target: MatchId,
-        /// `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result
-        /// does not count, and the match will pay nothing more. A match that is restored from a save is settled when it has ended again.
+        /// `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the
+        /// result does not count, and the match will grant no further rewards. A match that is restored from a save is settled when it has
+        /// ended again.
         commits: Settlement,
     },
     /// The match was lost with its node.

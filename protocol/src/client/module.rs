@@ -28,21 +28,21 @@ pub enum ModuleMessage {
     },
 }
 
-/// A mod. A stranger has written its texts: show them as text, never as markup.
+/// A mod. Its texts are untrusted: show them as plain text, never as markup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedModule {
-    /// Its name, `MODDER.NAME`.
+    /// The mod's name, `MODDER.NAME`.
     pub module: String,
     /// The modder, as the operator has named them.
     pub modder: String,
-    /// The version in its manifest.
+    /// The version in the mod's manifest.
     pub version: String,
-    /// Up to 64 characters; its name if the manifest has none.
+    /// The mod's title, up to 64 characters; its name if the manifest has no title.
     pub title: String,
-    /// Up to 64 characters; the modder if the manifest has none.
+    /// The mod's author, up to 64 characters; the modder if the manifest has no author.
     pub author: String,
-    /// Up to 500 characters.
+    /// The mod's description, up to 500 characters.
     pub description: String,
-    /// The players who are connected to its matches, as of a few seconds ago.
+    /// How many players are connected to the mod's matches, as of a few seconds ago.
     pub players: u32,
 }

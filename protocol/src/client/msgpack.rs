@@ -1,16 +1,16 @@
-//! The parts of MessagePack that the client protocol needs: reading the head of a value, skipping a value, and writing heads. Nothing here allocates
-//! for a length that a frame merely claims, and nothing recurses: nested values cost a counter, not stack.
+//! The subset of MessagePack that the client protocol needs: reading a value's header, skipping a value, and writing headers. Nothing here
+//! allocates based on a length that a frame claims. Nothing recurses: nested values are tracked with a counter.
 
 use super::fault::Fault;
 
-/// What a value is, read from its first bytes. Lengths are in bytes for `Str`, `Bin` and `Ext`, in items for `Array`, and in
-/// pairs for `Map`.
+/// The header of a MessagePack value: its type, with its length or scalar value. Lengths are in bytes for `Str`, `Bin` and `Ext`, in items
+/// for `Array`, and in pairs for `Map`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Head {
     Nil,
     Bool(bool),
     Unsigned(u64),
-    /// Always below zero; other integers are `Unsigned`, whatever their format was.
+    /// A negative integer. All other integers are read as `Unsigned`, whatever their wire format.
     Negative(i64),
     Float(f64),
     Str(u32),
@@ -226,11 +226,11 @@ pub(super) fn write_map(out: &mut Vec<u8>, pairs: usize) {
     }
 }
 
-/// A map of up to 15 pairs has its count in the low bits of this one byte.
+/// The MessagePack marker of a map with up to 15 pairs. The count goes into its low four bits.
 pub(super) const FIX_MAP: u8 = 0x80;
 pub(super) const FIX_MAP_MAX: usize = 15;
 
-/// Writes a 16-bit length behind `marker`, or a 32-bit one behind the marker after it, as the format has it for all four kinds.
+/// Writes `marker` and a 16-bit length, or `marker + 1` and a 32-bit length. Strings, binary data, arrays and maps all follow this pattern.
 fn write_len(out: &mut Vec<u8>, len: usize, marker: u8) {
     match u16::try_from(len) {
         Ok(len) => {

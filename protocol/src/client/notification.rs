@@ -20,7 +20,7 @@ pub enum NotificationRequest {
     ///
     /// Answered by `notification.marked`.
     Read {
-        /// The number up to which all are read.
+        /// All notifications up to this number are marked as read.
         number: u64,
     },
 }
@@ -32,7 +32,7 @@ pub enum NotificationMessage {
     Listed { page: NotificationPage },
     /// The notifications are marked as read.
     Marked {
-        /// The number up to which all are read. It never decreases.
+        /// All notifications up to this number are marked as read. It never decreases.
         read: u64,
     },
     /// A new notification. Those not yet read are pushed again after each `session.open`: skip the numbers that you have seen.
@@ -63,7 +63,7 @@ pub struct Notification {
 pub struct NotificationPage {
     /// The notifications, in the order of their numbers.
     pub notifications: Vec<Notification>,
-    /// The number up to which all are read.
+    /// All notifications up to this number are marked as read.
     pub read: u64,
     /// The number of the player's newest notification, or 0.
     pub last: u64,

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// How one connection's frames are written.
+/// The encoding of one connection's frames: JSON or MessagePack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Encoding {
     /// `rookery.v1.json`: text frames.
@@ -34,7 +34,7 @@ pub enum Payload {
     Raw(Bytes),
 }
 
-/// Bytes of a module on their way to a client, and how they are written.
+/// A payload that a module sends to a client, with the codec that determines how it is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PayloadOut {
     pub codec: PayloadCodec,

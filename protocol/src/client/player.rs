@@ -1,11 +1,11 @@
-//! Players' names and places in the client protocol.
+//! The `player.*` part of the client protocol: renaming, finding players by name, and listing a player's seats and tickets.
 
 use serde::{Deserialize, Serialize};
 
 use super::matches::Role;
 use crate::{MatchId, PlayerId, TicketId};
 
-/// `player.*`: the player's own name and places, and other players by their names.
+/// `player.*`: requests about the player's own name, seats and tickets, and for finding other players by name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PlayerRequest {
     /// Returns the matches in which the player sits or is expected, and the queues in which they wait, through any of their sessions.
@@ -18,10 +18,10 @@ pub enum PlayerRequest {
     ///
     /// Answered by `player.renamed`. Refused with `name.taken`, `forbidden`.
     Rename {
-        /// The new name. The name that the player has already changes nothing, so the request may be repeated.
+        /// The new name. Sending the current name changes nothing, so the request is safe to repeat.
         name: String,
     },
-    /// Finds the players who have a name. Banned players are left out, and so are those on the other side of a block.
+    /// Finds players by name. It leaves out banned players, and those who have blocked the player or whom the player has blocked.
     ///
     /// Answered by `player.found`.
     Find {
@@ -33,7 +33,7 @@ pub enum PlayerRequest {
 /// Answers about players.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PlayerMessage {
-    /// Where the player is. Join a match to take its seat over.
+    /// The player's current seats, reservations and tickets. Join a match to take over the player's seat in it.
     Places {
         /// The matches in which the player has a seat, connected or not, the newest first.
         seats: Vec<CurrentSeat>,
@@ -44,16 +44,16 @@ pub enum PlayerMessage {
         /// The tickets that wait for a match.
         tickets: Vec<WaitingTicket>,
     },
-    /// The player has the name.
+    /// The player's name is changed.
     Renamed {
         /// The name as others see it.
         name: String,
     },
-    /// The players who have the name.
+    /// The players who have the requested name.
     Found {
-        /// At most 20: the one who has registered the name, and then the newest.
+        /// The players found, at most 20: first the one who has registered the name, then the newest.
         players: Vec<FoundPlayer>,
-        /// Whether further players may have the name.
+        /// Whether there may be more players with this name than are listed.
         more: bool,
     },
 }
@@ -100,8 +100,8 @@ pub struct ReservedSeat {
 pub struct WaitingTicket {
     /// The ticket.
     pub ticket: TicketId,
-    /// Its queue.
+    /// The name of the ticket's queue.
     pub queue: String,
-    /// How long it has waited.
+    /// How long the ticket has waited.
     pub waited_ms: u64,
 }

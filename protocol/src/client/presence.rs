@@ -2,7 +2,7 @@
 
 use crate::{MatchId, PlayerId};
 
-/// `presence.*`: what a client asks.
+/// `presence.*`: a client's requests to set its status and to watch other players' presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PresenceRequest {
     /// Sets the player's status. All sessions of the player share it, and the last write wins. It is cleared when the
@@ -10,7 +10,7 @@ pub enum PresenceRequest {
     ///
     /// Answered by `presence.state`. Refused with `too_large`.
     Set {
-        /// Any text of at most 128 characters. Default: none, which clears the status.
+        /// The new status: any text of at most 128 characters. Default: none, which clears the status.
         status: Option<String>,
     },
     /// Subscribes to the presence of players. After the answer, every change of `online` or `status` arrives as
@@ -31,7 +31,7 @@ pub enum PresenceRequest {
     },
 }
 
-/// What presence says to a client.
+/// The presence answers and pushes that a client receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PresenceMessage {
     /// The presence of the requesting player, or of the watched players.
@@ -43,9 +43,9 @@ pub enum PresenceMessage {
     Changed {
         /// The player's id.
         player: PlayerId,
-        /// As in `presence.state`.
+        /// Whether the player is online, as in `presence.state`.
         online: bool,
-        /// As in `presence.state`.
+        /// The player's status, as in `presence.state`.
         status: Option<String>,
     },
 }

@@ -29,9 +29,9 @@ pub enum QueueRequest {
         /// The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded.
         /// [matchmaking.md](matchmaking.md) says how queues use them. Default: none.
         rtt: Vec<(String, u32)>,
-        /// Whether the player [comes back](matchmaking.md#coming-back) to what they have from this queue. If that is a seat which this
-        /// session does not hold, the answer is `queue.already_waiting` with `details.match`. If it is a matched ticket, `queue.matched`
-        /// follows the answer, also if it was sent before. Default: `false`.
+        /// Whether the player [comes back](matchmaking.md#coming-back) to a seat or matched ticket that they already have from this queue.
+        /// For a seat that this session does not hold, the answer is `queue.already_waiting` with `details.match`. For a matched ticket,
+        /// `queue.matched` follows the answer, even if it was sent before. Default: `false`.
         resume: bool,
     },
     /// Cancels a ticket, in any state. A seat that was reserved for it is freed at once.
@@ -50,7 +50,7 @@ pub enum QueueRequest {
     },
 }
 
-/// `party.*`: players who want to stay together.
+/// `party.*`: requests about parties, which are groups of players who queue together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PartyRequest {
     /// Creates a party, or returns the one that the player is in.
@@ -78,7 +78,7 @@ pub enum PartyRequest {
     },
 }
 
-/// What the matchmaker says to a client.
+/// The matchmaker's answers and pushes to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QueueMessage {
     /// The player waits in the queue.
@@ -102,7 +102,7 @@ pub enum QueueMessage {
         queue: String,
         /// Whether the ticket still waits.
         state: TicketState,
-        /// How long it has waited.
+        /// How long the ticket has waited.
         waited_ms: u64,
         /// The estimated remaining wait, based on recent matches.
         estimate_ms: Option<u64>,
@@ -127,7 +127,7 @@ pub enum QueueMessage {
     },
 }
 
-/// Where a ticket stands.
+/// The state of a matchmaking ticket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TicketState {
     Waiting,

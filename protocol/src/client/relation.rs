@@ -1,10 +1,10 @@
-//! Friends, blocks and groups in the client protocol. Modules and operators get the same relations and groups, as serde writes them.
+//! Friends, blocks and groups in the client protocol. Modules and operators get the same relation and group types, serialized by serde.
 
 use serde::{Deserialize, Serialize};
 
 use crate::PlayerId;
 
-/// `friend.*`, `block.*`, `group.*` and `relation.*`: how players stand to each other.
+/// `friend.*`, `block.*`, `group.*` and `relation.*`: requests about friendships, blocks and groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RelationRequest {
     /// Lists the player's relations of one kind, invitations included, or the members of a group.
@@ -246,7 +246,7 @@ impl RelationKind {
         }
     }
 
-    /// Returns the kind that clients write like this.
+    /// Parses a relation kind from its name in the client protocol.
     pub fn parse(text: &str) -> Option<Self> {
         let all = [Self::Friend, Self::Block, Self::Member];
         all.into_iter().find(|kind| kind.as_str() == text)
@@ -264,7 +264,7 @@ impl RelationState {
         }
     }
 
-    /// Returns the state that clients read like this.
+    /// Parses a relation state from its name in the client protocol.
     pub fn parse(text: &str) -> Option<Self> {
         let all = [Self::Active, Self::Invited, Self::Asked, Self::None];
         all.into_iter().find(|state| state.as_str() == text)
@@ -281,7 +281,7 @@ impl GroupRole {
         }
     }
 
-    /// Returns the role that clients write like this.
+    /// Parses a group role from its name in the client protocol.
     pub fn parse(text: &str) -> Option<Self> {
         let all = [Self::Owner, Self::Admin, Self::Member];
         all.into_iter().find(|role| role.as_str() == text)

@@ -1,7 +1,8 @@
-//! What clients may ask: one variant of [`Request`] a `type`, or one a family where the cluster's services answer.
+//! The requests that clients send. [`Request`] has one variant for each `type`, or for each family of types in the case of the cluster's
+//! services.
 //!
-//! The comments here are for authors of clients: `docs/reference/protocol.md` is made of them (`protocol/tests/reference`), so they call fields by
-//! their names in a frame.
+//! The comments here are for authors of clients. `docs/reference/protocol.md` is generated from them (`protocol/tests/reference`), so they
+//! use the names that fields have in a frame.
 
 use super::channel::ChannelRequest;
 use super::function::{CounterRequest, FunctionRequest};
@@ -20,7 +21,7 @@ use super::storage::StorageRequest;
 use super::watch::{ReplayRequest, WatchRequest};
 use super::world::WorldRequest;
 
-/// A frame's request and the number its answer will carry.
+/// A decoded request, with the `id` that its answer will carry.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Envelope {
     pub id: Option<i64>,
@@ -61,21 +62,20 @@ pub enum Request {
         /// A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it.
         /// Default: none.
         name: Option<String>,
-        /// Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match
+        /// Whether the node generates a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match
         /// is then private, and cannot have a `name`. Default: `false`.
         code: bool,
         /// A [password](matchmaking.md#passwords) of at most 256 bytes, which every new seat needs, also the creator's.
         /// Default: none, which an empty text also means.
         password: Option<String>,
     },
-    /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
-    /// nodes, never create a match while another has a free seat. Only matches of the version that a new
-    /// one would have count.
+    /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a
+    /// match while another has a free seat. It considers only matches of the module version that a new match would get.
     ///
     /// Answered by `match.joined`. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`,
     /// `match.refused`, `match.input_failed`.
     MatchQuick {
-        /// As in `match.create`.
+        /// The match's module, as in `match.create`.
         module: String,
         /// Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none.
         label: Vec<(String, String)>,
@@ -141,8 +141,8 @@ pub enum Request {
         /// `details.password` is `needed` or `wrong`. Default: none.
         password: Option<String>,
     },
-    /// Takes back a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if
-    /// the match has not heard of it, and otherwise as usual. Leave the seat then.
+    /// Cancels a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if
+    /// it has not reached the match, and otherwise as usual. In the latter case, leave the seat.
     ///
     /// Answered by `match.aborting`.
     MatchAbort {
@@ -195,8 +195,8 @@ pub enum Request {
 }
 
 impl Request {
-    /// Returns the `type` of the request's family: all of it, or what is before the dot for the cluster's services. Requests
-    /// about friends, blocks and groups are all `relation`.
+    /// Returns the request's `type`. For the cluster's services it returns only the family, which is the part before the dot. Requests
+    /// about friends, blocks and groups all return `relation`.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::SessionOpen(_) => "session.open",

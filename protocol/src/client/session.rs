@@ -1,4 +1,4 @@
-//! The part of the client protocol that is about sessions: a player's connection, and what the client had before it.
+//! The session part of the client protocol: opening a session, and resuming one after a reconnect.
 
 use super::payload::{PayloadCodec, PayloadOut};
 use crate::{MatchId, Seat};
@@ -10,9 +10,10 @@ pub struct SessionOpen {
     pub token: Option<String>,
     /// The previous session, when reconnecting. Default: none.
     pub resume: Option<Resume>,
-    /// 1 asks for [synced state](#synced-state) in binary frames. Default: 0, with which its rows come as published values.
+    /// 1 asks for [synced state](#synced-state) in binary frames. Default: 0, which delivers the state's rows as published values.
     pub state: u64,
-    /// The URL by which the client has come. With it the node may offer [the owner of its matches](load-balancers.md#the-direct-way). Default: none.
+    /// The URL that the client connected to. If it is given, the node may offer a direct connection to [the owner of the client's
+    /// matches](load-balancers.md#the-direct-way). Default: none.
     pub via: Option<String>,
     /// 1 asks for [datagrams](datagrams.md#the-protocol) beside the socket. Default: 0.
     pub datagrams: u64,
@@ -23,10 +24,10 @@ pub struct SessionOpen {
 pub struct DatagramOffer {
     /// The URL to connect to, with `?ticket=` and the ticket appended.
     pub url: String,
-    /// The SHA-256 hashes of the certificates that the node may show, in hexadecimal. If the list is empty, an authority has signed its
-    /// certificate.
+    /// The SHA-256 hashes of the certificates that the node may present, in hexadecimal. If the list is empty, a certificate authority has
+    /// signed the node's certificate.
     pub hashes: Vec<String>,
-    /// Ties one connection to this socket. It is good once, for 10 s, and on this node only.
+    /// A token that ties one WebTransport connection to this socket. It is valid once, for 10 s, and on this node only.
     pub ticket: String,
 }
 
@@ -56,9 +57,9 @@ pub struct ResumedMatch {
     pub target: MatchId,
     /// The player's seat.
     pub seat: Seat,
-    /// Outputs above this number follow.
+    /// The client will receive the outputs with a `seq` above this one.
     pub seq: u64,
-    /// The seat's last applied input: resend the inputs above it.
+    /// The number of the seat's last applied input: resend the inputs above it.
     pub n: u64,
     /// How payloads of the match are written.
     pub codec: PayloadCodec,
@@ -69,11 +70,11 @@ pub struct ResumedMatch {
 pub struct GoneMatch {
     /// The match, as the client named it.
     pub target: String,
-    /// `join_again`: it is unknown whether the player still has a seat, and `match.join` finds out. This is reported
-    /// when the match's owner does not answer within a second, for all matches beyond the first 64, and for all when
-    /// `resume.token` is no longer valid. `moved`: the player was transferred to the match `to`; join that one.
-    /// `moving`: the player was transferred, but the destination was not known within a second; name the match again in
-    /// another `session.open` shortly. `ended`, `failed`, `lost`: the match is over.
+    /// Why the session has no seat. `join_again`: it is unknown whether the player still has a seat, and `match.join` finds out. This is
+    /// reported when the match's owner does not answer within a second, for all matches beyond the first 64, and for all when
+    /// `resume.token` is no longer valid. `moved`: the player was transferred to the match `to`; join that one. `moving`: the player was
+    /// transferred, but the destination was not known within a second; name the match again in another `session.open` shortly. `ended`,
+    /// `failed`, `lost`: the match is over.
     pub why: String,
     /// The match's result, as in `match.ended`. Only its players get it.
     pub result: Option<PayloadOut>,

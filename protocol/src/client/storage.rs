@@ -2,7 +2,8 @@
 
 use super::payload::{Payload, PayloadOut};
 
-/// `storage.*`: what a client asks. With `module`: what that module keeps for the player, which is read only.
+/// `storage.*`: a client's requests for the player's stored values. With `module`, they access what that module stores for the player,
+/// which is read-only.
 #[derive(Debug, Clone, PartialEq)]
 pub enum StorageRequest {
     /// Reads one of the player's values.
@@ -20,9 +21,9 @@ pub enum StorageRequest {
     ///
     /// Answered by `storage.stored`. Refused with `storage.conflict`, `storage.too_large`, `forbidden`.
     Put {
-        /// As in `storage.get`.
+        /// The collection, as in `storage.get`.
         collection: String,
-        /// As in `storage.get`.
+        /// The key, as in `storage.get`.
         key: String,
         /// The value: JSON of at most `limits.storage_value` bytes, whatever the codec of any module.
         value: Payload,
@@ -36,20 +37,20 @@ pub enum StorageRequest {
     ///
     /// Answered by `storage.deleted`. Refused with `storage.not_found`, `storage.conflict`, `forbidden`.
     Delete {
-        /// As in `storage.get`.
+        /// The collection, as in `storage.get`.
         collection: String,
-        /// As in `storage.get`.
+        /// The key, as in `storage.get`.
         key: String,
         /// Deletes only if the value still has this version. Default: deletes unconditionally.
         version: Option<String>,
-        /// As in `storage.put`. Default: the player's own values.
+        /// Naming a module is `forbidden`, as in `storage.put`. Default: the player's own values.
         module: Option<String>,
     },
     /// Lists values of a collection in the order of their keys. An answer ends after 256 KiB of values.
     ///
     /// Answered by `storage.listed`. Refused with `module.not_found`, `module.unsigned`, `module.invalid`.
     List {
-        /// As in `storage.get`.
+        /// The collection, as in `storage.get`.
         collection: String,
         /// Only keys with this prefix. Default: all.
         key: Option<String>,
@@ -57,17 +58,17 @@ pub enum StorageRequest {
         limit: Option<u32>,
         /// The `cursor` of the previous page. Default: the first value.
         cursor: Option<String>,
-        /// As in `storage.get`. Default: the player's own values.
+        /// A module's name, as in `storage.get`. Default: the player's own values.
         module: Option<String>,
     },
 }
 
-/// What a client hears of its values.
+/// The answers to a client's `storage.*` requests.
 #[derive(Debug, Clone, PartialEq)]
 pub enum StorageMessage {
     /// The value that was asked for.
     Value {
-        /// As in the request.
+        /// The collection that the request named.
         collection: String,
         entry: StoredValue,
     },
@@ -80,7 +81,7 @@ pub enum StorageMessage {
     Deleted,
     /// The values that were asked for.
     Listed {
-        /// As in the request.
+        /// The collection that the request named.
         collection: String,
         /// The values, in the order of their keys.
         values: Vec<StoredValue>,
@@ -94,7 +95,7 @@ pub enum StorageMessage {
 pub struct StoredValue {
     /// The value's key.
     pub key: String,
-    /// The value. What a module of codec `binary` keeps is base64 text, in MessagePack its bytes.
+    /// The value. If a module with the codec `binary` stored it, it is base64 text in JSON and raw bytes in MessagePack.
     pub value: PayloadOut,
     /// The value's version, for `version` of `storage.put` and `storage.delete`.
     pub version: String,

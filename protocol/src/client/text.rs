@@ -1,12 +1,12 @@
-//! Mends text that was cut in the middle of a character. JavaScript counts half an emoji as a character, and programs that cut bytes leave pieces of
-//! one. What is left of the character becomes U+FFFD, Unicode's character for unknown ones.
+//! Repairs text that was cut in the middle of a character, by replacing the partial character with U+FFFD. JavaScript strings can be cut
+//! between the two halves of an emoji, and programs that truncate bytes can leave part of a UTF-8 sequence.
 
 use std::borrow::Cow;
 
 const UNKNOWN: &str = "\u{fffd}";
 
-/// Returns JSON text in which each escape of half a character (`\ud83d` without its other half) is `\ufffd`, so that every reader of JSON
-/// takes it; none when there is nothing to change. Text that is not JSON may be changed into other text that is not JSON.
+/// Replaces each escaped lone surrogate (such as `\ud83d`) in JSON text with `\ufffd`, so that every JSON parser accepts it. Returns `None`
+/// if there is nothing to change. Invalid JSON may be changed too, and stays invalid.
 pub(super) fn mended_json(text: &str) -> Option<String> {
     let mut mended: Option<Vec<u8>> = None;
     let bytes = text.as_bytes();
@@ -29,14 +29,15 @@ pub(super) fn mended_json(text: &str) -> Option<String> {
     mended.map(|bytes| String::from_utf8(bytes).expect("escapes are ASCII"))
 }
 
-/// The UTF-16 unit of the escape that begins there, if one does.
+/// Returns the UTF-16 code unit of the `\uXXXX` escape that starts at `at`, if there is one.
 fn escaped(bytes: &[u8], at: usize) -> Option<u16> {
     let digits = bytes.get(at..at + 6)?.strip_prefix(b"\\u")?;
     let value = |value: u16, digit: &u8| Some(value << 4 | char::from(*digit).to_digit(16)? as u16);
     digits.iter().try_fold(0, value)
 }
 
-/// Returns the bytes as text. Bytes that are not UTF-8 become U+FFFD: one for each half of a character that a library has written as three bytes.
+/// Converts bytes to text, replacing invalid UTF-8 with U+FFFD. A surrogate that a library has encoded as three bytes becomes a single
+/// U+FFFD.
 pub(super) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return Cow::Borrowed(text);

@@ -19,13 +19,13 @@ pub enum Tree {
     Int(i64),
     Float(f64),
     Text(String),
-    /// MessagePack's `bin`. JSON has none and writes it as null.
+    /// MessagePack's `bin` type. JSON has no binary type, so there it is written as null.
     Bytes(Bytes),
     List(Vec<Tree>),
     Map(BTreeMap<String, Tree>),
 }
 
-/// Bytes that are not a frame of the encoding that they are read as.
+/// The error for bytes that are not a valid frame in the given encoding.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
     #[error("not a JSON frame")]

@@ -14,8 +14,8 @@ use super::msgpack::{self, Cursor, Head};
 use super::payload::{Encoding, Payload};
 use super::text;
 
-/// The longest object that is parsed: half as much again as `queue.join` accepts as text. In memory an object takes up to two hundred times as much,
-/// and one as long as a whole frame took 6 MB.
+/// The maximum size in bytes of an object that is parsed: 1.5 times what `queue.join` accepts as text. A parsed object takes up to 200
+/// times its size in memory, which is 6 MB for one that fills a whole frame.
 const OBJECT_LEN_MAX: usize = 6 << 10;
 
 /// A value's text in a JSON frame, or its bytes in a MessagePack frame.
@@ -211,13 +211,13 @@ impl<'a> Value<'a> {
     }
 }
 
-/// Parses a value. Text in it that was cut in the middle of a character is mended.
+/// Deserializes a MessagePack value, repairing any text in it that was cut in the middle of a character.
 fn from_msgpack<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let read = rmp_serde::from_slice(bytes).ok();
     read.or_else(|| rmp_serde::from_slice(&with_texts(bytes).ok()?).ok())
 }
 
-/// Returns the same values with every text valid UTF-8.
+/// Returns a copy of the MessagePack data in which every string is valid UTF-8.
 fn with_texts(bytes: &[u8]) -> Result<Vec<u8>, Fault> {
     let mut cursor = Cursor::new(bytes);
     let mut out = Vec::with_capacity(bytes.len());
@@ -238,8 +238,8 @@ fn with_texts(bytes: &[u8]) -> Result<Vec<u8>, Fault> {
     Ok(out)
 }
 
-/// The integer that a float is equal to, up to 2^53, where floats stop being exact. In some clients' languages every number is a float, and
-/// their encoders write `7.0`.
+/// Converts a float to an integer if it is whole and at most 2^53 in magnitude, beyond which floats are inexact. Some clients' languages
+/// have only floats, and their encoders write `7.0`.
 fn whole(number: Option<f64>) -> Option<i64> {
     const WHOLE_MAX: f64 = (1_u64 << 53) as f64;
     let number = number.filter(|number| number.fract() == 0.0 && number.abs() <= WHOLE_MAX)?;

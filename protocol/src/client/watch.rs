@@ -26,9 +26,9 @@ pub enum WatchRequest {
         target: String,
         /// The seat whose view to take. Default: the audience's view, or the viewer's own seat if they play in the match.
         seat: Option<Seat>,
-        /// As in `match.join`. Default: none.
+        /// The match's password, as in `match.join`. Default: none.
         password: Option<String>,
-        /// JSON for the gate `watch`. Default: nothing.
+        /// JSON that is passed to the game's `watch` gate, the function that may refuse a watcher. Default: nothing.
         data: Payload,
     },
     /// Leaves a match's audience.
@@ -40,7 +40,7 @@ pub enum WatchRequest {
     },
 }
 
-/// What watchers get.
+/// The answers and pushes that a match's watchers receive.
 #[derive(Debug, Clone, PartialEq)]
 pub enum WatchMessage {
     /// A match's link.
@@ -52,9 +52,9 @@ pub enum WatchMessage {
     Joined {
         /// The match's link.
         link: MatchId,
-        /// The seat whose view it has, or 0 for the audience's.
+        /// The seat whose view the session gets, or 0 for the audience's view.
         seat: Seat,
-        /// The seats whose views it may take. Absent if it may take all.
+        /// The seats whose views the session may choose. Absent if it may choose any.
         seats: Option<Vec<Seat>>,
         /// How far the view is behind the match.
         delay_ms: u64,
@@ -87,9 +87,9 @@ pub enum ReplayRequest {
     Open {
         /// The match's link or id, or its name or room code while it runs.
         target: String,
-        /// As in `match.join`. Default: none.
+        /// The match's password, as in `match.join`. Default: none.
         password: Option<String>,
-        /// JSON for the gate `replay`. Default: nothing.
+        /// JSON that is passed to the game's `replay` gate, the function that may refuse a viewer. Default: nothing.
         data: Payload,
     },
     /// Reads a part of a recording that this connection has opened. After `match.not_joined`, open it again.
@@ -104,10 +104,10 @@ pub enum ReplayRequest {
         /// The match time at which the clip begins, with the state after all events of that millisecond. A time outside the recording
         /// counts as its nearest end.
         from: u64,
-        /// The match time up to which it should reach.
+        /// The match time at which the clip should end.
         until: u64,
-        /// That of the clip which ended at `from`. The new clip then continues it, unless the node has forgotten the cursor. Default: the
-        /// view begins anew.
+        /// The `cursor` of the clip that ended at `from`. The new clip then continues that one, unless the node has forgotten the cursor.
+        /// Default: the view begins anew.
         cursor: Option<String>,
     },
 }
@@ -127,24 +127,24 @@ pub enum ReplayMessage {
         marks: Vec<Mark>,
         /// The first match time that can be shown.
         start: u64,
-        /// The last one.
+        /// The last match time that can be shown.
         end: u64,
         /// Whether the match still runs, so that `end` grows.
         running: bool,
-        /// Whether the recording has a [gap](recordings.md#gaps), or has stopped at a bound.
+        /// Whether the recording has a [gap](recordings.md#gaps), or has stopped because it reached a limit.
         partial: bool,
     },
     /// A part of a recording.
     Clip {
         /// The [cues](watching.md#clips): base64 in JSON, `bin` in MessagePack. There may be none.
         data: Bytes,
-        /// The match time up to which it reaches, which may be less than was asked for.
+        /// The match time at which the clip ends, which may be earlier than requested.
         until: u64,
-        /// For the next `replay.read`. It serves once.
+        /// The cursor for the next `replay.read`. It can be used once.
         cursor: String,
-        /// As in `replay.opened`.
+        /// The last match time that can be shown, as in `replay.opened`.
         end: u64,
-        /// As in `replay.opened`.
+        /// Whether the match still runs, as in `replay.opened`.
         running: bool,
     },
 }
@@ -154,6 +154,6 @@ pub enum ReplayMessage {
 pub struct Mark {
     /// The match time.
     pub at: u64,
-    /// What the match has called it.
+    /// The text that the match gave the mark.
     pub text: String,
 }

@@ -3,7 +3,7 @@
 use super::payload::Payload;
 use crate::MatchId;
 
-/// `world.*`: what a client asks.
+/// `world.*`: a client's requests to list and enter worlds.
 #[derive(Debug, Clone, PartialEq)]
 pub enum WorldRequest {
     /// Lists the configured worlds and their zones. The answer is at most a second old.
@@ -13,19 +13,20 @@ pub enum WorldRequest {
     /// Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and behaves like any other match.
     ///
     /// Answered by `match.joined`. Refused with `world.not_found`, `world.not_online`, `match.too_many`, `match.full`, `match.refused`,
-    /// `match.input_failed`, `forbidden`, and with `unavailable` while the player's last zone has not written what they have.
+    /// `match.input_failed`, `forbidden`, and with `unavailable` while the player's last zone has not yet written the player's data to the
+    /// database.
     Enter {
         /// The world's name.
         world: String,
         /// The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. For a new
-        /// seat, the world's gate `enter` has the last word.
+        /// seat, the world's gate `enter` makes the final decision.
         zone: Option<String>,
-        /// As in `match.join`. Default: nothing.
+        /// Data that is passed to the match logic's `join`, as in `match.join`. Default: nothing.
         ctx: Payload,
     },
 }
 
-/// What a client hears of worlds.
+/// The answers to a client's `world.*` requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WorldMessage {
     /// The configured worlds.
@@ -44,7 +45,7 @@ pub struct WorldState {
     pub online: bool,
     /// Why the world is not online.
     pub why: Option<String>,
-    /// Its zones.
+    /// The world's zones.
     pub zones: Vec<ZoneState>,
 }
 
@@ -55,9 +56,9 @@ pub struct ZoneState {
     pub zone: String,
     /// The id of the match that currently runs the zone.
     pub target: Option<MatchId>,
-    /// `running`, `moving` or `missing`.
+    /// The zone's state: `running`, `moving` or `missing`.
     pub state: String,
-    /// How many players are in it.
+    /// How many players are in the zone.
     pub players: u32,
     /// The zones that a player can walk to from here.
     pub neighbours: Vec<String>,

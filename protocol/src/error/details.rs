@@ -1,5 +1,5 @@
-//! Reads a refusal's details, which another node sends and which may be anything. In memory each value takes more than a hundred bytes, on the wire it
-//! may take one. So the number of values is limited, and the rest is left out: the refusal itself stays valid.
+//! Deserializes the `details` of a refusal from another node, with a limit on the number of values. A value can take one byte on the wire
+//! but over a hundred in memory. Values beyond the limit are dropped, and the refusal stays valid.
 
 use std::cell::Cell;
 use std::fmt;
@@ -7,23 +7,24 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// How many values details have at most. Ours have a handful; a module's `reason` is among them.
+/// The maximum number of values in a refusal's `details`. Rookery's own refusals have only a few, including a module's `reason`.
 const VALUES_MAX: usize = 1_000;
 
-/// The details of a refusal, for `deserialize_with`.
+/// Deserializes a refusal's `details`, up to `VALUES_MAX` values. Used with serde's `deserialize_with`.
 pub(super) fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Map<String, Value>, D::Error> {
     let left = Cell::new(VALUES_MAX);
     deserializer.deserialize_map(Bounded { left: &left })
 }
 
-/// One value, and how many more may come.
+/// A serde seed that deserializes one value, and counts it against the remaining limit on values.
 #[derive(Clone, Copy)]
 struct Bounded<'a> {
     left: &'a Cell<usize>,
 }
 
 impl Bounded<'_> {
-    /// Whether there is room for another value. Only values that are there count, so that what was kept is kept again.
+    /// Whether the limit allows another value. Only values that are actually read count, so truncated details survive another round trip
+    /// unchanged.
     fn has_room(self) -> bool {
         self.left.get() > 0
     }
@@ -50,7 +51,7 @@ impl<'de> DeserializeSeed<'de> for Bounded<'_> {
     }
 }
 
-/// The details themselves.
+/// Visits the top-level `details` map.
 impl<'de> Visitor<'de> for Bounded<'_> {
     type Value = Map<String, Value>;
 
@@ -133,7 +134,7 @@ mod tests {
         assert_eq!(serde_json::from_str::<Refusal>(&text).unwrap(), refusal);
     }
 
-    /// Found by fuzzing: lists in lists took 2.7 MB for 16 KiB.
+    /// Checks that details beyond the limit are dropped. Fuzzing found that 16 KiB of nested lists could otherwise take 2.7 MB of memory.
     #[test]
     fn what_is_too_much_is_left_out() {
         let refusal = Refusal::new(ErrorCode::MatchFull, "no")

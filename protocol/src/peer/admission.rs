@@ -1,7 +1,9 @@
-//! What a gateway and an owner say about a join before the player has a seat: the password, the module's gate `join`, and a kick within `join`.
+//! The messages that a gateway and an owner exchange about a join before the player has a seat. They cover the password, the module's
+//! `join` gate (a function that may refuse the player), and a kick during `join`.
 //!
-//! Only the owner knows whether a join takes a new seat, and which version of the module runs. So it asks for the gate, and the gateway
-//! calls it under its player's share and repeats the join with the verdict. A join of a module without the gate is answered at once.
+//! Only the owner knows whether a join takes a new seat, and which module version runs. So the owner asks the gateway to call the gate. The
+//! gateway calls it under the player's quota, and repeats the join with the verdict. If the module has no such gate, the join is answered
+//! at once.
 
 use std::sync::Arc;
 
@@ -14,79 +16,80 @@ use crate::client::{PayloadCodec, PlayerInfo};
 use crate::error::{ErrorCode, Refusal};
 use crate::output::Output;
 
-/// What a gateway knows of a join, besides the verdict of its gate.
+/// The facts that a gateway sends with a join besides the gate's verdict, such as whether the client gave the password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinTerms {
     /// The client has given the match's password.
     pub is_unlocked: bool,
-    /// The client has taken the join back. Only the owner knows whether that is in time.
+    /// The client has cancelled the join with `match.abort`. Only the owner knows whether that came in time.
     pub is_aborted: bool,
     pub via: Option<Via>,
     pub place: PlaceTicket,
 }
 
-/// What a gateway knows of its player's place in a world.
+/// The result of a gateway's look-up of a player's place: the database row that says which zone of a world holds the player.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PlaceTicket {
-    /// Nothing. A zone gives no new seat for this.
+    /// The gateway has not looked up which zone holds the player. A zone grants no new seat to such a join.
     Unread,
-    /// The place was free under this version before the gates ran.
+    /// No zone held the player when the gateway checked, before the gates ran. `version` is the version of the database row that it read.
     Free { version: u64 },
-    /// The join needs no place, or it cannot be read now. A consistent zone gives no new seat for this.
+    /// The join needs no look-up of which zone holds the player, or the look-up is not possible now. A consistent zone grants no new seat
+    /// to such a join.
     Waived,
 }
 
-/// A zone's answer to a join that has to pass the entry of its world first. `zone` is its full name.
+/// Returns the refusal by which a zone makes the gateway first run the world's entry checks for a join. `zone` is the zone's full name.
 pub fn needs_place(zone: &str) -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the player's place in the world is not known").with(NEEDS_PLACE, zone)
 }
 
-/// The full name of the zone, if this is its [`needs_place`].
+/// Returns the zone's full name if `refusal` was made by [`needs_place`].
 pub fn zone_that_needs_place(refusal: &Refusal) -> Option<&str> {
     refusal.details.get(NEEDS_PLACE)?.as_str()
 }
 
 const NEEDS_PLACE: &str = "needs_place";
 
-/// The answer to a join that was taken back in time.
+/// Returns the refusal for a join that the client cancelled in time.
 pub fn aborted() -> Refusal {
     Refusal::new(ErrorCode::Aborted, "the join was aborted")
 }
 
-/// What the gate `join` has said about a join.
+/// The verdict of a module's `join` gate, the function that may refuse a player.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GateVerdict {
     NotAsked,
-    /// The gate of this version lets the player pass. `data` replaces the client's.
+    /// The gate of the module version `digest` admits the player. `data`, if set, replaces the client's join data.
     Passed {
         digest: Digest,
         data: Option<WirePayload>,
     },
-    /// The owner frees the player's reservation, and refuses the join.
+    /// The gate refused the player. The owner frees the player's reservation and refuses the join.
     Refused {
         reason: String,
     },
 }
 
-/// The match whose gate `join` a gateway is to call.
+/// Describes a match to a gateway that has to call the match's `join` gate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GatedMatch {
     pub module: String,
-    /// The version that the match runs.
+    /// The digest of the module version that the match runs.
     pub digest: Digest,
     pub codec: PayloadCodec,
     pub label: Vec<(String, String)>,
 }
 
-/// All that a player gets whom the match logic has kicked within `join`.
+/// Everything that is sent to a player whom the match logic kicked during its `join` call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Dismissal {
-    /// The player, on the seat that they had for that call.
+    /// The kicked player, with the seat that they had during the `join` call.
     pub player: PlayerInfo,
-    /// The `seq` and the match time of the seating.
+    /// The output `seq` and the match time at which the player was seated.
     pub seq: u64,
     pub at_ms: u64,
-    /// The messages to this seat alone.
+    /// The messages that the match logic sent to this seat alone.
     pub messages: Vec<Arc<Output>>,
     pub kicked_seq: u64,
     pub reason: String,

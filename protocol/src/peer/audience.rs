@@ -1,5 +1,5 @@
-//! The stream from a match's owner to a gateway that has watchers. It has all that any seat gets, and the gateway makes views of it. Replays
-//! are made of the same beats.
+//! Defines the stream from a match's owner to each gateway that has watchers. It carries everything that any seat receives, and the gateway
+//! filters it into views. Replays are built from the same `Beat`s, which hold the visible changes of one event each.
 
 use std::sync::Arc;
 
@@ -11,54 +11,55 @@ use crate::client::PlayerInfo;
 use crate::output::{Body, Output, PublishedValue};
 use crate::{PlayerId, Seat};
 
-/// The number of this stream, which no stream of seats has. In its frames `prev` and `last` are [places](Beat::place).
+/// The stream number of the watchers' stream, which no stream for seats uses. In its frames, `prev` and `last` are [event
+/// positions](Beat::place).
 pub const STREAM: u64 = 0;
 
 /// A gateway repeats its [`Subscription`] this often.
 pub const RENEWED_EVERY_MS: u64 = 1_000;
 
-/// A gateway asks for the stream. Each is answered by a frame with a [`Roster`].
+/// A gateway's request for a match's stream for watchers. Each request is answered by a frame with a [`Roster`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscription {
     pub watchers: u32,
-    /// The place of the last beat that it has, or 0.
+    /// The position (`Beat::place`) of the last event that the gateway has, or 0.
     pub last: u64,
-    /// It has missed a frame, and the stream must go back to `last`.
+    /// Whether the gateway has missed a frame, so that the stream must restart from `last`.
     pub has_gap: bool,
 }
 
-/// The content of one frame.
+/// The content of one frame of the watchers' stream: a batch of events, and possibly the roster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Installment {
     #[serde(rename = "b")]
     pub beats: Vec<Arc<Beat>>,
-    /// The match time is at least this.
+    /// A lower bound on the current match time, in milliseconds.
     #[serde(rename = "t")]
     pub now_ms: u64,
-    /// Comes no later than any beat in which a player joins.
+    /// The match's current roster, if an update is due. It arrives no later than any event in which a player joins.
     #[serde(rename = "r", default, skip_serializing_if = "Option::is_none")]
     pub roster: Option<Arc<Roster>>,
 }
 
-/// The present of a match, which decides who may watch it.
+/// A match's current players and settings, which determine who may watch it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Roster {
     pub head: MatchHead,
     pub delay_ms: u64,
     pub label: Vec<(String, String)>,
-    /// Players and bots.
+    /// The match's players and bots.
     pub players: Vec<PlayerInfo>,
-    /// Those who are invited, or may come back.
+    /// The players who are invited, or who may come back to the match.
     pub expected: Vec<PlayerId>,
     pub next_seat: Seat,
-    /// On all gateways.
+    /// The number of watchers on all gateways together.
     pub watchers: u32,
 }
 
-/// What one event shows.
+/// The changes that one event of a match makes visible to watchers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Beat {
-    /// Rises with each event of a match, on all its owners: incarnation × 2^40 + the event's number.
+    /// The event's position in the match, which keeps increasing across changes of owner: incarnation × 2^40 + the event's number.
     #[serde(rename = "p")]
     pub place: u64,
     #[serde(rename = "t")]
@@ -73,25 +74,25 @@ pub enum Change {
     Step(Bytes),
     #[serde(rename = "o")]
     Output(Arc<Output>),
-    /// Replaces all that came before.
+    /// A full snapshot of everything visible, which replaces all earlier changes.
     Scene(Box<Scene>),
     Over(Over),
 }
 
-/// All that any viewer can see of a match at one moment.
+/// A snapshot of everything that any viewer can see of a match at one moment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Scene {
     pub head: MatchHead,
-    /// Players and bots.
+    /// The match's players and bots.
     pub players: Vec<PlayerInfo>,
-    /// Each with the seat that it is for.
+    /// The published values, each with the seat that it is addressed to, if any.
     pub values: Vec<(Option<Seat>, PublishedValue)>,
     /// A snapshot of the synced state.
     pub state: Option<Bytes>,
 }
 
 impl Beat {
-    /// The last beat of a match.
+    /// Creates the final entry of the watchers' stream, which reports how the match ended.
     pub fn end(at_ms: u64, over: Over) -> Self {
         Self {
             place: u64::MAX,
@@ -100,7 +101,7 @@ impl Beat {
         }
     }
 
-    /// Its approximate size in memory.
+    /// Returns the beat's approximate size in memory, in bytes.
     pub fn bytes(&self) -> usize {
         const ENTRY: usize = 128;
         let sizes = self.changes.iter().map(|change| match change {

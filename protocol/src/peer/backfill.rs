@@ -12,7 +12,7 @@ pub struct Invitee {
     pub party: Option<String>,
     /// The ticket's properties, a JSON object as text.
     pub properties: String,
-    /// None in what 0.1.0 has stored.
+    /// The queue and query of the player's ticket. `None` in data stored by 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ticket: Option<InviteeTicket>,
 }
@@ -25,13 +25,13 @@ pub struct InviteeTicket {
     pub query: String,
 }
 
-/// A running match that asks for players, or awaits some that it asked for.
+/// A running match that wants more players (backfill), or is waiting for players that it asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vacancy {
     pub target: MatchId,
     /// How many seats may be reserved now.
     pub seats: u32,
-    /// The first player whom a queue sent: the match keeps that queue, and the values of its `match_on` properties.
+    /// The first player that a queue sent to the match. The match sticks to that player's queue and `match_on` property values.
     pub first: Option<Invitee>,
     pub label: Vec<(String, String)>,
     /// Players and bots with a seat or a reservation.
@@ -50,7 +50,7 @@ impl Vacancy {
 /// A player or a bot in a match that asks for players.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VacancyMember {
-    /// None for a bot.
+    /// The player's id, or `None` for a bot.
     pub player: Option<PlayerId>,
     pub team: Option<u32>,
     /// The match asked for this player, whose seat is reserved and not taken yet.
@@ -64,7 +64,7 @@ pub struct VacancyMember {
 pub struct Reservation {
     pub target: MatchId,
     pub invited: Vec<Invitee>,
-    /// The players whom the invitees were compared with. The owner refuses if somebody else has come since.
+    /// The match's players that the invitees were checked against. The owner refuses the reservation if anyone else has joined since.
     pub beside: Vec<PlayerId>,
 }
 

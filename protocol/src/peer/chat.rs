@@ -13,10 +13,10 @@ pub enum ChatWord {
     Interest {
         #[serde(rename = "s")]
         seq: u64,
-        /// Replaces all subscriptions before it.
+        /// Whether this message replaces all of the sender's earlier subscriptions.
         #[serde(rename = "n", default)]
         anew: bool,
-        /// The list goes on in the next message, and only the last one is acknowledged.
+        /// Whether the list of channels continues in the next message. Only the last message is acknowledged.
         #[serde(rename = "m", default)]
         more: bool,
         #[serde(rename = "a", default)]
@@ -24,7 +24,7 @@ pub enum ChatWord {
         #[serde(rename = "d", default)]
         drop: Vec<String>,
     },
-    /// Subscriptions up to this number are in force: lines that are written from now on will be sent.
+    /// Acknowledges the `Interest` messages up to `seq`. Chat lines written from now on will be sent for those subscriptions.
     Heard {
         #[serde(rename = "s")]
         seq: u64,
@@ -36,7 +36,7 @@ pub enum ChatWord {
         #[serde(rename = "l")]
         lines: Vec<ChatLine>,
     },
-    /// Players who joined or left a channel on the sender. With `anew`, `joined` has all who are in it there.
+    /// Players who joined or left a channel on the sending node. With `anew`, `joined` lists all of the channel's members on that node.
     Members {
         #[serde(rename = "c")]
         channel: String,
@@ -47,7 +47,7 @@ pub enum ChatWord {
         #[serde(rename = "l", default)]
         left: Vec<PlayerId>,
     },
-    /// Lines to the receiver may have been lost: it compares what it has with the database.
+    /// Tells the receiver that chat lines sent to it may have been lost, so it should check the database for missing ones.
     Check,
 }
 

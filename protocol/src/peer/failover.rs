@@ -1,35 +1,35 @@
-//! What nodes tell each other about the database to which they write.
+//! The messages by which nodes compare which database server they write to, in order to detect failovers and lost writes.
 
 use serde::{Deserialize, Serialize};
 
-/// A server of PostgreSQL that takes writes.
+/// Identifies a PostgreSQL primary: a server that accepts writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Primary {
-    /// Differs between any two databases, and after each start of the server.
+    /// Identifies one run of the database server. It differs between any two databases, and changes whenever the server starts.
     pub instance: i64,
-    /// Its system identifier and its timeline, if it tells them.
+    /// The server's system identifier and timeline, if it reports them.
     pub timeline: Option<(i64, u32)>,
-    /// When an operator last chose it or a predecessor; 0 for never.
+    /// When an operator last chose this server, or one of its predecessors, as the primary. 0 if never.
     pub chosen_at_ms: u64,
 }
 
-/// How far a node's writes have got.
+/// How far a node's database writes have progressed. Nodes compare this to detect writes lost in a failover.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Position {
-    /// The same for a database and all its copies.
+    /// The database's identity, which all of its copies share.
     pub origin: i64,
-    /// The [`Primary::instance`] that it has reached last.
+    /// The [`Primary::instance`] of the server that the node last reached.
     pub instance: i64,
-    /// The acknowledged commits of each of its connection slots.
+    /// The node's acknowledged commits, for each of its connection slots.
     pub commits: Vec<u64>,
-    /// When its last write was acknowledged, by the database's clock.
+    /// When the node's last write was acknowledged, by the database's clock.
     pub written_at_ms: u64,
-    /// When the last loss was found after which it has written its rows again.
+    /// The detection time of the latest loss of writes that the node has repaired by rewriting its rows.
     pub mended_ms: u64,
-    /// It refuses to write, because there are two primaries.
+    /// Whether the node refuses to write because there are two primaries.
     pub is_stopped: bool,
-    /// Its server, if that has answered since the question came.
+    /// The primary that the node reaches, if that server has responded since the request arrived.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub primary: Option<Primary>,
 }

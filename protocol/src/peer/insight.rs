@@ -1,4 +1,4 @@
-//! What authors learn of a match: its log, where its time goes, and its synced state.
+//! Debugging data about a match for its author: its log, its CPU profile and its synced state.
 
 use std::time::Duration;
 
@@ -8,29 +8,29 @@ use serde::{Deserialize, Serialize};
 use super::MatchFailure;
 use crate::trouble::Trouble;
 
-/// The longest time for which a match is sampled at once.
+/// The maximum duration of one profiling run of a match.
 pub const PROFILE_MAX: Duration = Duration::from_secs(60);
 
 /// One line of a match's log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LogLine {
-    /// When it was written, in Unix microseconds. It rises from line to line of one node.
+    /// When the line was written, in Unix microseconds. It increases from line to line on one node.
     pub at_us: u64,
-    /// `debug`, `info`, `warn` or `error`.
+    /// The log level: `debug`, `info`, `warn` or `error`.
     pub level: String,
     pub text: String,
-    /// Of a line that tells of a failed call.
+    /// The details of the failed call, if the line reports one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Box<MatchFailure>>,
-    /// Of a line that only keeps a count. Readers of the log get none of these.
+    /// An error or warning count, if the line exists only to store one. Such lines are hidden from readers of the log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(skip))]
     pub trouble: Option<Box<Trouble>>,
 }
 
 impl LogLine {
-    /// About what it takes as JSON.
+    /// Returns the line's approximate size as JSON, in bytes.
     pub fn bytes(&self) -> usize {
         let failure = self.failure.as_ref().map_or(0, |failure| {
             let frames: usize = failure.backtrace.iter().map(String::len).sum();
@@ -44,9 +44,9 @@ impl LogLine {
 /// The synced state of a match, as its owner holds it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldState {
-    /// All rows, as a gateway gets them when it begins to follow.
+    /// A snapshot of all rows, in the format that a gateway gets when it starts following the state.
     pub snapshot: Bytes,
-    /// For each table, the bytes that it took in a recent step, on average.
+    /// For each table, its average size in bytes in recent state updates.
     pub step_bytes: Vec<u64>,
 }
 
@@ -54,11 +54,11 @@ pub struct HeldState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MatchProfile {
-    /// The calls that were sampled, and their CPU time together.
+    /// The number of calls that were sampled. `cpu_us` is their total CPU time.
     pub calls: u64,
     pub cpu_us: u64,
     pub samples: u64,
-    /// Those with the most time, by `total`.
+    /// The functions that took the most time, ordered by `total`.
     pub functions: Vec<FunctionTime>,
 }
 
@@ -67,10 +67,10 @@ pub struct MatchProfile {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FunctionTime {
     pub name: String,
-    /// Its file and first line, if they are known.
+    /// The function's file and first line, if known.
     pub place: Option<String>,
-    /// Samples in which it was the innermost of the author's functions.
+    /// The number of samples in which this was the innermost of the author's functions (self time).
     pub own: u64,
-    /// Samples in which it was on the stack.
+    /// The number of samples in which this function was anywhere on the stack.
     pub total: u64,
 }

@@ -1,4 +1,4 @@
-//! The end of a match, as its owner keeps it for players who were away then.
+//! The final view of a finished match, which its owner keeps for players who were disconnected when it ended.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ pub struct LastView {
     pub seat: Seat,
     /// The seat's last input that was applied.
     pub n: u64,
-    /// The match's last output.
+    /// The `seq` of the match's last output.
     pub seq: u64,
     pub players: Vec<PlayerInfo>,
-    /// None if some of these outputs are not kept.
+    /// The outputs that the seat missed. `None` if some of them are no longer kept.
     pub missed: Option<Vec<Arc<Output>>>,
     pub values: Vec<PublishedValue>,
-    /// The whole synced state, of which the gateway shows the seat its part.
+    /// A snapshot of the whole synced state. The gateway filters it down to what the seat may see.
     pub snapshot: Option<Bytes>,
     /// The latest inputs up to `n` that had no effect, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

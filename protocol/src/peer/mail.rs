@@ -1,7 +1,7 @@
-//! Messages between matches, and players who are transferred from one match to another. They have a channel of their own.
+//! Defines the mail between matches: messages, and players transferred from one match to another. Mail has its own channel between nodes.
 //!
-//! The sending match numbers its messages; the numbers rise over all its receivers and incarnations. An acknowledgement is cumulative, so both
-//! may be lost with a connection or sent twice.
+//! The sending match numbers its messages with one counter, which increases across all receivers and incarnations. Acknowledgements are
+//! cumulative, so both messages and acknowledgements may be lost or sent twice.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -10,12 +10,12 @@ use crate::client::Role;
 use crate::output::Attachment;
 use crate::{MatchId, PlayerId};
 
-/// What nodes send each other on the channel of mail.
+/// A message on the mail channel between nodes, which carries mail between matches.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum MailWord {
     Letter(Box<MailMessage>),
     Receipt(Receipt),
-    /// The node does not run the match `target`, which has not got the message: look it up again.
+    /// The message was not delivered, because this node does not run the match `target`. The sender should look the match up again.
     NotHere {
         target: MatchId,
         sender: MatchId,
@@ -32,30 +32,30 @@ pub struct MailMessage {
     pub from: MatchId,
     #[serde(rename = "t")]
     pub to: MatchId,
-    /// 0 for mail that may be lost, which has no order and gets no receipt.
+    /// The message's sequence number. 0 for lossy mail, which is unordered and not acknowledged.
     #[serde(rename = "n")]
     pub number: u64,
-    /// The number of the last message before this one to the same match that is not acknowledged; 0 if there is none. The receiver delivers that one
+    /// The number of the previous unacknowledged message to the same match, or 0 if there is none. The receiver delivers that message
     /// first.
     #[serde(rename = "a", default)]
     pub after: u64,
-    /// The lowest number to this match that is not acknowledged. The receiver may forget which messages below it were delivered.
+    /// The lowest unacknowledged message number to the receiving match. The receiver may drop its deduplication state for lower numbers.
     #[serde(rename = "h", default)]
     pub held: u64,
     #[serde(rename = "b")]
     pub body: MailBody,
-    /// What kind of match `from` is.
+    /// The module and world of the sending match, `from`.
     #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<MailSender>,
 }
 
-/// The match that sends a message, as its owner states it. Neither the match logic nor a client has a say in it.
+/// Describes the match that sends a message. The match's owner fills it in, so neither the match logic nor a client can forge it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailSender {
-    /// The name of its module.
+    /// The name of the sending match's module.
     #[serde(rename = "m")]
     pub module: String,
-    /// Its world, if it is a zone.
+    /// The sending match's world, if the match is a zone.
     #[serde(rename = "w", default, skip_serializing_if = "Option::is_none")]
     pub world: Option<String>,
 }
@@ -92,19 +92,19 @@ pub struct Receipt {
     /// The match that received the messages.
     #[serde(rename = "f")]
     pub from: MatchId,
-    /// The match that sent them, and gets this.
+    /// The match that sent the messages, and gets this receipt.
     #[serde(rename = "t")]
     pub to: MatchId,
     /// All messages up to this number have arrived.
     #[serde(rename = "l")]
     pub last: u64,
-    /// The numbers of those that were refused, or whose player was.
+    /// The numbers of the messages that were refused, including refused player transfers.
     #[serde(rename = "r", default)]
     pub refused: Vec<u64>,
-    /// Why, for those that have a reason.
+    /// The reasons for refusals, by message number, where a reason was given.
     #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<(u64, String)>,
-    /// The match is over: messages above `last` will not be delivered.
+    /// Whether the receiving match is over, so that messages above `last` will not be delivered.
     #[serde(rename = "o", default)]
     pub is_over: bool,
     /// The epoch of the receiving match's owner.

@@ -18,7 +18,7 @@ pub struct PlayerAccess {
 /// Whether a player may sign in.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Access {
-    /// The player is banned until this time, which is in the past for a ban that was lifted.
+    /// The player is banned until `until_ms`, which is in the past for a ban that was lifted.
     Banned { reason: String, until_ms: Option<u64> },
     /// The player is erased. No change follows.
     Erased,
@@ -28,18 +28,18 @@ pub enum Access {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayerSession {
     pub session: SessionId,
-    /// The matches in which it has a seat.
+    /// The matches in which the session has a seat.
     pub matches: Vec<MatchId>,
 }
 
-/// A change of a player's password, with all that a node needs to make it again.
+/// A change of a player's password, with everything that a node needs to apply it again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordChange {
     pub player: PlayerId,
     /// The database's time of the change. It rises with each change for this player.
     pub at_ms: u64,
     pub kind: PasswordChangeKind,
-    /// The sign-in that has asked for the change, and outlives it.
+    /// The sign-in that requested the change, and stays valid after it.
     pub sign_in: Option<String>,
     /// The new password. None for a removal.
     pub login: Option<Login>,
@@ -77,7 +77,7 @@ impl FromStr for PasswordChangeKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     pub name: String,
-    /// The key under which the name is unique.
+    /// The normalized form of the name, which must be unique.
     pub key: String,
     /// The password's hash.
     pub secret: String,

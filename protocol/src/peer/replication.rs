@@ -1,7 +1,7 @@
-//! Messages between the owner of a match and the node that keeps a copy of it: its backup, or the node that it moves to.
+//! Replication messages between a match's owner and a node that keeps a replica of it: its backup, or the node that it is moving to.
 //!
-//! Places in the log of a match are counted by its owner, from 0 when it begins to replicate: one for each event, and one for a change of
-//! the [`RoomState`] alone. Any message may be lost, repeated or overtaken.
+//! The owner numbers the positions in a match's replication log from 0, starting when it begins to replicate. Each event takes one
+//! position, and so does a change of only the [`RoomState`]. Any message may be lost, duplicated or reordered.
 
 use std::sync::Arc;
 
@@ -11,30 +11,31 @@ use serde::{Deserialize, Serialize};
 use super::{HandedStream, LastUpgrade, MoveCause, Over};
 use crate::{Digest, MatchId};
 
-/// A message about the copy of one match.
+/// A replication message about one match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Replication {
     #[serde(rename = "m")]
     pub match_id: MatchId,
-    /// The epoch under which the copy's node is the backup, or would be.
+    /// The match's epoch under which the replica's node is, or would become, the backup.
     #[serde(rename = "e")]
     pub epoch: u64,
     #[serde(rename = "b")]
     pub body: ReplicationBody,
 }
 
-/// The first four come from the owner, the others are answers.
+/// The content of a replication message. The owner sends the first four variants, and the backup answers with the others.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ReplicationBody {
-    /// The match as it was at this place.
+    /// A snapshot of the match at the log position `at`.
     Snapshot { at: u64, snapshot: Box<Snapshot> },
-    /// A snapshot whose image is empty, and is to be put together from these parts and the image of the last one.
+    /// An incremental snapshot. Its own memory image is empty: the backup rebuilds it from the parts in `image` and the previous snapshot's
+    /// image.
     NextSnapshot {
         at: u64,
         snapshot: Box<Snapshot>,
         image: ImageParts,
     },
-    /// What happened between two places.
+    /// The match's changes after the log position `after`, up to `up_to`.
     #[serde(rename = "a")]
     Append {
         #[serde(rename = "a")]
@@ -44,15 +45,15 @@ pub enum ReplicationBody {
         #[serde(rename = "c")]
         changes: Changes,
     },
-    /// The owner has stopped at this place: the backup shall take over.
+    /// The owner has stopped the match at the log position `last`, and asks the backup to take over.
     Yield {
         last: u64,
         cause: MoveCause,
-        /// The owner keeps a copy as of this place, and offers to be the next backup.
+        /// Whether the old owner keeps a replica as of the position `last`, and offers to be the next backup.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         keeps_copy: bool,
     },
-    /// The backup has everything up to this place, and a snapshot of that one.
+    /// Acknowledges that the backup has the log up to the position `up_to`, and a snapshot taken at the position `snapshot`.
     #[serde(rename = "h")]
     Has {
         #[serde(rename = "u")]
@@ -60,32 +61,32 @@ pub enum ReplicationBody {
         #[serde(rename = "s")]
         snapshot: u64,
     },
-    /// The backup lacks what follows this place.
+    /// The backup is missing the log entries after the position `after`.
     Lacks { after: u64 },
-    /// The match seems to have another owner, or the node has no room for a new copy.
+    /// The node refuses to keep a replica: the match seems to have another owner, or the node has no capacity for a new one.
     Refused,
 }
 
-/// A whole match: the base of its history, and what happened since.
+/// A match's complete state: a base snapshot, and the changes since it was taken.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// The guest's memory, encoded; empty for a fresh instance.
     pub image: Bytes,
-    /// The host's part, encoded, with the ring of recent outputs.
+    /// The encoded host-side state of the match, such as seats and timers, including the ring buffer of recent outputs.
     pub part: Bytes,
-    /// Always with the room's state.
+    /// The changes since the base snapshot. Its `room` is always set.
     pub since: Changes,
 }
 
-/// An encoded image, for a node that has an earlier one.
+/// An encoded snapshot of guest memory, as a delta against an earlier one that the receiver has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageParts {
     pub parts: Vec<ImagePart>,
-    /// The 64-bit XXH3 of the whole image.
+    /// The 64-bit XXH3 checksum of the whole rebuilt memory image.
     pub checksum: u64,
 }
 
-/// Some new bytes of an image, and after them `len` bytes of the earlier image, beginning at `from`.
+/// One piece of a memory image's delta: some new bytes, followed by `len` bytes copied from the offset `from` of the earlier image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImagePart {
     #[serde(rename = "n")]
@@ -96,44 +97,46 @@ pub struct ImagePart {
     pub len: u64,
 }
 
-/// What happened in a match.
+/// A batch of a match's events to replicate.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Changes {
-    /// The match's time afterwards.
+    /// The match time after these changes.
     #[serde(rename = "t")]
     pub now_ms: u64,
     /// The records of the events, encoded.
     #[serde(rename = "j")]
     pub journal: Bytes,
-    /// The room's state afterwards, if it has changed.
+    /// The owner's `RoomState` after these changes, if it has changed.
     #[serde(rename = "r", default, skip_serializing_if = "Option::is_none")]
     pub room: Option<Arc<RoomState>>,
 }
 
-/// What the next owner needs and a replay does not give.
+/// The state that a match's next owner needs, and cannot rebuild by replaying the journal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RoomState {
     /// The version of the module that runs.
     pub digest: Digest,
     /// The gateways' streams, each with the highest `seq` in it.
     pub streams: Vec<(HandedStream, u64)>,
-    /// The last event that is saved in the database.
+    /// The number of the last event that is saved in the database.
     pub saved_event: u64,
     pub over: Option<Over>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Box<LastUpgrade>>,
-    /// The players of the newest seats. If the owner dies before the database has them, they find their match through its backup.
+    /// The players who were seated most recently. If the owner dies before their seats reach the database, they find their match through
+    /// its backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newest: Vec<crate::PlayerId>,
-    /// The match's time until which no grace period ends, because the match was parked.
+    /// Seats' grace periods do not expire before this match time, because the match was parked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seats_held_until_ms: Option<u64>,
 }
 
-/// Part of an encoded [`Replication`] that is too large to be sent between small ones. The pieces of a sender follow each other.
+/// A fragment of an encoded [`Replication`] that is too large to send in one piece among small messages. A sender sends its pieces
+/// consecutively.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Piece {
-    /// The sender's number for the whole.
+    /// The sender's number for the message that this piece belongs to.
     pub transfer: u64,
     pub offset: u64,
     pub is_last: bool,

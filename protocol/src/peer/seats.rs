@@ -1,15 +1,15 @@
-//! What nodes tell each other of the seats that players have, so that a new session finds them.
+//! The messages by which nodes report players' seats to each other, so that a new session can find its player's seats.
 
 use serde::{Deserialize, Serialize};
 
 use crate::client::Role;
 use crate::{MatchId, PlayerId};
 
-/// The request by which a player has found a seat. The same request leads back to it.
+/// The kind of request through which a player got a seat. Repeating that request can return the player to the seat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Via {
     Queue(Box<str>),
-    /// `match.quick`, with a hash of the label that it asked for. The match's own label may have changed since.
+    /// The seat came from `match.quick`. Holds a hash of the requested label, since the match's own label may have changed.
     Quick(u64),
 }
 
@@ -19,7 +19,7 @@ pub struct Hold {
     pub role: Role,
     /// The grace period has run out, and the module lets the player come back.
     pub is_lapsed: bool,
-    /// Whether `match.quick` and `queue.join` may lead back to it.
+    /// Whether `match.quick` and `queue.join` may return the player to this seat.
     pub is_resumable: bool,
     pub via: Option<Via>,
 }
@@ -30,24 +30,24 @@ pub struct FoundSeat {
     pub player: PlayerId,
     pub target: MatchId,
     pub module: String,
-    /// None unless `match.quick` finds the match.
+    /// The match's label if `match.quick` can find the match, and otherwise `None`.
     pub quick_label: Option<Vec<(String, String)>>,
     /// None of a zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Vec<(String, String)>>,
     pub hold: Hold,
-    /// It was read from the database, and not reported by a node.
+    /// Whether the seat is in a sleeping match, and so was read from the database rather than reported by a node.
     #[serde(skip)]
     pub is_asleep: bool,
 }
 
-/// The answer to [`PeerRequest::Seats`](super::PeerRequest::Seats), or the sum of several.
+/// The answer to [`PeerRequest::Seats`](super::PeerRequest::Seats), or several such answers merged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatSurvey {
     pub seats: Vec<FoundSeat>,
-    /// Seats of the node's sessions, and those that were taken so lately that the database may not have them.
-    /// They may have been left since.
+    /// The seats of the node's sessions, and seats taken so recently that the database may not have them yet. The players may have left
+    /// them since.
     pub recent: Vec<(PlayerId, MatchId)>,
-    /// Matches may be between two owners, so that nobody has answered for them.
+    /// Whether the survey may be incomplete, because some matches may be changing owners and no node answered for them.
     pub is_partial: bool,
 }

@@ -1,11 +1,12 @@
-//! Streams of bits, the lowest of each byte first, and the codes that steps and frames use in them.
+//! Reads and writes bit streams, least significant bit first, with the variable-length codes used in state updates and frames.
 
 use std::ops::Range;
 
-/// The widths of a number, chosen by the ones before it. On moving entities `[0, 3, 6, …]` took 4 % more, and `[0, 4, 9, …]` 15 %.
+/// The bit widths of the variable-length number code, selected by a prefix of one bits. On moving entities, `[0, 3, 6, …]` took 4 % more
+/// space, and `[0, 4, 9, …]` 15 % more.
 const WIDTHS: [u32; 7] = [0, 2, 5, 9, 13, 18, 32];
 
-/// The position in [`WIDTHS`] for a number of so many bits.
+/// Maps a number's bit length to the index of the smallest entry of [`WIDTHS`] that holds it.
 const CLASSES: [u8; 33] = {
     let (mut classes, mut bits, mut class) = ([0; 33], 0, 0);
     while bits < 33 {
@@ -18,10 +19,10 @@ const CLASSES: [u8; 33] = {
     classes
 };
 
-/// So many bits fit into a 64-bit word at any offset within a byte.
+/// The most bits that are read or written at once. This many fit into a 64-bit word at any bit offset within a byte.
 const CHUNK: usize = 56;
 
-/// Bytes that are no step, snapshot or frame, or that do not fit the copy that they were applied to.
+/// The error for bytes that are not a valid state update, snapshot or frame, or that do not match the state they are applied to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("synced state does not decode: {0}")]
 pub struct Damaged(pub &'static str);
@@ -31,7 +32,7 @@ const CUT_OFF: Damaged = Damaged("it is cut off");
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Writer {
     bytes: Vec<u8>,
-    /// The bits that do not fill a word yet, and their number.
+    /// Buffered bits that do not fill a 64-bit word yet. `used` is their number.
     pending: u64,
     used: u32,
 }
@@ -49,12 +50,12 @@ impl Writer {
         (self.pending, self.used) = (0, 0);
     }
 
-    /// The number of bits so far.
+    /// Returns the number of bits written so far.
     pub(crate) fn len(&self) -> usize {
         self.bytes.len() * 8 + self.used as usize
     }
 
-    /// Appends up to [`CHUNK`] bits. The value has no higher ones.
+    /// Appends the low `width` bits of `value`, at most [`CHUNK`]. All higher bits of `value` must be zero.
     #[inline]
     pub(crate) fn put(&mut self, value: u64, width: u32) {
         self.pending |= value << self.used;
@@ -83,7 +84,7 @@ impl Writer {
         self.byte(value as u8);
     }
 
-    /// An exp-Golomb code of a value below 2^27.
+    /// Writes `count`, which must be below 2^27, as an exp-Golomb code.
     #[inline]
     pub(crate) fn count(&mut self, count: usize) {
         let value = count as u64 + 1;
@@ -118,7 +119,7 @@ impl Writer {
         }
     }
 
-    /// Pads the bits to whole bytes, and returns all.
+    /// Pads the output to a whole number of bytes, and returns it.
     pub(crate) fn finish(&mut self) -> &[u8] {
         let rest = self.pending.to_le_bytes();
         self.bytes.extend_from_slice(&rest[..self.used.div_ceil(8) as usize]);
@@ -132,7 +133,7 @@ impl Writer {
     }
 }
 
-/// At least [`CHUNK`] bits from this position, with zeros behind the end.
+/// Returns at least [`CHUNK`] bits starting at the bit position `at`, padded with zeros past the end of `bytes`.
 #[inline]
 fn peek(bytes: &[u8], at: usize) -> u64 {
     let rest = bytes.get(at / 8..).unwrap_or_default();

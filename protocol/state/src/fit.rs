@@ -1,23 +1,24 @@
-//! Whether the page of one module, the base, can play another one, a mod. It compares schemas, and knows nothing of either game's rules.
+//! Checks whether the web client (page) of a game's module, the base, can play a mod. It only compares schemas, and knows nothing about
+//! either module's rules.
 //!
-//! Clients decode by the schema that the server sends, and find values by their names. So a mod may order its fields in any way, add
-//! others, and round numbers differently. It may show more than the base and take more inputs, but never less.
+//! Clients decode by the schema that the server sends, and look values up by name. So a mod may reorder its fields, add others, and round
+//! numbers differently. It may show more than the base and accept more inputs, but never less.
 
 use crate::inputs::{self, InputSchema};
 use crate::schema::{self, Field, FieldKind, KeyKind, Rule, Schema, Source, TableSchema};
 
-/// The most characters of a name that a sentence repeats.
+/// The maximum number of characters of a name that an error message quotes.
 const NAME_SHOWN_MAX: usize = 64;
 
-/// Returns the first reason why the base's page cannot play the mod, as a sentence for the mod's author. The arguments are the `extra` of
-/// both manifests. Only inputs that can be packed are compared, since a manifest lists no others.
+/// Returns the first reason why the base game's web client cannot play the mod, as a message for the mod's author. The arguments are the
+/// `extra` of both manifests. Only inputs that can be packed are compared, since a manifest lists no others.
 pub fn misfit(base_extra: &[(String, String)], mod_extra: &[(String, String)]) -> Option<String> {
     let both = |key| Some((value(base_extra, key)?, value(mod_extra, key)));
     let of_state = both(schema::MANIFEST_KEY).and_then(|(base, own)| state_misfit(base, own));
     of_state.or_else(|| both(inputs::MANIFEST_KEY).and_then(|(base, own)| inputs_misfit(base, own)))
 }
 
-/// As on a node, the last value counts.
+/// Looks up `key` in a manifest's `extra`. If the key is repeated, the last value wins, as on a node.
 fn value<'a>(extra: &'a [(String, String)], key: &str) -> Option<&'a str> {
     extra
         .iter()
@@ -48,11 +49,11 @@ fn state_misfit(base: &str, own: Option<&str>) -> Option<String> {
     of_types.or_else(|| given.iter().find_map(|part| sight_misfit(part, &wanted)))
 }
 
-/// A step on the way from the root to a value, as a page takes it.
+/// One segment of the path by which a client gets from the state's root to a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step<'a> {
     Name(&'a str),
-    /// Any row of a map or a list.
+    /// The path segment that stands for any row of a map or list.
     Row,
 }
 
@@ -67,7 +68,7 @@ struct Part<'a> {
 enum What<'a> {
     Value(&'a Field),
     Collection(&'a TableSchema),
-    /// A table without keys. A page finds its fields as those of a struct, which may be missing.
+    /// A table without keys. Clients see it as a struct, which may be missing.
     Single(&'a TableSchema),
 }
 
@@ -94,7 +95,7 @@ fn place_of<'a>(schema: &'a Schema, table: &'a TableSchema) -> Vec<Step<'a>> {
     parent.map_or_else(Vec::new, |parent| within(schema, parent, &table.path))
 }
 
-/// The place of a path in the rows of a table.
+/// Returns the full path from the state's root to `path` within the rows of `table`.
 fn within<'a>(schema: &'a Schema, table: &'a TableSchema, path: &'a [String]) -> Vec<Step<'a>> {
     let mut place = place_of(schema, table);
     place.extend((table.key != KeyKind::None).then_some(Step::Row));
@@ -134,7 +135,7 @@ fn type_misfit(wanted: &Part<'_>, given: &[Part<'_>]) -> Option<String> {
     (!fits).then(|| format!("{name} is {kind} in the game, but {} in the mod", type_of(own.what)))
 }
 
-/// Whether each value of one type is one that a page expects of the other.
+/// Whether every value of the mod's type `own` is valid for a client that expects the type `wanted`.
 fn reads_as(own: &FieldKind, wanted: &FieldKind) -> bool {
     use FieldKind::{Angle, Bool, Bytes, Double, Enum, Fixed, Float, Int, Text};
     match wanted {
@@ -146,7 +147,7 @@ fn reads_as(own: &FieldKind, wanted: &FieldKind) -> bool {
     }
 }
 
-/// Finds a table of the mod that can withhold something which the base always shows.
+/// Returns an error message if the mod's table `own` can hide something that the base game always shows.
 fn sight_misfit(own: &Part<'_>, wanted: &[Part<'_>]) -> Option<String> {
     let (What::Collection(table) | What::Single(table)) = own.what else {
         return None;
@@ -172,7 +173,7 @@ fn sight_misfit(own: &Part<'_>, wanted: &[Part<'_>]) -> Option<String> {
     (!sights.contains(&sight)).then(|| format!("{name} is seen by {usual} in the game, but by {sight} in the mod"))
 }
 
-/// Who sees a table, in words. How far a seat sees is up to the mod.
+/// Describes a table's visibility rule in words. The view distance is left out, because a mod may choose its own.
 fn sight_of(schema: &Schema, table: &TableSchema) -> String {
     let named = |source: &Source| {
         let table = &schema.tables()[source.table];
@@ -229,7 +230,7 @@ fn name_of(place: &[Step<'_>]) -> String {
     format!("`state{}`", steps.collect::<String>())
 }
 
-/// Returns an author's name for something: short, and without characters that a terminal would obey.
+/// Makes an author-supplied name safe to print: truncates it and escapes terminal control characters.
 pub(crate) fn shown(name: &str) -> String {
     let mut shown: String = name.chars().take(NAME_SHOWN_MAX).flat_map(char::escape_debug).collect();
     shown.extend(name.chars().nth(NAME_SHOWN_MAX).map(|_| '…'));

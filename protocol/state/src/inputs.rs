@@ -1,12 +1,14 @@
-//! Inputs by their schema. Between a gateway and the call of a guest every input is JSON, so peers and journals know nothing of this.
+//! Packs players' inputs into compact binary forms, using the module's input schema. From the gateway until the guest is called, every
+//! input is JSON, so peer messages and journals are unaffected.
 //!
 //! ```text
 //! JSON ──Packer::pack──▶ frame ──Unpacker::unpack──▶ JSON ──InputSchema::record──▶ record
 //!        (a client)              (its gateway)              (the owner)
 //! ```
 //!
-//! Invariant: nothing here decides that an input is a misfit. What a step does not take stays JSON, and the guest judges it.
-//! Which inputs become records under [`MANIFEST_KEY`] must never change: that shows in the memory whose hash ends a recording.
+//! Invariant: nothing here rejects an input for not matching the schema. An input that a stage cannot convert stays JSON, and the guest
+//! validates it. Which inputs become records under [`MANIFEST_KEY`] must never change: it affects guest memory, whose hash is stored at the
+//! end of a recording.
 
 mod codes;
 mod declared;
@@ -20,22 +22,24 @@ pub use self::unpacker::Unpacker;
 use crate::bits::Damaged;
 use crate::wire::MARK;
 
-/// The key in a manifest's `extra` under which a module has the schema of its inputs, and by which it asks for records.
+/// The key in a manifest's `extra` that holds the module's input schema. Setting it also asks for inputs to be passed as binary `Record`s.
 pub const MANIFEST_KEY: &str = "packed-inputs";
 
-/// No packed input expands to more JSON. Every node takes a frame with so much (`limits.frame`).
+/// The maximum size of the JSON that a packed input expands to. Every node accepts a frame with this much JSON, whatever its
+/// `limits.frame`.
 pub const JSON_BYTES_MAX: usize = 990;
 
-/// The most fields of a type, with `type` and the nested ones.
+/// The maximum number of fields in an input type, counting `type` and nested fields.
 const FIELDS_MAX: usize = 36;
 
-/// Numbers from here on stay JSON, whose parser warns of integers that lose digits.
+/// Numbers of this magnitude or more are not packed. They stay JSON, whose parser warns about integers that lose precision.
 const NUMBER_LIMIT: f64 = 1e15;
 
-/// An input, by the slots of its fields: a number, 0 or 1, the position in an enum, or 0 for a struct. NaN stands for a missing field.
+/// An input's field values, indexed by slot. Each is a number, 0 or 1 for a boolean, an enum's index, or 0 for a struct. NaN marks a
+/// missing field.
 type Values = [f64; FIELDS_MAX];
 
-/// The types of a module's inputs that can be packed. docs/reference/protocol.md has its JSON.
+/// The schema of a module's input types that can be packed. docs/reference/protocol.md describes its JSON.
 #[derive(Debug)]
 pub struct InputSchema {
     text: String,
@@ -44,14 +48,14 @@ pub struct InputSchema {
 
 #[derive(Debug)]
 struct InputType {
-    /// The first is `type`, an enum of one value.
+    /// The input type's fields. The first is the tag `type`, an enum with a single value.
     fields: Vec<Field>,
     slots: usize,
 }
 
 #[derive(Debug)]
 struct Field {
-    /// The name as JSON, with its colon.
+    /// The field's name as a JSON string, followed by a colon.
     key: String,
     slot: usize,
     is_optional: bool,
@@ -61,7 +65,7 @@ struct Field {
 #[derive(Debug)]
 enum Kind {
     Bool,
-    /// The values as JSON.
+    /// An enum, with each of its values as JSON text.
     Enum(Vec<String>),
     Number(Number),
     Struct(Vec<Field>),
@@ -76,8 +80,8 @@ struct Number {
     round: Option<declared::Round>,
 }
 
-/// A checked input as a guest gets it: 0xC1, the position of its type, and eight bytes for each field. No client's payload looks like one,
-/// because gateways pass only JSON to a module of that codec.
+/// A validated input in the binary form that a guest gets: 0xC1, the index of its type, and eight bytes for each field. A client cannot
+/// forge one, because gateways pass only JSON to a module with the JSON codec.
 #[derive(Debug)]
 pub struct Record {
     bytes: [u8; 2 + 8 * FIELDS_MAX],
@@ -85,10 +89,10 @@ pub struct Record {
 }
 
 impl InputSchema {
-    /// Reads and checks the JSON of a manifest or of an offer.
+    /// Parses and validates an input schema's JSON, from a manifest or from a node's offer to a client.
     ///
     /// # Errors
-    /// It is no schema that this version knows.
+    /// The text is not a schema that this version supports.
     pub fn parse(text: &str) -> Result<Self, Damaged> {
         Ok(Self {
             types: declared::types_of(text).ok_or(Damaged("the schema of the inputs is not valid"))?,
@@ -96,12 +100,12 @@ impl InputSchema {
         })
     }
 
-    /// The JSON, as the module wrote it.
+    /// Returns the schema's JSON, as the module wrote it.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// Returns the record of an input that fits the schema exactly.
+    /// Converts a JSON input to a binary record. Returns `None` unless it matches the schema exactly.
     pub fn record(&self, json: &[u8]) -> Option<Record> {
         let input = json::read(self, json).filter(|input| input.is_in_range)?;
         let mut record = Record {
@@ -128,7 +132,8 @@ impl Record {
 }
 
 impl Number {
-    /// Returns what the match gets for a number; none if it is out of range. To round twice changes nothing.
+    /// Range-checks a number and rounds it to the value that the match gets. Returns `None` if it is out of range. The rounding is
+    /// idempotent.
     fn checked(&self, value: f64) -> Option<f64> {
         if value < self.min || value > self.max || self.is_whole && f64::from(value as i32) != value {
             return None;

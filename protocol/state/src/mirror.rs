@@ -1,4 +1,5 @@
-//! A client's copy of what its seat may see. It applies frames, and lists what really changed, also when a view replaces all rows.
+//! A client's copy of the synced state that its seat may see. It applies frames and reports the rows that actually changed, even when a
+//! full view replaces all rows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub struct Change {
     pub kind: ChangeKind,
 }
 
-/// The kind of a row's change. `before` has its own fields, without its children.
+/// How a row changed. `before` holds the row's previous fields, without its child tables.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ChangeKind {
     Added,
@@ -30,27 +31,27 @@ pub enum ChangeKind {
     Removed { before: Value },
 }
 
-/// The rows that a client has.
+/// A client's copy of the synced state that it may see.
 #[derive(Debug, Clone)]
 pub struct Mirror {
     schema: Arc<Schema>,
     names: Vec<Arc<str>>,
-    /// The schema for the next view.
+    /// A newly received schema, which takes effect with the next full view.
     next_schema: Option<Arc<Schema>>,
     tables: Vec<Table>,
-    /// How many rows the last view gave each table. They have the ids up to this.
+    /// How many rows each table got in the last full view. Those rows have the ids up to this number.
     viewed: Vec<u64>,
-    /// Counts the frames since the last view, which is the first. 0 while a view is awaited.
+    /// The number of frames applied, counting from the last full view as 1. It is 0 while waiting for a view.
     step: u64,
     at_ms: u64,
     n: u64,
 }
 
-/// A row's table by name and by how many tables above it have that name (a list of lists), and its keys.
+/// Identifies a row by its table's name, the number of ancestor tables with the same name (for nested lists), and its keys.
 type Identity = (Arc<str>, usize, Vec<Key>);
 
 impl Mirror {
-    /// An empty copy, which awaits a view.
+    /// Creates an empty mirror, which needs a full view as its first frame.
     pub fn new(schema: Arc<Schema>) -> Mirror {
         Mirror {
             names: schema.tables().iter().map(|table| table.name.as_str().into()).collect(),
@@ -64,7 +65,7 @@ impl Mirror {
         }
     }
 
-    /// Takes the schema of a schema frame. The rows stay until the view that follows.
+    /// Sets the schema that was received in a schema frame. The current rows stay until the full view that follows.
     pub fn set_schema(&mut self, schema: Arc<Schema>) {
         (self.next_schema, self.step) = (Some(schema), 0);
     }
@@ -79,7 +80,7 @@ impl Mirror {
         self.at_ms
     }
 
-    /// The seat's last input that the rows show.
+    /// Returns the number of the seat's last input that the state reflects.
     pub fn n(&self) -> u64 {
         self.n
     }
@@ -89,7 +90,7 @@ impl Mirror {
         self.tables.get(table).map_or(0, |table| table.order.len())
     }
 
-    /// The whole state; null before the first view.
+    /// Returns the whole state as JSON, or null before the first full view.
     pub fn value(&self) -> Value {
         values::state(&self.schema, &self.tables, false)
     }
@@ -112,8 +113,8 @@ impl Mirror {
         slots.map(move |slot| keys_of(self.schema.tables(), &self.tables, table, *slot))
     }
 
-    /// A number that changes when a row of a map is deleted and set again, for that row and all that is in it. A view does not say which
-    /// rows are new: there is none for its rows.
+    /// Returns a generation number for a row. It changes when the row, or the map entry that contains it, is deleted and set again. Returns
+    /// `None` for rows from a full view, which does not say which rows are new.
     pub fn life(&self, table: usize, keys: &[Key]) -> Option<u64> {
         let (mut table, mut slot) = (table, self.find(table, keys)?);
         while !self.schema.tables()[table].key.is_of_map() {
@@ -136,10 +137,10 @@ impl Mirror {
         self.tables[table].find(parent_id, key)
     }
 
-    /// Applies the body of a frame that is no schema, and returns the changes: parents come before their children.
+    /// Applies the body of any frame other than a schema frame, and returns the changes, parents before their children.
     ///
     /// # Errors
-    /// The frame is damaged, or does not follow a view. The copy takes nothing but a view then, and may be empty.
+    /// The frame is corrupt, or no full view came before it. After an error the mirror may be empty, and accepts only a full view.
     pub fn apply(&mut self, kind: Kind, body: &[u8]) -> Result<Vec<Change>, Damaged> {
         let mut bits = Reader::new(body);
         let applied = match kind {
@@ -190,7 +191,7 @@ impl Mirror {
         Ok(changes)
     }
 
-    /// Whether the row of a change has these fields.
+    /// Whether the row that `change` refers to currently has exactly these fields.
     fn has(&self, change: &Change, fields: &Value) -> bool {
         let mut named = (0..self.names.len()).filter(|table| self.names[*table] == change.table);
         named.any(|table| self.fields(table, &change.keys).as_ref() == Some(fields))
@@ -233,12 +234,13 @@ fn change((table, _, keys): Identity, kind: ChangeKind) -> Change {
     Change { table, keys, kind }
 }
 
-/// Lists the changes of a step or a catch-up.
+/// Collects the row changes while a step or catch-up frame is decoded.
 struct Recorder<'a> {
     schema: &'a Schema,
     names: &'a [Arc<str>],
     changes: Vec<Change>,
-    /// The keys of removed rows, by table and id. The slot of a removed parent is free or used again by the time of its children.
+    /// The keys of removed rows, by table and row id. They are saved because a removed parent's slot is free or reused by the time its
+    /// children are decoded.
     removed: BTreeMap<(usize, u64), Vec<Key>>,
 }
 

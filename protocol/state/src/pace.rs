@@ -1,34 +1,36 @@
-//! Whether a client keeps up with its frames, by its confirmations. The socket alone shows it too late: the kernel takes 64 KiB, which is 20
-//! seconds of small frames.
+//! Flow control for synced state: uses a client's acknowledgements to detect that it is falling behind. Socket backpressure would show this
+//! too late, because the kernel buffers 64 KiB, which is 20 seconds of small frames.
 //!
-//! Invariant: a client counts as behind only while it owes a confirmation, so one that follows the protocol never stays behind.
+//! Invariant: a client counts as behind only while an acknowledgement is outstanding, so a client that follows the protocol never stays
+//! behind.
 
 use std::collections::VecDeque;
 
 use crate::wire::{CONFIRM_BYTES, CONFIRM_FRAMES};
 
-/// How long a confirmation may take once it is due.
+/// How long a client may take to send an acknowledgement that is due before it counts as behind.
 const OVERDUE_MS: u64 = 1_000;
 
 const UNCONFIRMED_BYTES_MAX: usize = 256 << 10;
 
-/// A confirmation is due after this many bytes, whether or not the client counts the frames' headers.
+/// The number of unacknowledged bytes at which an acknowledgement is due. It has a margin for clients that do not count the frames'
+/// headers.
 const DUE_BYTES: usize = CONFIRM_BYTES + (1 << 10);
 
-/// The frames of one channel that its client has not confirmed.
+/// Tracks the frames of one channel that the client has not acknowledged yet.
 #[derive(Debug, Default)]
 pub struct Pace {
-    /// The frames since the last schema.
+    /// The number of frames sent since the last schema frame.
     sent: u64,
-    /// Whether the client has ever confirmed. Nothing is expected of one that has not.
+    /// Whether the client has ever sent an acknowledgement. A client that has not is never treated as behind.
     confirms: bool,
-    /// The time and size of each.
+    /// The send time and size of each unacknowledged frame.
     unconfirmed: VecDeque<(u64, usize)>,
     bytes: usize,
 }
 
 impl Pace {
-    /// A schema was sent, with which both sides count from zero.
+    /// Resets the frame count after a schema frame was sent, as the client also does.
     pub fn restart(&mut self) {
         *self = Pace {
             confirms: self.confirms,
@@ -44,7 +46,8 @@ impl Pace {
         }
     }
 
-    /// The client has received this many frames. A number from before the last schema may be too high, and then confirms all.
+    /// Records the client's acknowledgement of `received` frames. A count from before the last schema frame may be too high, and then
+    /// acknowledges everything.
     pub fn confirm(&mut self, received: u64) {
         self.confirms = true;
         while self.unconfirmed.len() as u64 > self.sent.saturating_sub(received)
@@ -54,7 +57,7 @@ impl Pace {
         }
     }
 
-    /// Whether the client is to get no more frames until it confirms.
+    /// Whether the client has fallen behind, and should get no more frames until it acknowledges.
     pub fn is_behind(&self, now_ms: u64) -> bool {
         if self.unconfirmed.len() < CONFIRM_FRAMES && self.bytes < DUE_BYTES {
             return false;

@@ -1,9 +1,10 @@
-//! The whole state of a match, as its owner and its gateways hold it. The owner makes steps from what the guest puts (`diff`), and gateways
-//! follow them. A gateway that has missed one begins anew from a snapshot (`snapshot`).
+//! Holds a match's whole synced state, on its owner and on its gateways. The owner computes steps (state updates) from the rows that the
+//! guest writes (`diff`), and gateways apply them. A gateway that misses a step restarts from a snapshot (`snapshot`).
 //!
-//! A step is the `seq` before it and its own, the match time, the seats whose inputs it shows anew, and all tables as a frame has them.
+//! A step contains the previous `seq` and its own, the match time, the seats whose last applied input has changed, and all tables in the
+//! frame format.
 //!
-//! Invariant: a replica that follows all steps has the owner's rows in the owner's order.
+//! Invariant: a replica that applies all steps has the owner's rows, in the owner's order.
 
 mod diff;
 mod history;
@@ -27,13 +28,13 @@ use crate::table::{Key, RowRef, Table};
 use crate::wire::Kind;
 use crate::{Seat, values};
 
-/// A step that a replica has not followed.
+/// Why a replica could not apply a step (a state update).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StepError {
-    /// The replica is unchanged, and needs a snapshot.
+    /// The update is not the next one in sequence. The replica is unchanged, and needs a snapshot.
     #[error("the step does not follow the replica's last one")]
     Gap,
-    /// The replica must be dropped.
+    /// The update is corrupt. The replica must be discarded.
     #[error(transparent)]
     Damaged(#[from] Damaged),
 }
@@ -43,27 +44,27 @@ pub enum StepError {
 pub struct TableSize {
     pub name: String,
     pub rows: usize,
-    /// The size of the rows as they are put.
+    /// The size of the table's rows, in the format in which the guest writes them.
     pub bytes: usize,
-    /// The bytes that the table takes in a step, averaged over the last few dozen steps.
+    /// The table's size in bytes in a state update, averaged over the last few dozen updates.
     pub step_bytes: usize,
 }
 
-/// All rows of a match's state, and the inputs that they show.
+/// A match's whole synced state: all rows, and for each seat the last input that they reflect.
 #[derive(Debug, Clone)]
 pub struct Replica {
     pub(crate) schema: Arc<Schema>,
     pub(crate) tables: Vec<Table>,
-    /// The seats that the state knows, each with the last input that it shows.
+    /// For each known seat, the number of its last input that the state reflects.
     inputs: BTreeMap<Seat, u64>,
     seq: u64,
     at_ms: u64,
-    /// Counts the steps of this replica. It is in no encoding.
+    /// The number of updates applied to this replica. It is local, and never serialized.
     pub(crate) step: u64,
-    /// On a gateway: the last step, and the bits of each table in it.
+    /// On a gateway: the bytes of the last state update. `last_bits` has each table's bit range in them.
     pub(crate) last: Vec<u8>,
     pub(crate) last_bits: Vec<Range<usize>>,
-    /// On the owner: each table's history, and what makes the next diff quick.
+    /// On the owner: each table's history, for lag compensation. `differ` has the caches that speed up the next diff.
     histories: Vec<History>,
     differ: Differ,
 }
@@ -96,17 +97,17 @@ impl Replica {
         &self.schema
     }
 
-    /// The number of the last step among the outputs of its match. Two replicas of a match with the same number are equal.
+    /// Returns the output `seq` of the last state update. Two replicas of a match with the same `seq` are equal.
     pub fn seq(&self) -> u64 {
         self.seq
     }
 
-    /// The match time of the last step.
+    /// Returns the match time of the last state update.
     pub fn at_ms(&self) -> u64 {
         self.at_ms
     }
 
-    /// The last input of a seat that the state shows; none if the seat was taken after the last step.
+    /// Returns the number of the seat's last input that the state reflects. `None` if the seat was taken after the last update.
     pub fn input_of(&self, seat: Seat) -> Option<u64> {
         self.inputs.get(&seat).copied()
     }
@@ -126,7 +127,7 @@ impl Replica {
         self.tables.iter().map(|table| table.order.len()).sum()
     }
 
-    /// The size of all rows as they are put.
+    /// Returns the size of all rows, in the format in which the guest writes them.
     pub fn bytes(&self) -> usize {
         self.tables.iter().map(Table::bytes).sum()
     }
@@ -142,8 +143,10 @@ impl Replica {
         tables.map(size).collect()
     }
 
-    /// On the owner: takes what a call has put, and the last input of each seat in the order of seats. Returns the step that leads to the new
-    /// state, which has this `seq`; none if nothing has changed since the first step. Each kind of fault is reported once for a table.
+    /// On the owner: applies the rows that a guest call wrote, and returns the encoded update, numbered `seq`. Returns `None` if nothing
+    /// has changed, except for the first update.
+    ///
+    /// `inputs` has each seat's last input, in seat order. Each kind of fault is reported only once for each table.
     pub fn commit(
         &mut self,
         puts: &Puts,
@@ -164,7 +167,8 @@ impl Replica {
         Some(out.into_bytes())
     }
 
-    /// Writes each seat that differs with its input plus one, or with 0 if it is gone. Returns whether there are any.
+    /// Encodes the seats whose last input has changed: the input's number plus one, or 0 for a seat that is gone. Returns whether there
+    /// were any.
     fn write_inputs(&mut self, out: &mut Writer, inputs: impl Iterator<Item = (Seat, u64)>) -> bool {
         let (mut changes, mut known) = (Vec::new(), self.inputs.iter().peekable());
         for (seat, n) in inputs {
@@ -200,10 +204,10 @@ impl Replica {
         Ok(())
     }
 
-    /// On a gateway: applies the owner's next step.
+    /// On a gateway: applies the next state update from the owner.
     ///
     /// # Errors
-    /// The step is not the next one, or is damaged.
+    /// The update is not the next one in sequence, or is corrupt.
     pub fn follow(&mut self, step: &[u8]) -> Result<(), StepError> {
         let mut bits = Reader::new(step);
         if bits.varint()? != self.seq {

@@ -1,4 +1,5 @@
-//! Rows as bits: the grammar that steps, snapshots and frames share (docs/reference/protocol.md), and the one decoder of it.
+//! Encodes and decodes rows in the bit-level format that state updates, snapshots and frames share (docs/reference/protocol.md). It has the
+//! only decoder for that format.
 
 use std::ops::Range;
 
@@ -62,7 +63,7 @@ pub(crate) fn write_whole(out: &mut Writer, schema: &TableSchema, table: &Table,
     }
 }
 
-/// Writes a row that is added. `place_of` gives the position of a parent's slot in the receiver's list.
+/// Encodes a newly added row. `place_of` maps a parent row's slot to its position in the receiver's row list.
 pub(crate) fn write_added(
     out: &mut Writer,
     schema: &TableSchema,
@@ -78,29 +79,29 @@ pub(crate) fn write_added(
     write_whole(out, schema, table, slot);
 }
 
-/// Hears of rows while tables are decoded: before they are removed or changed, and after they are added.
+/// Callbacks for row changes while tables are decoded. They run before a row is removed or changed, and after a row is added.
 pub(crate) trait Observer {
     fn removing(&mut self, _tables: &[Table], _table: usize, _slot: Slot) {}
     fn changing(&mut self, _tables: &[Table], _table: usize, _slot: Slot) {}
     fn added(&mut self, _tables: &[Table], _table: usize, _slot: Slot) {}
-    /// The table took these bits.
+    /// Called after a table is decoded, with the range of bits that it occupied.
     fn read(&mut self, _table: usize, _bits: Range<usize>) {}
 }
 
 impl Observer for () {}
 
-/// Applies the tables of one step, snapshot or frame.
+/// Decodes the tables of one state update, snapshot or frame, and applies them.
 pub(crate) struct Decoder<'a> {
     pub(crate) schema: &'a Schema,
     pub(crate) kind: Kind,
-    /// The number of this step, which follows that of the one before.
+    /// The number of the update being decoded, which follows the previous update's number.
     pub(crate) step: u64,
-    /// Whether the tables that clients never get are there too.
+    /// Whether the data includes the tables of viewers and their groups, which clients never get.
     pub(crate) has_viewers: bool,
 }
 
 impl Decoder<'_> {
-    /// After an error the tables must be dropped.
+    /// Decodes the changes in `bits` and applies them to `tables`. After an error the tables must be discarded.
     pub(crate) fn apply(
         &self,
         tables: &mut [Table],

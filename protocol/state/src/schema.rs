@@ -1,4 +1,4 @@
-//! The schema of a module's state, checked and resolved into columns and rules. `declared` has its JSON.
+//! The schema of a module's synced state, validated and resolved into columns and visibility rules. `declared` has its JSON form.
 
 mod check;
 mod declared;
@@ -13,28 +13,28 @@ pub const MANIFEST_KEY: &str = "state";
 /// The most tables of a schema.
 pub(crate) const TABLES_MAX: usize = 64;
 
-/// The longest history of a table.
+/// The maximum length of a table's history for lag compensation, in milliseconds.
 pub(crate) const HISTORY_MS_MAX: u32 = 2_000;
 
-/// A schema that cannot be used. The text is for the author.
+/// The error for an invalid state schema. The message is meant for the module's author.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the schema of the state is not valid: {0}")]
 pub struct SchemaError(pub String);
 
-/// The tables of a state. Parents come before their children, and the root is first.
+/// The schema of a module's synced state, as a list of tables. The root comes first, and parents come before their children.
 #[derive(Debug, Clone)]
 pub struct Schema {
     text: String,
     tables: Vec<TableSchema>,
-    /// The table of viewers. Their groups are in the next one.
+    /// The index of the viewers table, which has each seat's visibility settings. The next table has the viewers' groups.
     pub(crate) viewers: Option<usize>,
 }
 
 impl Schema {
-    /// Reads and checks the JSON of a manifest.
+    /// Parses and validates the state schema's JSON from a manifest.
     ///
     /// # Errors
-    /// The first fault, with its table.
+    /// The schema is invalid. The message names the first problem and its table.
     pub fn parse(text: &str) -> Result<Schema, SchemaError> {
         let (tables, viewers) = check::tables_of(text).map_err(SchemaError)?;
         Ok(Schema {
@@ -44,7 +44,7 @@ impl Schema {
         })
     }
 
-    /// The JSON, as the module wrote it.
+    /// Returns the schema's JSON, as the module wrote it.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -58,7 +58,7 @@ impl Schema {
         self.tables.iter().position(|table| table.name == name)
     }
 
-    /// The longest history of any table.
+    /// Returns the longest history that any table keeps for lag compensation, in milliseconds.
     pub fn history_ms(&self) -> u32 {
         self.tables.iter().map(|table| table.history_ms).max().unwrap_or(0)
     }
@@ -73,28 +73,29 @@ impl PartialEq for Schema {
 /// One table of a schema.
 #[derive(Debug, Clone)]
 pub struct TableSchema {
-    /// The paths from the root, joined by dots. Empty for the root.
+    /// The table's full path from the root, joined by dots, such as `cars.hand`. Empty for the root.
     pub name: String,
-    /// None for the root.
+    /// The index of the parent table. `None` for the root.
     pub parent: Option<usize>,
-    /// Where the table is in its parent's row.
+    /// The path of field names that leads to this table within a row of its parent.
     pub path: Vec<String>,
     pub children: Vec<usize>,
     pub key: KeyKind,
     pub fields: Vec<Field>,
     pub rule: Rule,
     pub history_ms: u32,
-    /// The table is a map whose keys are the members of a set.
+    /// Whether the table represents a set, stored as a map whose keys are the members.
     pub is_set: bool,
     /// Every seat sees every row.
     pub is_public: bool,
-    /// False for the viewers and their groups, which clients never get.
+    /// Whether the table is sent to clients. False for the tables of viewers and their groups.
     pub is_sent: bool,
     pub(crate) layout: Layout,
 }
 
 impl TableSchema {
-    /// The parent table, unless it is the root. Only rows of such tables name their parents.
+    /// Returns the index of the parent table, or `None` if this table is the root or directly under it. Only rows of nested tables refer to
+    /// a parent row.
     pub fn nested_in(&self) -> Option<usize> {
         self.parent.filter(|parent| *parent > 0)
     }
@@ -104,7 +105,7 @@ impl TableSchema {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeyKind {
-    /// A parent has at most one row.
+    /// The table has no key: each parent row has at most one row in it.
     None,
     Index,
     Int,
@@ -122,15 +123,15 @@ impl KeyKind {
 /// One field of a table's rows.
 #[derive(Debug, Clone)]
 pub struct Field {
-    /// Empty if the rows are plain values.
+    /// The field's path of names within its row. Empty if the rows are plain values.
     pub path: Vec<String>,
     pub kind: FieldKind,
     pub is_smooth: bool,
-    /// A larger change of a smooth field is not blended.
+    /// The largest change of a smooth field that clients interpolate. On a larger change the value jumps.
     pub jump: Option<f64>,
-    /// The word that says whether an optional field has a value.
+    /// For an optional field, the index of the row's 32-bit word that says whether it has a value.
     pub(crate) present: Option<usize>,
-    /// The field's first word in its row, or its blob.
+    /// The index of the field's first 32-bit word in its row, or of its blob for text and bytes.
     pub(crate) at: usize,
 }
 
@@ -155,7 +156,7 @@ impl Field {
         }
     }
 
-    /// The value of a smooth field on the way between two values, as clients show it. `share` is from 0 to below 1.
+    /// Interpolates a smooth field between `from` and `to`, as clients do. `share` is the fraction, from 0 to below 1.
     pub fn blend(&self, from: f64, to: f64, share: f64) -> f64 {
         let is_angle = matches!(self.kind, FieldKind::Angle { .. });
         let way = match is_angle {
@@ -185,7 +186,7 @@ pub enum FieldKind {
 }
 
 impl FieldKind {
-    /// The number that a field of one word stands for.
+    /// Decodes the 32-bit word of a field of this type to the number that it represents.
     pub(crate) fn read(&self, word: u32) -> f64 {
         match self {
             Self::Fixed { scale } => f64::from(word as i32) / scale,
@@ -212,7 +213,7 @@ impl FieldKind {
     }
 }
 
-/// Who sees a row whose parent is visible.
+/// A table's visibility rule: which seats see a row, provided that they see its parent.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Rule {
     Everyone,
@@ -221,7 +222,7 @@ pub enum Rule {
     Near(Near),
 }
 
-/// A field, or without one the key, of the row itself or of an ancestor.
+/// Where a visibility rule finds a row's owner or group: in a field of the row or of an ancestor, or in the key if `field` is `None`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Source {
@@ -229,7 +230,7 @@ pub struct Source {
     pub field: Option<usize>,
 }
 
-/// The rule for rows that are seen from nearby.
+/// The visibility rule for an area of interest: a seat sees the rows within a radius of its position.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Near {
@@ -237,42 +238,42 @@ pub struct Near {
     pub y: usize,
     pub radius: f64,
     pub max: Option<usize>,
-    /// The table in which a seat has its own row, and that table's fields for the position.
+    /// Where to find a seat's own position: the table that has a row for each seat, and that table's x and y fields.
     #[serde(skip)]
     pub(crate) eye: Option<(usize, usize, usize)>,
 }
 
-/// Where a row has its columns.
+/// The storage layout of a table's rows: which word or blob holds each column.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Layout {
     /// All columns, in the order of the fields.
     pub(crate) columns: Vec<Column>,
     pub(crate) smooth: Vec<Smooth>,
-    /// The columns that are not smooth.
+    /// The columns that are not smooth (interpolated).
     pub(crate) plain: Vec<Column>,
     pub(crate) words: usize,
     pub(crate) blobs: usize,
-    /// The bytes of a row as it is put, without the contents of its blobs and of a key of text.
+    /// The fixed size of a row in the format in which the guest writes it, excluding the contents of blobs and of a text key.
     pub(crate) row_bytes: usize,
 }
 
-/// A position among a row's words or blobs.
+/// Where a column is stored: an index into a row's 32-bit words or into its blobs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Column {
     Word(usize),
     Blob(usize),
 }
 
-/// A smooth column.
+/// A column of a smooth field, which clients interpolate.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Smooth {
     pub(crate) word: usize,
-    /// The high bits that it does not use.
+    /// The number of high bits in the column's 32-bit word that are unused.
     pub(crate) spare: u32,
 }
 
 impl Smooth {
-    /// The signed value of a difference in this column's width.
+    /// Wraps a difference to this column's bit width, and sign-extends it.
     #[inline]
     pub(crate) fn wrap(self, difference: i32) -> i32 {
         (difference << self.spare) >> self.spare

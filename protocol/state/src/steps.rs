@@ -1,19 +1,20 @@
-//! Which inputs of a match are paced, and how many of them a seat may apply in a tick. The node and the mock host read it from the manifest.
+//! Defines input pacing: which of a match's inputs are rate-limited "steps", and how many steps a seat may apply in a tick. The node and
+//! the mock host read this from the manifest.
 
 use std::borrow::Cow;
 
 use serde::Deserialize;
 
-/// The key of a manifest's `extra` with the steps a second.
+/// The key in a manifest's `extra` that holds the rate of paced inputs a second.
 pub const HZ_KEY: &str = "paced-hz";
 
-/// The key with the types of inputs that are no steps, as a JSON array.
+/// The key in a manifest's `extra` that lists the input types exempt from pacing, as a JSON array.
 pub const EXCEPT_KEY: &str = "paced-except";
 
-/// A node takes 300 inputs a second from a session.
+/// The highest rate of paced inputs that a module may declare. A node accepts 300 inputs a second from a session.
 const HZ_MAX: u32 = 240;
 
-/// The pace of a module's inputs.
+/// A module's rule for pacing inputs: how many a seat may apply in a tick, and which types are exempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StepRule {
     per_tick: u32,
@@ -21,10 +22,10 @@ pub struct StepRule {
 }
 
 impl StepRule {
-    /// Reads the rule of a manifest; none if its inputs are not paced.
+    /// Reads the pacing rule from a manifest. Returns `None` if the module's inputs are not paced.
     ///
     /// # Errors
-    /// A sentence for the author, if the rule cannot be followed.
+    /// The rule is invalid. The message is meant for the module's author.
     pub fn of_manifest(extra: &[(String, String)], tick_hz: u32) -> Result<Option<Self>, String> {
         let value = |key: &str| extra.iter().rfind(|(name, _)| name == key).map(|(_, value)| value);
         let Some(hz) = value(HZ_KEY) else { return Ok(None) };
@@ -45,13 +46,13 @@ impl StepRule {
         }))
     }
 
-    /// Returns how many steps a seat makes in a tick.
+    /// Returns how many paced inputs a seat may apply in a tick.
     pub fn per_tick(&self) -> u32 {
         self.per_tick
     }
 
-    /// Returns whether an input takes a step. Every input does, unless it is plainly an object whose one `type` is excepted: what the
-    /// match logic might read in another way must not get past the pace.
+    /// Returns whether an input counts against the pace. Every input does, unless it is clearly a JSON object with a single `type` that is
+    /// exempt. An input that the match logic might parse differently must not bypass the pacing.
     pub fn is_step(&self, input: &[u8]) -> bool {
         #[derive(Deserialize)]
         struct Tagged<'a> {

@@ -1,5 +1,5 @@
-//! The rows of one table, in flat vectors. A row keeps its slot as long as it lives, and slots are used again. The list (`order`) has the
-//! rows in the order in which they were added, which is the same on the owner, on gateways and, for a public table, on clients.
+//! Stores the rows of one synced-state table in flat vectors. A row keeps its slot for its lifetime, and freed slots are reused. The list
+//! `order` has the rows in insertion order, which is the same on the owner, on gateways and, for a public table, on clients.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::schema::{KeyKind, TableSchema};
 
-/// A position in a table's vectors.
+/// The index of a row in a table's storage vectors.
 pub(crate) type Slot = u32;
 
 pub(crate) type Blob = Arc<[u8]>;
@@ -35,14 +35,14 @@ impl From<i32> for Key {
     }
 }
 
-/// A seat.
+/// Converts a seat number to a key.
 impl From<u32> for Key {
     fn from(key: u32) -> Self {
         Self::Int(key as i32)
     }
 }
 
-/// A seat, as clients have it.
+/// Converts a seat number, in the type that clients use for it, to a key.
 impl From<u64> for Key {
     fn from(key: u64) -> Self {
         Self::Int(key as i32)
@@ -70,11 +70,12 @@ impl Key {
     }
 }
 
-/// A row that may be gone, with another one in its slot.
+/// A reference to a row by slot and id. The id detects that the row was removed and its slot reused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct RowRef {
     pub(crate) slot: Slot,
-    /// Rises along the list, and is never used again. 0 for the parent of the root's and of top-level rows.
+    /// The row's id, which increases in insertion order and is never reused. The parent reference of the root row and of top-level rows has
+    /// the id 0.
     pub(crate) id: u64,
 }
 
@@ -84,9 +85,10 @@ pub(crate) struct Row {
     pub(crate) id: u64,
     pub(crate) key: Key,
     pub(crate) parent: RowRef,
-    /// The last step that changed it; 0 if none has.
+    /// The number of the last update that changed the row, or 0 if none has.
     pub(crate) changed: u64,
-    /// Where that step has its change: the smooth columns, the other columns, and the end.
+    /// The bit offsets of the row's last change in the encoded update: the start of the smooth columns, the start of the other columns, and
+    /// the end.
     pub(crate) bits: [u32; 3],
 }
 
@@ -94,28 +96,29 @@ pub(crate) struct Row {
 pub(crate) struct Table {
     pub(crate) order: Vec<Slot>,
     pub(crate) rows: Vec<Row>,
-    /// The last step in which a row came, went or changed.
+    /// The number of the last update that added, removed or changed a row.
     pub(crate) changed: u64,
-    /// The last step in which a row came or went.
+    /// The number of the last update that added or removed a row.
     pub(crate) reshaped: u64,
-    /// On the owner: how many rows the last changed put has added. They are the last of the list.
+    /// On the owner: how many rows the table's last change added. They are at the end of `order`.
     pub(crate) added: usize,
-    /// The slots whose rows came, went or changed in the second of these steps, and in none after the first.
+    /// The slots whose rows were added, removed or changed in the update `touched_in.1`. No other update after `touched_in.0` touched the
+    /// table.
     touched: Vec<Slot>,
     touched_in: (u64, u64),
-    /// By slot: the position in the list. A removal changes many, so they lie side by side.
+    /// For each slot, its row's position in `order`. These are stored contiguously because one removal changes many of them.
     places: Vec<u32>,
     words: Vec<u32>,
-    /// The movement of each smooth column in the step that last changed the row.
+    /// For each row and smooth column, the amount by which it changed in the row's last update.
     movements: Vec<i32>,
     blobs: Vec<Blob>,
-    /// Words, smooth columns and blobs in a row.
+    /// The number of 32-bit words, of smooth columns and of blobs in each row.
     widths: [usize; 3],
     free: Vec<Slot>,
     by_key: BTreeMap<(u64, Key), Slot>,
     last_id: u64,
     row_bytes: usize,
-    /// The bytes of blobs and of keys of text.
+    /// The total size of all blobs and text keys, in bytes.
     loose_bytes: usize,
 }
 
@@ -129,7 +132,7 @@ impl Table {
         }
     }
 
-    /// The size of the rows as they are put.
+    /// Returns the size of the table's rows, in the format in which the guest writes them.
     pub(crate) fn bytes(&self) -> usize {
         self.order.len() * self.row_bytes + self.loose_bytes
     }
@@ -145,7 +148,7 @@ impl Table {
         &self.rows[slot as usize]
     }
 
-    /// The position of a row in the list.
+    /// Returns a row's position in the table's insertion order.
     #[inline]
     pub(crate) fn place(&self, slot: Slot) -> u32 {
         self.places[slot as usize]
@@ -176,14 +179,14 @@ impl Table {
         &self.blobs[self.span(2, slot)]
     }
 
-    /// A row's words and movements.
+    /// Returns a row's 32-bit values, and the last change of each of its smooth columns.
     #[inline]
     pub(crate) fn numbers_mut(&mut self, slot: Slot) -> (&mut [u32], &mut [i32]) {
         let (words, movements) = (self.span(0, slot), self.span(1, slot));
         (&mut self.words[words], &mut self.movements[movements])
     }
 
-    /// Notes that the row in a slot comes, goes or changes in this step.
+    /// Records that the row in `slot` is added, removed or changed in the update `step`.
     #[inline]
     pub(crate) fn touch(&mut self, slot: Slot, step: u64) {
         if self.touched_in.1 != step {
@@ -193,7 +196,8 @@ impl Table {
         self.touched.push(slot);
     }
 
-    /// The slots that were touched after a step, some perhaps twice. None if they are no longer known, or it is quicker to look at all.
+    /// Returns the slots that were modified after the update `step`, possibly with duplicates. `None` if they are no longer known, or if
+    /// scanning all rows is faster.
     pub(crate) fn few_touched_after(&self, step: u64) -> Option<&[Slot]> {
         let touched = if self.touched_in.1 > step {
             &self.touched[..]
@@ -256,7 +260,7 @@ impl Table {
         Some(slot)
     }
 
-    /// Removes the rows at these ascending positions of the list.
+    /// Removes the rows at these positions of `order`, which must be ascending.
     pub(crate) fn remove(&mut self, places: &[usize], step: u64) {
         for place in places {
             let slot = self.order[*place];

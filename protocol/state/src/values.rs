@@ -6,13 +6,13 @@ use serde_json::{Map, Value};
 use crate::schema::{Field, FieldKind, KeyKind, Schema, TableSchema};
 use crate::table::{Slot, Table};
 
-/// The root with all that is in it.
+/// Converts the whole state to JSON: the root row with everything nested in it.
 pub(crate) fn state(schema: &Schema, tables: &[Table], has_viewers: bool) -> Value {
     let root = tables[0].order.first();
     root.map_or(Value::Null, |slot| row(schema, tables, 0, *slot, has_viewers))
 }
 
-/// A row with its children.
+/// Converts a row to JSON, including its child tables.
 pub(crate) fn row(schema: &Schema, tables: &[Table], table: usize, slot: Slot, has_viewers: bool) -> Value {
     let mut value = fields(&schema.tables()[table], &tables[table], slot);
     let id = if table == 0 { 0 } else { tables[table].row(slot).id };
@@ -39,7 +39,7 @@ pub(crate) fn row(schema: &Schema, tables: &[Table], table: usize, slot: Slot, h
     value
 }
 
-/// A row without its children.
+/// Converts a row's own fields to JSON, without its child tables.
 pub(crate) fn fields(schema: &TableSchema, table: &Table, slot: Slot) -> Value {
     let mut value = Value::Object(Map::new());
     for field in &schema.fields {

@@ -1,8 +1,9 @@
-//! One seat's frames. A viewer remembers which rows its client has, finds those that it may see now (`sight`), and joins the frame from the
-//! bits of the replica's last step. Of a public table it copies the step's bits whole, and remembers nothing.
+//! Builds the synced-state frames for one seat. A viewer remembers which rows its client has, finds those that it may see now (`sight`),
+//! and assembles the frame from the bits of the replica's last step (state update). For a public table it copies the step's bits unchanged,
+//! and remembers nothing.
 //!
-//! A row's bits rest on its movement in the step before, which a client lacks if it got the row whole then. For that client they are encoded
-//! anew: sending the movement along would tell where the row was while it was hidden.
+//! A row's change is delta-encoded against its movement in the previous step. A client that got the row in full in that step does not know
+//! that movement, so the change is re-encoded for it. Sending the movement instead would reveal where the row was while it was hidden.
 //!
 //! Invariant: gateways hold the whole state, and only a viewer turns it into bytes for a client. So no hidden value reaches a socket.
 
@@ -22,18 +23,18 @@ use crate::rows::{Gaps, write_added, write_removed, write_whole};
 use crate::table::{RowRef, Table};
 use crate::wire::{self, Frame, Kind};
 
-/// The rows that one client has. A viewer belongs to one replica, and is replaced with it.
+/// Tracks which rows one client has, and builds that client's frames. A viewer belongs to one replica, and is replaced with it.
 #[derive(Debug, Clone)]
 pub struct Viewer {
     seat: Seat,
     channel: u64,
-    /// The replica's step that the client has; 0 before the view.
+    /// The number of the replica's last update that the client has. 0 before the first full view.
     step: u64,
-    /// The step, the match time and the input of the last frame.
+    /// The update number, match time and input number of the last frame sent.
     sent: (u64, u64, u64),
-    /// The last frame had whole rows only.
+    /// Whether the last frame sent its rows in full rather than as deltas.
     was_whole: bool,
-    /// The client's lists, by table. Those of public tables count only while `has_public`.
+    /// For each table, the rows that the client has. The lists of public tables are valid only while `has_public` is set.
     lists: Vec<List>,
     has_public: bool,
 }
@@ -46,7 +47,7 @@ struct List {
 }
 
 impl Viewer {
-    /// A viewer whose first frame is a view.
+    /// Creates a viewer for a seat. Its first frame is a full view of the state.
     pub fn new(seat: Seat, channel: u64) -> Viewer {
         Viewer {
             seat,
@@ -59,17 +60,18 @@ impl Viewer {
         }
     }
 
-    /// Whether the client has had its view.
+    /// Whether the client has been sent its first full view.
     pub fn has_begun(&self) -> bool {
         self.step > 0
     }
 
-    /// The seat's last input that a frame has shown.
+    /// Returns the number of the seat's last input that a sent frame reflects.
     pub fn n(&self) -> u64 {
         self.sent.2
     }
 
-    /// Prepares for steps without frames, so that a catch-up can follow them. Without it a view does. Call it before the replica's next step.
+    /// Prepares for skipping frames, so that the client can later get a catch-up frame instead of a full view. Call it before the replica's
+    /// next update.
     pub fn pause(&mut self, replica: &Replica) {
         if self.step != replica.step || std::mem::replace(&mut self.has_public, true) {
             return;
@@ -81,7 +83,8 @@ impl Viewer {
         }
     }
 
-    /// The frame that brings the client to the replica's state. None if there is nothing new for it, or the state does not know its seat yet.
+    /// Returns the frame that brings the client up to date with the replica. `None` if there is nothing new for the client, or the state
+    /// does not know its seat yet.
     pub fn frame<'a>(&mut self, replica: &Replica, sight: &'a mut Sight) -> Option<&'a [u8]> {
         let n = replica.input_of(self.seat).filter(|_| self.step != replica.step)?;
         self.write(Some(self.seat), replica, sight, n)
@@ -138,7 +141,8 @@ impl Viewer {
         }
     }
 
-    /// Writes a table from the client's list and from what the seat sees now. Returns whether anything came, went or changed.
+    /// Encodes one table's differences between the rows that the client has and those that its seat sees now. Returns whether any row was
+    /// added, removed or changed.
     fn write_table(
         &mut self,
         replica: &Replica,
@@ -209,7 +213,7 @@ fn write_change(out: &mut Writer, replica: &Replica, table: &Table, row: RowRef,
 }
 
 impl Replica {
-    /// The state as a client of this seat would get it now, as JSON. Any number serves as the seat of a spectator.
+    /// The state as a client of this seat would get it now, as JSON. For a spectator's view, any seat number will do.
     pub fn view(&self, seat: Seat) -> Value {
         let (mut sight, mut mirror) = (Sight::default(), Mirror::new(self.schema.clone()));
         let frame = Viewer::new(seat, 0)

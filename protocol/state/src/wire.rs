@@ -2,39 +2,42 @@
 
 use crate::bits::{Damaged, Reader, Writer};
 
-/// The first byte of every frame. It begins no MessagePack value and no UTF-8 text.
+/// The first byte of every synced-state frame. No MessagePack value or UTF-8 text starts with this byte.
 pub const MARK: u8 = 0xC1;
 
-/// A client confirms whenever it has received this many frames.
+/// A client sends an acknowledgement each time it has received this many frames.
 pub const CONFIRM_FRAMES: usize = 16;
 
-/// A client confirms whenever it has received this many bytes.
+/// A client sends an acknowledgement each time it has received this many bytes.
 pub const CONFIRM_BYTES: usize = 64 << 10;
 
 /// The length of a match's id as text.
 const MATCH_ID_BYTES: usize = 26;
 
-/// The kind of a frame with a pace. It has no rows, and is not counted among the frames that a client has received.
+/// The kind of the frame that tells a client how fast to produce paced inputs. It has no rows, and does not count towards the frames that a
+/// client acknowledges.
 const PACE: u64 = 5;
 
-/// A pace holds until the frames' match time is this much further.
+/// How long a pace (the input speed that a node asks of a client) stays in effect, in milliseconds of the frames' match time.
 pub const PACE_HOLDS_MS: u64 = 1_000;
 
-/// The kind of a frame that offers a schema of inputs. Like a pace it is not counted.
+/// The kind of the frame that offers an input schema to a client. It does not count towards the frames that a client acknowledges.
 pub(crate) const OFFER: u64 = 6;
 
 const HAS_INPUT: u64 = 1;
 const HAS_SEEN: u64 = 2;
-/// Never with [`HAS_SEEN`]: all three flags together are the mark of datagrams.
+/// The header flag of a client frame with a packed input. It is never set with [`HAS_SEEN`], because all three flags together mark a
+/// datagram.
 pub(crate) const IS_PACKED: u64 = 4;
-/// With [`IS_PACKED`]: the frame names an offer, and builds on no other frame.
+/// The header flag, used with [`IS_PACKED`], of the first packed frame. That frame names the offered schema, and does not depend on an
+/// earlier frame.
 pub(crate) const IS_FIRST: u64 = 1;
 
 /// The kinds of frames from a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Step = 0,
-    /// A step in which no row has a previous movement.
+    /// A state update after a pause in changes: every row's previous movement counts as zero in its deltas.
     StepAfterRest = 1,
     CatchUp = 2,
     View = 3,
@@ -45,16 +48,17 @@ pub enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub channel: u64,
-    /// None for a [pace](read_pace), an [offer](crate::inputs::Packer::of_offer), and for a kind of a later version, which a client ignores.
+    /// The frame's kind. `None` for a [pace](read_pace), an [offer](crate::inputs::Packer::of_offer), and for a kind of a later version,
+    /// which a client ignores.
     pub kind: Option<Kind>,
     pub body: &'a [u8],
 }
 
 impl<'a> Frame<'a> {
-    /// Reads the header.
+    /// Parses a frame's header.
     ///
     /// # Errors
-    /// The bytes are no frame of synced state.
+    /// The bytes are not a synced-state frame.
     pub fn read(bytes: &'a [u8]) -> Result<Self, Damaged> {
         let (channel, kind, bits) = read_header(bytes)?;
         let kinds = [Kind::Step, Kind::StepAfterRest, Kind::CatchUp, Kind::View, Kind::Schema];
@@ -65,7 +69,8 @@ impl<'a> Frame<'a> {
         })
     }
 
-    /// From a frame with rows: `n` of a view, or else the inputs since the frame before.
+    /// Reads the input counter of a frame with rows. For a full view it is the number of the seat's last applied input. For other frames it
+    /// is the increase since the previous frame.
     ///
     /// # Errors
     /// The body is too short.
@@ -78,7 +83,7 @@ impl<'a> Frame<'a> {
     /// The match's id and the schema's JSON, from a frame of the kind [`Kind::Schema`].
     ///
     /// # Errors
-    /// The body is too short, or no text.
+    /// The body is too short, or is not valid text.
     pub fn schema(&self) -> Result<(&'a str, &'a str), Damaged> {
         let text = str::from_utf8(self.body).ok();
         text.and_then(|text| text.split_at_checked(MATCH_ID_BYTES))
@@ -101,10 +106,11 @@ pub fn pace_frame(channel: u64, pace: u16) -> Vec<u8> {
     out.finish().to_vec()
 }
 
-/// Reads the pace of such a frame, as a factor from a quarter to 2; none for any other frame.
+/// Parses a pace frame, which tells a client how fast to produce paced inputs, as a factor from 0.25 to 2. Returns `None` for any other
+/// frame.
 ///
 /// # Errors
-/// The bytes are no frame, or end too early.
+/// The bytes are not a frame, or are truncated.
 pub fn read_pace(bytes: &[u8]) -> Result<Option<f64>, Damaged> {
     let (_, kind, mut bits) = read_header(bytes)?;
     let pace = (kind == PACE).then(|| bits.varint()).transpose()?;
@@ -117,11 +123,11 @@ pub fn packed_channel(bytes: &[u8]) -> Option<u64> {
     (flags & !IS_FIRST == IS_PACKED).then_some(channel)
 }
 
-/// A frame from a client: a confirmation, and maybe an input.
+/// A binary frame from a client: an acknowledgement of the frames that it has received, and optionally an input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientFrame<'a> {
     pub channel: u64,
-    /// The frames that the client has received on this channel since its last schema.
+    /// How many frames the client has received on this channel since the last schema frame.
     pub received: u64,
     pub input: Option<Input<'a>>,
 }
@@ -129,18 +135,18 @@ pub struct ClientFrame<'a> {
 /// An input in a client's frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Input<'a> {
-    /// 0 if it has no number.
+    /// The input's sequence number, or 0 if it is unnumbered.
     pub n: u64,
-    /// The match time that the client was showing.
+    /// The match time that the client was displaying when it made the input.
     pub seen_ms: Option<u64>,
     pub payload: &'a [u8],
 }
 
 impl<'a> ClientFrame<'a> {
-    /// Reads a whole frame.
+    /// Parses a client's frame.
     ///
     /// # Errors
-    /// The bytes are no such frame.
+    /// The bytes are not a valid client frame.
     pub fn read(bytes: &'a [u8]) -> Result<Self, Damaged> {
         let (channel, flags, mut bits) = read_header(bytes)?;
         let received = bits.varint()?;

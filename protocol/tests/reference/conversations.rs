@@ -1,5 +1,5 @@
-//! The examples of the page, one a family. Requests are read by the decoder and messages are written by the encoder, so that none of them
-//! can become untrue.
+//! The example conversations of the protocol reference, one for each message family. Requests go through the real decoder and messages
+//! through the real encoder, so the examples cannot become wrong.
 
 use std::fmt::Write as _;
 
@@ -31,7 +31,7 @@ fn client(frame: &str) -> Line {
     Client(frame.into())
 }
 
-/// What is shown, indented as a block of code.
+/// Renders a conversation as an indented code block. Asserts that each request decodes.
 fn shown(lines: &[Line]) -> String {
     let mut text = String::new();
     for line in lines {
@@ -54,13 +54,13 @@ pub(crate) fn first() -> String {
     shown(&first_lines())
 }
 
-/// All conversations of the page.
+/// All example conversations of the protocol reference.
 pub(crate) fn all() -> Vec<Vec<Line>> {
     let families = FAMILIES.map(|(prefixes, _)| family_lines(prefixes[0]).1);
     families.into_iter().chain([first_lines()]).collect()
 }
 
-/// The conversation of a family, with a sentence before it.
+/// Renders the example conversation of a message family, with its introductory sentence.
 pub(crate) fn of(family: &str) -> String {
     let (about, lines) = family_lines(family);
     format!("{about}\n\n{}", shown(&lines))

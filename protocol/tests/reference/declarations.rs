@@ -1,4 +1,4 @@
-//! The types of the client protocol as their files declare them: names, fields, types and comments.
+//! Parses the client protocol's Rust source for its type declarations: names, fields, types and doc comments.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,12 +7,12 @@ use quote::ToTokens;
 use syn::parse::ParseStream;
 use syn::{Attribute, Expr, Ident, Item, Lit, LitStr, Meta, Token};
 
-/// A comment, one text a paragraph.
+/// A doc comment, as one string for each paragraph.
 pub(crate) type Doc = Vec<String>;
 
 pub(crate) struct Field {
     pub(crate) name: String,
-    /// As it is written, without spaces.
+    /// The field's Rust type as written in the source, without spaces.
     pub(crate) rust_type: String,
     pub(crate) doc: Doc,
 }

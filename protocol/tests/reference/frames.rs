@@ -1,5 +1,5 @@
-//! Real frames beside the declarations: the golden files have every request and message, with and without each field that may be absent.
-//! What they show of a field is what the page says of it.
+//! Checks the declared types against real frames. The golden files have every request and message, with and without each optional field.
+//! The protocol reference describes each field as those frames show it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -9,7 +9,7 @@ use rookery_protocol::client::{Encoding, Tree, decode};
 
 use super::messages::{Message, WireField, WireType};
 
-/// What frames have shown of the fields of one message or object.
+/// What the golden frames show about the fields of one message or object.
 #[derive(Debug, Default)]
 pub(crate) struct Shown {
     frames: usize,
@@ -27,7 +27,7 @@ impl Shown {
         self.fields[&field.name].null > 0
     }
 
-    /// Whether a frame did without the field, or could: an `Option` that is never null is left out.
+    /// Whether the field is optional in a frame: some golden frame lacks it, or it is an `Option` that is never written as null.
     pub(crate) fn may_be_absent(&self, field: &WireField) -> bool {
         self.fields[&field.name].there < self.frames || field.is_option && !self.may_be_null(field)
     }
@@ -45,8 +45,8 @@ pub(crate) fn golden_requests() -> Vec<Tree> {
     golden("requests.msgpack.txt").lines().map(read).collect()
 }
 
-/// Returns the fields that requests need, with the message or object that they are in. The decoder says so: it must accept a request with
-/// all its declared fields, refuse it when one of them has a value of another type, and refuse it without a field that is needed.
+/// Returns the required fields of requests, each with the message or object that contains it. They are found by probing the decoder. It
+/// must accept a request with all its declared fields, and refuse it if a field has the wrong type or a required field is missing.
 pub(crate) fn needed(requests: &[Message], objects: &BTreeMap<String, Message>) -> BTreeSet<(String, String)> {
     let mut needed = BTreeSet::new();
     for request in requests {
@@ -81,7 +81,7 @@ pub(crate) fn needed(requests: &[Message], objects: &BTreeMap<String, Message>) 
     needed
 }
 
-/// Values for all fields.
+/// Returns a valid sample value for each of these fields.
 fn full(fields: &[WireField], objects: &BTreeMap<String, Message>) -> BTreeMap<String, Tree> {
     fn value(wire_type: &WireType, objects: &BTreeMap<String, Message>) -> Tree {
         match wire_type {
@@ -103,7 +103,7 @@ fn full(fields: &[WireField], objects: &BTreeMap<String, Message>) -> BTreeMap<S
     fields.collect()
 }
 
-/// A value that is not of the type.
+/// Returns a value that does not have the type `wire_type`.
 fn wrong(wire_type: &WireType) -> Tree {
     match wire_type {
         WireType::Integer | WireType::Number | WireType::Boolean => Tree::Text("x".into()),
@@ -158,7 +158,7 @@ pub(crate) fn compare(
     shown
 }
 
-/// Holds the declarations against what the golden messages have shown: every field is in one.
+/// Asserts that every declared field appears in at least one golden message.
 pub(crate) fn is_complete(shown: &BTreeMap<String, Shown>, messages: &[Message], objects: &BTreeMap<String, Message>) {
     for message in messages.iter().chain(objects.values()) {
         let shown = &shown[&message.kind];

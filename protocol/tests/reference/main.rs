@@ -1,6 +1,6 @@
-//! `docs/reference/protocol.md` is made here, of the types in `src/client` and their comments, of `page.md` beside this file, and of frames that the
-//! real code reads and writes. The tests hold the comments against the golden files: a field without a comment fails, and so does one that
-//! no frame has.
+//! Generates `docs/reference/protocol.md` from the types in `src/client` and their comments, `page.md` beside this file, and frames that
+//! the real code reads and writes. The tests check the comments against the golden files: a field without a comment fails, and so does one
+//! that no frame has.
 //!
 //! `ROOKERY_WRITE_GOLDEN=1 cargo test -p rookery-protocol --test reference` writes the page.
 

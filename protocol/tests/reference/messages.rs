@@ -1,15 +1,15 @@
-//! Requests and messages as they are in a frame: what the declarations say, with the names and the types of the wire.
+//! Converts the declared Rust types of requests and messages to their wire form, with the names and types that frames use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::declarations::{Content, Declaration, Declarations, Doc, Field};
 
-/// What is in a frame under one name.
+/// One named field of a frame.
 #[derive(Debug, Clone)]
 pub(crate) struct WireField {
     pub(crate) name: String,
     pub(crate) wire_type: WireType,
-    /// Whether the declaration says that it may be absent.
+    /// Whether the field is declared as an `Option`.
     pub(crate) is_option: bool,
     pub(crate) doc: Doc,
 }
@@ -26,14 +26,14 @@ pub(crate) enum WireType {
     /// Any JSON object.
     Object,
     OneOf(Vec<String>),
-    /// An object whose keys are not the protocol's.
+    /// A JSON object with arbitrary keys, whose values have this type.
     MapOf(Box<WireType>),
     ListOf(Box<WireType>),
-    /// An object that the page describes by itself.
+    /// A named object type that has its own description in the protocol reference.
     Described(String),
 }
 
-/// One `type` of a frame.
+/// A request or message as it appears on the wire, identified by its frame's `type`.
 #[derive(Debug)]
 pub(crate) struct Message {
     pub(crate) kind: String,
@@ -41,7 +41,7 @@ pub(crate) struct Message {
     pub(crate) fields: Vec<WireField>,
 }
 
-/// Fields whose name in a frame is not the one in Rust. `match` is a keyword there.
+/// Returns a field's name in a frame. It differs from the Rust name in a few cases, since `match` is a Rust keyword.
 fn wire_name(owner: &str, name: &str) -> String {
     match (owner, name) {
         ("match.moved", "from") => "match",
@@ -55,13 +55,13 @@ fn wire_name(owner: &str, name: &str) -> String {
 /// Fields that are declared and not sent to clients.
 const NOT_FOR_CLIENTS: [(&str, &str); 2] = [("ListedMatch", "connected"), ("match.moved", "rejoined")];
 
-/// Structs that are written as an object where they are a field by themselves.
+/// Structs that are written as a nested object when they are a plain field. Other structs are flattened into their parent there.
 const NESTED: [&str; 2] = ["Relation", "Group"];
 
 const RETRY: &str =
     "Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present.";
 
-/// Variants whose `type` is not made of their names.
+/// Returns the frame `type` of an enum variant, including the special cases where it does not follow from the variant's name.
 fn kind_of(declared_in: &str, family: &str, variant: &str) -> String {
     match (declared_in, variant) {
         ("ChannelMessage", "History") => "channel.messages".into(),
@@ -74,7 +74,7 @@ fn kind_of(declared_in: &str, family: &str, variant: &str) -> String {
     }
 }
 
-/// Returns all that the variants of `Request` or `ServerMessage` stand for.
+/// Returns the wire form of all variants of `Request` or `ServerMessage`, as `declared_in` selects.
 pub(crate) fn messages(declarations: &Declarations, declared_in: &str) -> Vec<Message> {
     let Some(Declaration::Enum(variants)) = declarations.get(declared_in) else {
         panic!("{declared_in} is no enum of the protocol")
@@ -136,7 +136,7 @@ pub(crate) fn objects(declarations: &Declarations, messages: &[Message]) -> BTre
     objects
 }
 
-/// The objects that these fields have.
+/// Returns the names of the object types that these fields use.
 pub(crate) fn described(fields: &[WireField]) -> Vec<String> {
     fn name_of(wire_type: &WireType) -> Option<String> {
         match wire_type {
@@ -220,7 +220,7 @@ fn wire_type(declarations: &Declarations, rust_type: &str) -> WireType {
     }
 }
 
-/// The family and the rest of a name such as `MatchJoined`.
+/// Splits a name such as `MatchJoined` into its family in lower case and the rest.
 fn split(name: &str) -> (String, &str) {
     let end = name[1..].find(char::is_uppercase).map_or(name.len(), |at| at + 1);
     (name[..end].to_lowercase(), &name[end..])

@@ -1,4 +1,4 @@
-//! The page itself: tables of fields, the list of error codes, and conversations, put into `page.md`.
+//! Renders the protocol reference by inserting tables of fields, the list of error codes and example conversations into `page.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -8,7 +8,7 @@ use super::declarations::{Declarations, error_codes};
 use super::frames::{self, Shown};
 use super::messages::{self, Message, WireType, described};
 
-/// Everything that the page says of requests and messages.
+/// The data about requests and messages from which the protocol reference is rendered.
 pub(crate) struct Reference {
     pub(crate) requests: Vec<Message>,
     pub(crate) messages: Vec<Message>,
@@ -16,11 +16,11 @@ pub(crate) struct Reference {
     pub(crate) objects: BTreeMap<String, Message>,
     /// What the golden files show of messages, by `type`, and of the objects in them, by name.
     shown: BTreeMap<String, Shown>,
-    /// The fields that requests need, with the request or object that they are in.
+    /// The required fields of requests, each with the request or object that contains it.
     needed: BTreeSet<(String, String)>,
 }
 
-/// The parts of the page: what their `type`s have before the dot, and their headings.
+/// The sections of the protocol reference: the `type` prefixes (before the dot) that each covers, and its heading.
 pub(crate) const FAMILIES: [(&[&str], &str); 16] = [
     (&["session"], "Sessions"),
     (&["match"], "Matches"),
@@ -40,7 +40,7 @@ pub(crate) const FAMILIES: [(&[&str], &str); 16] = [
     (&["watch", "replay"], "Audiences and replays"),
 ];
 
-/// Answers that are pushed as well.
+/// Message types that answer a request and are also pushed unrequested.
 const PUSHED_TOO: [&str; 4] = ["queue.state", "party.state", "channel.left", "watch.left"];
 
 impl Reference {
@@ -82,7 +82,7 @@ impl Reference {
         page
     }
 
-    /// All requests and pushes in a table. Answers are found from their requests.
+    /// Renders the overview table of all requests and pushes. Answers are left out, since each request's entry names its answer.
     fn overview(&self) -> String {
         let mut table = "| | requests | pushes |\n| --- | --- | --- |\n".to_owned();
         let answers: BTreeSet<&str> = self.requests.iter().map(|request| outcome(request).0).collect();
@@ -105,7 +105,7 @@ impl Reference {
         table
     }
 
-    /// One family: a conversation, requests, messages, and the objects in them.
+    /// Renders the section of one message family: a conversation, its requests and messages, and the objects in them.
     fn family(&self, family: &[&str], title: &str) -> String {
         let is_in = |message: &&Message| is_of(family, &message.kind);
         let mut text = format!("## {title}\n\n{}", conversations::of(family[0]));
@@ -163,7 +163,7 @@ impl Reference {
         format!("\n### `{kind}`\n\n{role}{}\n", paragraphs(&message.doc)) + &self.table(message)
     }
 
-    /// The fields of a message, or of an object.
+    /// Renders the table of fields of a message or object.
     fn table(&self, message: &Message) -> String {
         let Some(shown) = self.shown.get(&message.kind) else {
             return self.asked_table(message);
@@ -184,7 +184,7 @@ impl Reference {
         table
     }
 
-    /// The fields of a request, or of an object in one. The comment of a field that may be absent ends with its default.
+    /// Renders the table of fields of a request, or of an object in a request. An optional field's comment must end with its default.
     fn asked_table(&self, message: &Message) -> String {
         if message.fields.is_empty() {
             return String::new();
@@ -207,7 +207,7 @@ impl Reference {
     }
 }
 
-/// What the last paragraph of a request's comment says: its answer, and the codes that it may be refused with.
+/// Parses the last paragraph of a request's doc comment. Returns the type of its answer, and the error codes with which it may be refused.
 pub(crate) fn outcome(request: &Message) -> (&str, Vec<&str>) {
     let last = request.doc.last().map_or("", String::as_str);
     let rest = last.strip_prefix("Answered by ");

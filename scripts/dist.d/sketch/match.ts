@@ -1,4 +1,5 @@
-// A shared drawing, for scripts/dist.d/train. The templates sync their state; this match sends and publishes plain messages instead.
+// A shared drawing game for the training run in scripts/dist.d/train. Unlike the templates, which use synced state, it sends and publishes
+// plain messages.
 
 import type { Context, Manifest, Match, Seat } from "rookery";
 

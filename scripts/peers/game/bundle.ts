@@ -9,7 +9,7 @@ import type { Plugin } from "esbuild";
 const outdir = resolve(process.argv[2]);
 const { build } = createRequire(`${outdir}/`)("esbuild") as typeof import("esbuild");
 
-/** Rapier's package leaves the loading of its WebAssembly to a bundler. */
+/** A bundler plugin that loads Rapier's WebAssembly, which Rapier's package leaves to the bundler. */
 const rapier: Plugin = {
   name: "rapier",
   setup: ({ onLoad }) =>

@@ -1,4 +1,4 @@
-// A player of Colyseus. It sends what the client `@colyseus/sdk` sends, and decodes with the same library.
+// A benchmark player for a Colyseus server. It sends what the client `@colyseus/sdk` sends, and decodes with the same library.
 
 import { type Decoder, decode, Reflection } from "@colyseus/schema";
 import { SCALES } from "./colyseus/wire.ts";

@@ -21,7 +21,7 @@ interface Stored {
   key: number;
   values: (number | string)[];
   movement: number[];
-  /** The frame that last had a change of the row. */
+  /** The number of the last frame that changed this row. */
   changedIn: number;
 }
 
@@ -90,7 +90,7 @@ export class Copy {
     return this.tables.find((table) => table.name === name)?.rows.map((row) => row.key) ?? [];
   }
 
-  /** A row's fields as the words that they travel as. */
+  /** Returns a row's fields as their raw wire integers, not converted to game units. */
   row(name: string, key: number): object | undefined {
     const table = this.tables.find((table) => table.name === name);
     const row = table?.rows.find((row) => row.key === key);
@@ -150,7 +150,7 @@ function whole(table: Table, reader: Reader): Stored["values"] {
   return table.fields.map((field) => (field.type === "text" ? reader.text() : wrap(field, reader.number())));
 }
 
-/** A float stays a word, because no player reads one. */
+/** Converts a field's raw wire integer to game units. A float is left raw, because no benchmark player reads one. */
 function inUnits({ type, scale = 1, bits = 0, values = [] }: Field, word: number): unknown {
   if (type === "fixed") return word / scale;
   if (type === "angle") return (word * 2 * Math.PI) / (1 << bits);

@@ -9,19 +9,19 @@ import { fillRooms, type Run, type Seat, until } from "./seats.ts";
 import { quantile } from "./usage.ts";
 
 const TICK_MS = 50;
-/** One player in so many decodes the state. */
+/** One player in this many decodes the state. */
 const SAMPLE = 10;
-/** The time in which paces settle, before the warm-up. A node remembers the jitter of the start for 8 s. */
+/** How long to wait before the warm-up, for input pacing to settle. A node remembers the jitter of the start for 8 s. */
 const SETTLE_MS = 9_000;
 
 interface Scenario {
   rooms: number;
   seats: number;
-  /** Without it the game is `wanderers`. */
+  /** The parameters of a seeded `swarm` world. If absent, the game is `wanderers`. */
   world?: Params;
-  /** The mean time between a player's inputs. Without it there are none. */
+  /** The mean time between a player's inputs. If absent, players send no inputs. */
   inputMs?: number;
-  /** Each player sends an input for every step instead, and a step is a tick long. */
+  /** If set, each player sends one input per tick instead of sending at random times. */
   hasSteps?: true;
 }
 
@@ -42,7 +42,7 @@ export const TIMED: Record<string, Scenario> = {
   "rows-10000": { rooms: 1, seats: 1, world: world(10_000, {}) },
   sparse: { rooms: 5, seats: 1, world: world(10_000, { every: 1000 }) },
 };
-/** These worlds run the same ticks on every server, whatever its speed. */
+/** The parameters of worlds that run a fixed number of ticks, so that every server runs the same ticks whatever its speed. */
 const counted = { lead: 100, ticks: 200 };
 const COUNTED: Record<string, Scenario> = {
   all_60: { rooms: 1, seats: 2, world: world(60, counted) },
@@ -66,10 +66,13 @@ async function takeSeats(run: Run, scenario: Scenario): Promise<Seat[]> {
   return seats;
 }
 
-/** Times the inputs of decoding players, from sending to the frame in which their row has the input's mark. */
+/**
+ * Measures the input latency of players that decode the state: from sending an input to the frame in which the player's row has that
+ * input's marker byte.
+ */
 class Latencies {
   inputMs: number[] = [];
-  /** The time between two frames of a player, less a tick. */
+  /** The frame jitter: each interval between two frames of a player, minus one tick. */
   lateMs: number[] = [];
   waiting = new Map<Seat, { mark: number; sentAt: number }[]>();
 
@@ -157,7 +160,10 @@ export async function time(run: Run, scenario: Scenario): Promise<Figures> {
   };
 }
 
-/** Bytes a tick and player over the world's ticks. Afterwards each decoded copy must equal the world as this process computes it. */
+/**
+ * Runs the world's fixed ticks, and returns the bytes received per tick and player. Then checks that each decoded state equals the world
+ * as this process computes it.
+ */
 async function count(scenario: Scenario, seats: Seat[]): Promise<number> {
   const expected = new World(scenario.world as Params);
   expected.input(0, new Uint8Array());

@@ -10,7 +10,10 @@ export type Figures = Record<string, number | undefined>;
 export const sum = (seats: Seat[], figure: "bytes" | "bytesUp" | "frames" | "ticks"): number =>
   total(seats.map(({ player }) => player[figure]));
 
-/** Only the ticks that reached the players count, so a server gains nothing by falling behind. */
+/**
+ * Measures the server's CPU time and traffic while the players play. Only ticks that reached the players count, so a server gains nothing
+ * by falling behind.
+ */
 export async function measure(run: Run, seats: Seat[], hz: number): Promise<Figures & { tick_us: number }> {
   const matches = new Set(seats.map(({ player }) => player.match));
   const backupRate = isCluster(run) ? await watchBackups(run, matches) : undefined;

@@ -1,4 +1,5 @@
-// How each template is played: with the autopilot of its own bot, the same on every server. A referee counts what shows real play.
+// Defines how the benchmark plays each template: with the autopilot of the template's own bot, the same on every server. A referee
+// function counts game events that prove real play.
 
 import * as arena from "../../../wasm-sdk/typescript/templates/arena/shared/autopilot.ts";
 import * as flying from "../../../wasm-sdk/typescript/templates/arena/shared/flying.ts";
@@ -16,21 +17,24 @@ export interface Scene {
   rows<Row>(table: string): Map<number, Row>;
 }
 
-/** Returns the controls of the next step, if there is one. The scene does not show the `pending` ones yet. */
+/**
+ * A function that returns the controls of a player's next step, if there is one. `pending` holds controls that were sent but are not yet
+ * visible in the scene.
+ */
 export type Pilot<Controls> = (pending: Controls[]) => Controls | undefined;
 
 export interface Template<Controls = object> {
   hz: number;
   seats: number;
-  /** The table with a row for each seat. */
+  /** The name of the state table that has a row for each seat. */
   table: string;
-  /** What the referee counts, and the least for a player and minute. */
+  /** The name of the game events that the referee counts as proof of real play. `deedsMin` is the minimum per player and minute. */
   deeds: string;
   deedsMin: number;
   pilot(scene: Scene, seat: number): Pilot<Controls>;
-  /** Returns a function that is called after each tick, and gives the new deeds of these seats. */
+  /** Returns a function to call after each tick. It counts these seats' new game events that prove real play. */
   referee(scene: Scene, seats: Set<number>): () => number;
-  /** The controls as the room of Colyseus reads them. */
+  /** Encodes the controls as the bytes that the Colyseus room reads. */
   asBytes(controls: Controls): number[];
 }
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import WebSocket from "ws";
 
-/** A row as it travels: positions in sixteenths, angles in 256ths of a turn. */
+/** A row in wire units: positions in sixteenths, angles in 256ths of a turn. */
 export interface Row {
   x: number;
   y: number;
@@ -26,7 +26,7 @@ export interface Seating {
   url: string;
   module: string;
   params: object | undefined;
-  /** The match of the players before this one. The first creates it. */
+  /** The id of the match to join. `undefined` for the first player, who creates it. */
   match: string | undefined;
   /** The player's place in the order of joining, from 1. */
   number: number;
@@ -38,17 +38,17 @@ export abstract class Player {
   tcp!: Socket;
   match = "";
   seat = 0;
-  /** The inputs sent, and how many of them the last frame says that it shows. Colyseus' patches do not say it. */
+  /** The number of inputs sent. `inputsShown` is how many of them the last frame reflects, which Colyseus' patches do not report. */
   inputs = 0;
   inputsShown: number | undefined;
-  /** How far the player's screen is behind the last frame. */
+  /** How far the player's display lags behind the last frame. */
   behindMs = 0;
-  /** Frames that carried state. */
+  /** The number of received frames that carried state. */
   frames = 0;
-  /** Those of them that showed a new tick. */
+  /** The number of received frames that showed a new tick. */
   ticks = 0;
   onFrame: (() => void) | undefined;
-  /** How much faster than usual the server wants steps to be made. */
+  /** The input rate that the server asks for, as a multiple of the normal rate. */
   pace = 1;
 
   abstract join(seating: Seating): Promise<void>;
@@ -57,11 +57,11 @@ export abstract class Player {
   abstract step(controls: object, asBytes: () => number[]): void;
   abstract keys(table: string): number[];
   abstract row(table: string, key: number): Row | undefined;
-  /** A table of a template. The root is the table "", with the key 0. */
+  /** Returns the decoded rows of one of a template's tables. The root is the table "", with the key 0. */
   abstract rows(table: string): Rows;
   protected abstract receive(message: Buffer, binary: boolean): void;
 
-  /** All that TCP has delivered: WebSocket headers, pings and other messages too. */
+  /** The number of bytes received over TCP, including WebSocket headers, pings and other messages. */
   get bytes(): number {
     return this.tcp.bytesRead;
   }

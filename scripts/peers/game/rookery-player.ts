@@ -1,5 +1,6 @@
-// A player of Rookery. It sends what the TypeScript client sends for `world.send`: numbered compact inputs with the time shown, and
-// confirmations (docs/reference/protocol.md, "Synced state"). If the node offers it, the client's own encoder packs the steps.
+// A benchmark player for Rookery. It sends what the TypeScript client sends for `world.send`: numbered compact inputs with the displayed
+// time, and frame confirmations (docs/reference/protocol.md, "Synced state"). If the node offers packed inputs, the client's own encoder
+// packs them.
 
 import { OFFER, Packer } from "../../../clients/typescript/src/state/packing.ts";
 import { Copy, Reader } from "./copy.ts";
@@ -21,7 +22,7 @@ export class RookeryPlayer extends Player {
   answered: ((answer: Record<string, string>) => void) | undefined;
   channel = 0;
   timeMs = 0;
-  /** The frames before the last schema. Confirmations count from there. */
+  /** The number of frames received before the last schema. Confirmations count from there. */
   framesBefore = 0;
   confirmedFrames = 0;
   unconfirmedBytes = 0;
@@ -41,7 +42,7 @@ export class RookeryPlayer extends Player {
     this.seat = Number(seat);
   }
 
-  /** Resumes on the node that was offered. It happens before the first input, so nothing has to be sent again. */
+  /** Resumes the session on the node that the server offered. This happens before the first input, so nothing has to be resent. */
   async move(url: string): Promise<void> {
     if (this.inputs > 0) throw new Error("a node offered a move during the game");
     await this.connect(`${url}/v1/ws`);

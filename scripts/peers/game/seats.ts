@@ -12,7 +12,7 @@ export interface Run {
   urls: string[];
   pids: string[];
   ops: string[];
-  /** These replace the game's own numbers. */
+  /** Overrides the game's default number of rooms. `seats` overrides its default number of players per room. */
   rooms: number | undefined;
   seats: number | undefined;
   warmupMs: number;
@@ -24,7 +24,7 @@ export interface Plan {
   params?: object;
   rooms: number;
   seats: number;
-  /** One player in so many decodes the state, and at least one in each room. */
+  /** One player in this many decodes the state, and at least one in each room. */
   sample: number;
 }
 

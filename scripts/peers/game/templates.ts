@@ -1,4 +1,5 @@
-// Plays a template. Every player sends an input for each step, but few decode: their copies of the state steer the whole room.
+// Plays a template in the benchmark. Every player sends an input for each step, but only a few decode the state. All players of a room are
+// steered from those few copies.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,12 +11,12 @@ import { fillRooms, type Run, type Seat, until } from "./seats.ts";
 import { quantile } from "./usage.ts";
 
 const SAMPLE = 8;
-/** The time in which a countdown ends, V8 compiles Rapier, and a node forgets the jitter of the start. The warm-up follows. */
+/** How long to wait before the warm-up, so that the countdown ends, V8 compiles Rapier, and the node forgets the jitter of the start. */
 const SETTLE_MS = 12_000;
-/** A player who was held up makes up for only so much, as the client's prediction does. */
+/** The most time that a stalled player catches up on, as in the client's prediction. */
 const CATCH_UP_MS = 250;
 
-/** All that the decoding players of a room see. A table is read at most once a tick. */
+/** The combined view of all players of a room that decode the state. Each table is read at most once a tick. */
 class SharedScene implements Scene {
   readonly tables = new Map<string, Rows>();
 
@@ -74,7 +75,10 @@ class Stepper {
     }
   }
 
-  /** How many inputs no frame has shown. On Colyseus only a decoding player knows, by the mark in its row. */
+  /**
+   * Returns how many of the player's inputs no frame has reflected yet. On Colyseus this is known only for a player that decodes, from the
+   * marker in its row.
+   */
   private waiting(): number | undefined {
     const { player, decodes } = this.seat;
     if (player.inputsShown !== undefined) return player.inputs - player.inputsShown;

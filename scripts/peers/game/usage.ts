@@ -1,4 +1,4 @@
-// What a process uses of the machine, and sums and quantiles of such figures.
+// Measures a process's resource use, and computes sums and quantiles of such figures.
 
 import { readdirSync, readFileSync } from "node:fs";
 

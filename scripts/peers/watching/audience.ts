@@ -1,4 +1,4 @@
-// `scripts/bench audience`. The arguments are the sizes of the audience, the smallest first.
+// Runs the benchmark `scripts/bench audience`. The arguments are the sizes of the audience, the smallest first.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,7 +8,7 @@ import { type Child, startChild } from "./child.ts";
 import { type Bots, compare, measure, pidOf } from "./meter.ts";
 import { COUNTDOWN_MS, eventually, type Figures, games, keep, measuredMs, publish, say, setup, warmupMs, words } from "./run.ts";
 
-/** A node keeps a match's stream for so long after its last watcher. */
+/** How long a node keeps a match's stream after its last watcher has left. */
 const LINGER_MS = 10_000;
 
 const sizes = words.map(Number);

@@ -8,7 +8,7 @@ import { PlainSocket } from "./line.ts";
 import type { Figures } from "./run.ts";
 
 const BOTS = 8;
-/** No multiple of a tick or of the time between clips, so that pings meet all their phases. */
+/** The ping interval. It is not a multiple of the tick or the clip interval, so pings sample all phases of both. */
 const PING_EVERY_MS = 97;
 
 const times = { input: [] as number[], ping: [] as number[] };

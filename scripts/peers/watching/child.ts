@@ -3,13 +3,16 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 
-/** Calls a function that the module exports, one at a time. */
+/** A function that calls an export of a module running in a child process. Only one call may run at a time. */
 export type Child<Module extends Record<string, (...values: never[]) => unknown>> = <Name extends keyof Module>(
   name: Name,
   ...values: Parameters<Module[Name]>
 ) => Promise<Awaited<ReturnType<Module[Name]>>>;
 
-/** A process of idle priority gives way at once to any other. */
+/**
+ * Starts the module `file` in a child process, and returns the function that calls it. With idle priority, any other process preempts it
+ * immediately.
+ */
 export function startChild<Calls>(file: string, priority: "normal" | "idle"): Calls {
   const idle = { execPath: "chrt", execArgv: ["--idle", "0", process.execPath, ...process.execArgv] };
   const child = fork(import.meta.filename, [file], { serialization: "advanced", ...(priority === "idle" && idle) });

@@ -7,7 +7,7 @@ const STATE = 0xc1;
 export const VIEW = 3;
 const SCHEMA = 4;
 const MATCH_ID_BYTES = 26;
-/** The mark, and the kind on channel 0. */
+/** The length of a state frame's header: the marker byte, and one byte with the frame's kind on channel 0. */
 const HEAD_BYTES = 2;
 
 export interface Frame {
@@ -46,7 +46,7 @@ export class Picture {
     this.#copy.apply(kind, reader);
   }
 
-  /** The values of all rows of maps. */
+  /** The values of all rows in the state's keyed tables (maps). */
   get rows(): unknown[] {
     return (this.#copy?.tables ?? []).filter(({ keyed }) => keyed).flatMap(({ rows }) => rows.map(({ values }) => values));
   }

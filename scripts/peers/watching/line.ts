@@ -1,4 +1,4 @@
-// A viewer's session in JSON, on the cheap sockets of `rookery load game`.
+// A viewer's JSON session, over the lightweight sockets that `rookery load game` uses.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -12,7 +12,7 @@ const TEMPORARY = ["rate_limited", "unavailable", "not_ready"];
 const RETRY_MS = 250;
 const PATIENCE_MS = 90_000;
 
-/** The requests of this process that were refused and repeated. */
+/** Counts this process's requests that were refused and retried, and collects their error codes. */
 export const refusals = { count: 0, codes: new Set<string>() };
 
 export class Closed extends Error {}
@@ -27,7 +27,7 @@ export async function guest(address: string): Promise<string> {
 }
 
 export class Line {
-  /** Gets each `watch.clip`, unparsed. */
+  /** Called with the unparsed text of each `watch.clip` message. */
   onClip: ((text: string) => void) | undefined;
   /** Rejects when the node or the network closes the socket. */
   readonly lost: Promise<never>;
@@ -63,7 +63,7 @@ export class Line {
     return (await this.ask<{ resume_token: string }>("session.open", fields)).resume_token;
   }
 
-  /** One request at a time. It is repeated after a temporary refusal. */
+  /** Sends a request and returns its answer, retrying after a temporary refusal. Only one request may be in flight. */
   async ask<Answer>(type: string, fields: object): Promise<Answer> {
     for (const until = performance.now() + PATIENCE_MS; ;) {
       if (this.#closed) throw this.#closed;

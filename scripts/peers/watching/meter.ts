@@ -16,7 +16,10 @@ function sample(metrics: string, name: string): number {
   return total(lines.map((line) => Number(line.split(" ").at(-1))));
 }
 
-/** The first node is the match's owner. `thread` names the threads that serve the viewers. */
+/**
+ * Measures the nodes and the bots of a live match for one window. The first node is the match's owner. `thread` names the threads that
+ * serve the viewers.
+ */
 export async function measure(nodes: Node[], bots: Bots, thread: string): Promise<Figures> {
   const scrape = (): Promise<string[]> => Promise.all(nodes.map((node) => node.metrics()));
   const [before, began, pids] = [await scrape(), performance.now(), nodes.map(pidOf)];
@@ -42,7 +45,7 @@ export async function measure(nodes: Node[], bots: Bots, thread: string): Promis
   };
 }
 
-/** Adds to each window how it compares with the mean of the two without viewers, and keeps it. */
+/** Compares each measurement window with the mean of the two windows without viewers, adds the result to its figures, and saves them. */
 export function compare(scenario: string, windows: Record<string, Figures>): void {
   const without = (figure: string): number => (windows.none[figure] + windows.again[figure]) / 2;
   for (const [column, figures] of Object.entries(windows)) {

@@ -15,7 +15,10 @@ const MODEST_PAUSE_MS = 1000;
 const [folder, core, step, coldSeeks] = words;
 const recordings: Recorded[] = JSON.parse(readFileSync(`${folder}/matches.json`, "utf8"));
 
-/** Multiples of the golden ratio cover a recording evenly, and do not keep step with its chapters. */
+/**
+ * Returns the position, from 0 to 1, of the seek with this number. Multiples of the golden ratio cover a recording evenly, and do not
+ * align with its chapters.
+ */
 const placeOf = (number: number): number => (0.99 + number * 0.618034) % 1;
 const summary = (name: string, times: number[]): Figures => ({
   [`${name}_p50_ms`]: quantile(times, 0.5) as number,
@@ -64,7 +67,7 @@ async function seeks(): Promise<void> {
   keep("rookery", "limited", limited);
 }
 
-/** One viewer, who seeks in each recording in turn and pauses in between. */
+/** Measures the seek times of one viewer, who seeks in each recording in turn and pauses in between. */
 async function seekModestly(): Promise<Figures> {
   const until = performance.now() + measuredMs;
   const viewer = await Viewer.connect(node.client);

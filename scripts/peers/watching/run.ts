@@ -1,4 +1,4 @@
-// What scripts/bench.d/watching.sh gives to its programs, and where it finds their figures.
+// The arguments that scripts/bench.d/watching.sh passes to its programs, and the files in which they return their figures.
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { waiter } from "../../../tests/rig/waiting.mjs";
 
 export type Figures = Record<string, number>;
 
-/** The bots of `realtime` wait so long before their race. */
+/** How long the bots of `realtime` wait before their race starts. */
 export const COUNTDOWN_MS = 3000;
 
 const one = { type: "string", default: "" } as const;
@@ -24,7 +24,7 @@ export const games: string = `${scratch}/games/rookery`;
 
 export const say = (text: string): void => console.error(`${process.uptime().toFixed(0)} s: ${text}`);
 
-/** Leaves figures for a column of a table. */
+/** Writes the figures of one scenario and column to a file, from which the benchmark builds its table. */
 export function keep(column: string, scenario: string, figures: Figures): void {
   writeFileSync(`${scratch}/${column}.${scenario}.1`, JSON.stringify(figures));
   if (process.env.ROOKERY_BENCH_VERBOSE) say(`${column} ${scenario} ${JSON.stringify(figures)}`);
@@ -32,7 +32,10 @@ export function keep(column: string, scenario: string, figures: Figures): void {
 
 export const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
 
-/** The nodes have the compiled code of earlier runs. All viewers sign in from one address. */
+/**
+ * The setup of the benchmark's nodes. They reuse the compiled code of earlier runs. The account rate limit is raised, because all viewers
+ * sign in from one address.
+ */
 export const setup: Setup = {
   binary,
   dir: scratch,

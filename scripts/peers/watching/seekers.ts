@@ -1,4 +1,4 @@
-// Viewers who seek to random places without pause.
+// Benchmark viewers that continuously seek to random positions in recordings.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { refusals } from "./line.ts";
@@ -15,7 +15,7 @@ export async function connect(address: string): Promise<void> {
   while (viewers.length < VIEWERS) viewers.push(await Viewer.connect(address));
 }
 
-/** The viewers are spread over the recordings. Every other one takes the view of a seat. */
+/** Starts the viewers' seeking, spread over the recordings of `matches`. Every second viewer uses a seat's view. */
 export function start(matches: string[]): void {
   seeking = viewers.map(async (viewer, number) => {
     await viewer.open(matches[number % matches.length]);
@@ -37,7 +37,7 @@ export async function measure(ms: number): Promise<Figures> {
   return { seeks_per_s: seeks / seconds, refusals_per_s: refusals.count / seconds, served: served.size };
 }
 
-/** Waits for the last answers. */
+/** Stops the seeking, and waits for the last answers. */
 export async function stop(): Promise<void> {
   isStopped = true;
   await Promise.all(seeking);

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { framesOf, Picture } from "./clip.ts";
 import { guest, Line } from "./line.ts";
 
-/** How much the client reads after a seek. */
+/** The length of the clip that the client reads after a seek. */
 const CLIP_MS = 500;
-/** The state of these games changes more often than this. */
+/** The longest that these games' state can stay unchanged. A seek must show a state that is newer than this. */
 const STILL_MS = 5000;
 
 interface Opened {
@@ -27,14 +27,14 @@ export class Viewer {
     return viewer;
   }
 
-  /** Returns how many milliseconds it took. */
+  /** Opens the replay of a match, and returns how many milliseconds that took. */
   async open(match: string): Promise<number> {
     const began = performance.now();
     this.opened = await this.line.ask("replay.open", { match });
     return performance.now() - began;
   }
 
-  /** Seeks to a place from 0 to 1, and returns the milliseconds until the state there was decoded. */
+  /** Seeks to a position from 0 to 1 in the recording, and returns the milliseconds until the state there was decoded. */
   async seek(place: number, seat = 0): Promise<number> {
     const { link, start, end } = this.opened;
     const [from, began, picture] = [Math.round(start + place * (end - start)), performance.now(), new Picture()];

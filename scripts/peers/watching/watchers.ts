@@ -11,21 +11,27 @@ import type { Figures } from "./run.ts";
 
 const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
 
-/** One watcher in so many decodes. It is prime, so that they are on all nodes. */
+/** One watcher in this many decodes the state. The number is prime, so that decoding watchers are on all nodes. */
 const SAMPLE = 199;
 const SIGNING_IN_MAX = 128;
-/** A join takes several turns of the event loop, which are long when each reads thousands of sockets. */
+/**
+ * The most watchers that join concurrently. It is high because a join takes several turns of the event loop, and a turn that reads
+ * thousands of sockets is long.
+ */
 const JOINING_MAX = 768;
 const BATCH_MS = 10;
 const CLIPS_KEPT = 16;
-/** No clip that was under way at a kill reaches so far beyond the newest frame that had arrived. */
+/**
+ * A margin of match time for detecting recovery. No clip that was in flight when a node was killed reaches this far beyond the newest
+ * frame received.
+ */
 const BEYOND_MS = 3000;
 const RECOVER_WITHIN_MS = 45_000;
 
 interface Clip {
   text: string;
   frames: Frame[];
-  /** The frames that move the picture. */
+  /** The clip's frames that advance the displayed state. */
   steps: Frame[];
 }
 
@@ -47,13 +53,16 @@ class Watcher {
   picture: Picture | undefined;
   clips = 0;
   frames = 0;
-  /** The match time of the newest step, when it came, and the longest wait for one. */
+  /** The match time of the newest state update. `movedMs` is when it arrived, and `pauseMs` the longest wait for one. */
   at = 0;
   movedMs = 0;
   pauseMs = 0;
   #resume: string | undefined;
 
-  /** Resolves after the first attempt. A watcher who loses the socket tries another node, about as soon as the client does. */
+  /**
+   * Connects the watcher, and resolves after the first attempt. If it loses the socket it tries another node, about as soon as the real
+   * client does.
+   */
   async connect(address: string, token: string): Promise<void> {
     const line = new Line(address);
     [this.address, this.line] = [address, line];
@@ -96,7 +105,7 @@ async function forEachNumber(count: number, atOnce: number, work: (number: numbe
   await Promise.all(Array.from({ length: atOnce }, worker));
 }
 
-/** On one node, so that the accounts share transactions. */
+/** Creates `count` guest accounts. All are created on the first node, so that they share database transactions. */
 export async function signIn(count: number, nodes: string[]): Promise<void> {
   addresses = nodes;
   await forEachNumber(count, SIGNING_IN_MAX, async () => void tokens.push(await guest(nodes[0])));
@@ -109,7 +118,7 @@ export async function choose(match: string): Promise<void> {
   line.close();
 }
 
-/** Spreads so many watchers evenly over these nodes, and waits until the picture moves for all. */
+/** Sets the audience to `size` watchers, spread evenly over these nodes. Waits until all of them receive state updates. */
 export async function resize(size: number, nodes: string[]): Promise<void> {
   for (const watcher of watchers.splice(size)) watcher.leave();
   await forEachNumber(size, JOINING_MAX, async (number) => {
@@ -156,7 +165,7 @@ export async function measure(ms: number): Promise<Figures> {
   };
 }
 
-/** Kills a node, and waits until the watchers see what has happened afterwards. */
+/** Kills a node, and waits until the watchers see frames from after the kill. Returns figures on how long they were interrupted. */
 export async function outlive(pid: number, address: string): Promise<Figures> {
   const groups = Object.groupBy(watchers, (watcher) => (watcher.address === address ? "displaced" : "others"));
   const afterwards = Math.max(...watchers.map(({ at }) => at)) + delayMs + BEYOND_MS;

@@ -1,4 +1,4 @@
-// A tab with the console, used by the names that an operator reads, and the inspection that every page must pass.
+// Drives the console in a browser tab by its visible labels, and has the checks that every console page must pass.
 
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -58,7 +58,9 @@ export class ConsoleTab extends Tab {
     await eventually(async () => `the dialog closes: ${await dialog.innerText()}`, isClosed, ARRIVE_MS);
   }
 
-  /** Returns the faults of what is shown: markup that became elements, what axe finds serious, and sideways scrolling. */
+  /**
+   * Returns the current page's faults: text that was interpreted as HTML, serious accessibility findings of axe, and horizontal scrolling.
+   */
   async inspect(name, out) {
     const { page } = this;
     if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(AXE);
@@ -84,7 +86,7 @@ export class ConsoleTab extends Tab {
     return faults;
   }
 
-  /** The browser logs a refused request as an error. Where the test has asked for the refusal, that is no fault of the page. */
+  /** Discards the browser's logged errors about responses with this status, for a refusal that the test caused on purpose. */
   forgiveRefusal(status) {
     const others = this.complaints.filter((line) => !line.includes(`a status of ${status}`));
     expect(others.length < this.complaints.length, `no request was answered ${status}`);

@@ -1,4 +1,4 @@
-// What every server of a game's page must answer, seen without a browser's decoding.
+// Checks the raw HTTP responses that every server of a game's page must give, without a browser's decoding.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -42,7 +42,7 @@ export async function ask(url, headers = {}, method = "GET") {
 }
 
 /**
- * Asks until the answer is compressed: on a busy machine the first may come before the copy.
+ * Repeats the request until the response is compressed. On a busy machine the compressed copy may not be ready at first.
  * @param {string} url
  * @param {Record<string, string>} [headers]
  * @param {string} [method]

@@ -1,4 +1,4 @@
-// A stand-in for Unity's web build: its names, its marks in compressed files, and the requests of its loader. Nothing here is Unity's.
+// A mock of a Unity web build: its file names, its markers in compressed files, and its loader's requests. It contains nothing from Unity.
 
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { wasmOf } from "../../rig/wasm.mjs";
@@ -6,11 +6,11 @@ import { wasmOf } from "../../rig/wasm.mjs";
 export const WASM = wasmOf(40_000);
 const FRAMEWORK = "var unityFramework = async (url) => (await WebAssembly.instantiateStreaming(fetch(url))).instance.exports.answer();";
 
-/** What a page of the stand-in has loaded when all is well. */
+/** What the mock Unity page reports when it has loaded all its files correctly. */
 export const LOADED = "42 UnityWebData1.0 main";
 
 /**
- * Gzip with Unity's mark as its comment.
+ * Compresses with gzip, and adds Unity's marker as the gzip comment.
  * @param {Buffer} content
  */
 function markedGzip(content) {
@@ -20,7 +20,7 @@ function markedGzip(content) {
 }
 
 /**
- * Brotli with Unity's mark as a block of metadata, and then one stored block of at most 64 KiB (RFC 7932, 9.2).
+ * Encodes as Brotli: a metadata block with Unity's marker, and then one uncompressed block of at most 64 KiB (RFC 7932, 9.2).
  * @param {Buffer} content
  */
 function markedBrotli(content) {
@@ -32,7 +32,7 @@ function markedBrotli(content) {
 }
 
 /**
- * The builds by their folders, each with the ending of its files.
+ * The mock Unity builds by folder, each with its file extension and its compression function.
  * @type {Record<string, [string, (content: Buffer) => Buffer]>}
  */
 export const BUILDS = {

@@ -1,4 +1,4 @@
-// A server's name has several addresses, or gets a new one.
+// Client test cases in which the server's host name has several addresses, or gets a new one.
 
 import assert from "node:assert/strict";
 import { SOCKET } from "../rig/front.mjs";

@@ -1,4 +1,4 @@
-// The node has done what was asked, and its answer does not arrive whole.
+// Client test cases in which the node has carried out a request, but its response is cut off.
 
 import assert from "node:assert/strict";
 import { REFRESH, wire } from "../rig/front.mjs";

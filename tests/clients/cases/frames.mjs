@@ -1,4 +1,5 @@
-// A frame is hard or impossible to read. The match repeats it after each reconnect, until the client confirms it.
+// Client test cases with a frame that is hard or impossible to parse. The match resends it after each reconnect, until the client confirms
+// it.
 
 import assert from "node:assert/strict";
 import { sleep } from "../../rig/waiting.mjs";
@@ -6,7 +7,7 @@ import { SOCKET } from "../rig/front.mjs";
 
 /** @typedef {import("../rig/scene.mjs").Scene} Scene */
 
-/** Valid JSON at which parsers balk. A player can send it, and a match can pass it on. */
+/** Valid JSON texts that some parsers reject. A player can send them, and a match can relay them. */
 const RELAYED = [
   ...[127, 255, 256, 1023, 1024, 2000].map((depth) => "[".repeat(depth) + "]".repeat(depth)),
   `${'{"a\\"]":'.repeat(2000)}"}\\\\"${"}".repeat(2000)}`,
@@ -46,7 +47,7 @@ const endsInAnError = (spoil) => async (/** @type {Scene} */ scene) => {
 };
 
 /**
- * The client may read the frame, give up, or back off.
+ * Builds a case that checks that a client does not reconnect in a tight loop on a bad frame. It may read the frame, give up, or back off.
  * @param {(frame: string) => string | Buffer} spoil
  */
 const doesNotLoop = (spoil) => async (/** @type {Scene} */ scene) => {

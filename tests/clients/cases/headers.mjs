@@ -1,4 +1,4 @@
-// Firewalls, such as AWS WAF with its core rules, block requests without a User-Agent.
+// Checks that clients send a User-Agent header. Firewalls, such as AWS WAF with its core rules, block requests without one.
 
 import assert from "node:assert/strict";
 

@@ -1,4 +1,4 @@
-// A password's whole life, with two devices of one player.
+// Client test cases for the whole life cycle of a password, with two devices of one player.
 
 import assert from "node:assert/strict";
 import { REFRESH, SOCKET } from "../rig/front.mjs";
@@ -7,7 +7,7 @@ import { REFRESH, SOCKET } from "../rig/front.mjs";
 /** @typedef {import("../rig/scene.mjs").Scene} Scene */
 
 /**
- * Waits until the server has signed a probe out, and checks that its store does not lead back in.
+ * Waits until the server has signed a client out, and checks that its stored account cannot sign in again.
  * @param {Probe} probe
  */
 async function assertSignedOut(probe) {
@@ -18,7 +18,7 @@ async function assertSignedOut(probe) {
 }
 
 /**
- * A player with a seat gets a newer sign-in than their session's, and then changes the password.
+ * Builds a case in which a seated player signs in again during a session, and then changes the password. That session must stay online.
  * @param {"guest" | "register"} first How the session is opened.
  * @param {(own: Probe, scene: Scene) => Promise<unknown>} signInAgain
  */

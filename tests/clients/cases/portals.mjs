@@ -1,4 +1,4 @@
-// A captive portal, or a firewall, answers in the node's place.
+// Client test cases in which a captive portal or a firewall answers instead of the node.
 
 import assert from "node:assert/strict";
 import { sleep } from "../../rig/waiting.mjs";
@@ -30,7 +30,7 @@ const PORTALS = {
 };
 
 /**
- * Lets a portal answer the requests for one path, or all. Returns the function that lets them pass again.
+ * Makes a captive portal answer the requests for one path, or all. Returns the function that lets them pass again.
  * @param {Scene} scene
  * @param {Answer} answer
  * @param {string} [only]
@@ -52,7 +52,7 @@ const assertUnreached = (answer, what) =>
   assert.match(answer.error ?? "success", /^(network|internal)$/, `${what}: ${JSON.stringify(answer)}`);
 
 /**
- * A guest comes back with an expired access token, and each portal in turn answers one path once.
+ * Builds a case in which a guest returns with an expired access token, and each kind of captive portal in turn intercepts `path` once.
  * @param {string} path
  */
 const passing = (path) => async (/** @type {Scene} */ scene) => {
@@ -70,7 +70,7 @@ const passing = (path) => async (/** @type {Scene} */ scene) => {
 };
 
 /**
- * A portal answers one path for a while.
+ * Builds a case in which a captive portal intercepts `path` for some seconds. The client must back off, and then recover.
  * @param {string} path
  */
 const lasting = (path) => async (/** @type {Scene} */ scene) => {

@@ -1,4 +1,5 @@
-// Two instances of a game share one stored account. A refresh token works once, and the node takes its later reuse for theft.
+// Client test cases in which two instances of a game share one stored account. A refresh token works once, and the node treats later reuse
+// as theft.
 
 import assert from "node:assert/strict";
 import { within } from "../../rig/waiting.mjs";

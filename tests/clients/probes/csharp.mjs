@@ -1,4 +1,5 @@
-// Starts the probe of the C# client on .NET. It is part of the tests' program, which `scripts/checks/csharp` builds.
+// Starts the C# client's probe (the program that the shared test cases drive) on .NET. It is part of the test program that
+// `scripts/checks/csharp` builds.
 
 import { join } from "node:path";
 

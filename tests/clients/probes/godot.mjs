@@ -1,4 +1,5 @@
-// Starts the probe of the add-on for Godot, in a copy of the add-on's project. GODOT names the engine.
+// Starts the Godot add-on's probe (the program that the shared test cases drive) in a copy of the add-on's project. GODOT is the path of
+// the engine.
 
 import { execFileSync } from "node:child_process";
 import { cpSync } from "node:fs";

@@ -1,4 +1,4 @@
-// Starts the probe of the C# client on Mono, whose class library Unity has.
+// Starts the C# client's probe (the program that the shared test cases drive) on Mono, whose class library Unity uses.
 
 import { join } from "node:path";
 import { built } from "./csharp.mjs";

@@ -1,4 +1,5 @@
-// Starts the probe of the Rust client, which `cargo build -p rookery-client --example probe` makes. `ROOKERY_PROBE` names another place for it.
+// Starts the Rust client's probe (the program that the shared test cases drive). `cargo build -p rookery-client --example probe` builds
+// it, and `ROOKERY_PROBE` overrides its path.
 
 import { accessSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -1,4 +1,4 @@
-// Starts the probe of the TypeScript client, bundled from the client's sources.
+// Starts the TypeScript client's probe (the program that the shared test cases drive), bundled from the client's sources.
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
-// An HTTP proxy on loopback between one case's probes and the node. It notes what passes, and misbehaves as the case tells it to.
+// An HTTP proxy on loopback between the clients of one test case and the node. It records the traffic, and misbehaves as the case tells it
+// to.
 
 import { once } from "node:events";
 import { createServer, STATUS_CODES } from "node:http";
@@ -18,7 +19,7 @@ export const SOCKET = "/v1/ws";
 export const REFRESH = "/v1/auth/refresh";
 
 /**
- * Returns an answer as it goes over the wire.
+ * Serializes an HTTP response as it is sent on the wire.
  * @param {Answer} answer
  */
 export function wire({ status, headers, body }) {
@@ -134,7 +135,8 @@ export class Front {
   }
 
   /**
-   * Takes the marks off the access tokens in a text, and spoils the signature of those that have expired.
+   * Removes the serial numbers that this proxy appended to the access tokens in `text`. Corrupts the signature of those that count as
+   * expired.
    * @param {string} text
    */
   #aged(text) {

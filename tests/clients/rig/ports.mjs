@@ -1,6 +1,7 @@
-// Ports that a case can bind on any address of loopback, at any time.
+// Reserves ports that a test case can bind on any loopback address, at any time.
 //
-// A port that the system draws is free on one address only, and is drawn again for any listener or outgoing connection once it is closed.
+// A port that the operating system assigns is known to be free on only one address. Once closed, it can be reassigned to any listener or
+// outgoing connection.
 
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";

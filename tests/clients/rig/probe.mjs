@@ -9,7 +9,7 @@ import { waiter } from "../../rig/waiting.mjs";
 /** @typedef {{ command: string[], env?: Record<string, string> }} Launch */
 
 /**
- * What the default export of `probes/CLIENT.mjs` is.
+ * The default export of `probes/CLIENT.mjs`, which tells how to start that client's probe.
  * @typedef {object} Launcher
  * @property {boolean} keepsLoneSurrogates Whether the client's strings can hold half of a surrogate pair.
  * @property {(dir: string) => unknown} [prepare] Runs once before the cases, with an empty folder that lasts as long as they do.
@@ -49,7 +49,7 @@ export class Probe {
   }
 
   /**
-   * Gives an order, and returns its answer.
+   * Sends a command to the probe, and returns its answer.
    * @param {string} order
    * @param {object} [fields]
    * @returns {Promise<Report>}
@@ -63,7 +63,7 @@ export class Probe {
   }
 
   /**
-   * Gives an order that has to succeed, and returns its result.
+   * Sends a command to the probe, and returns its result. Throws if the command fails.
    * @param {string} order
    * @param {object} [fields]
    */
@@ -81,7 +81,7 @@ export class Probe {
   }
 
   /**
-   * Waits for something that needs the probe to run.
+   * Waits until `ask` returns a truthy value. Throws if the probe's process ends first.
    * @template T
    * @param {string} what
    * @param {() => T} ask

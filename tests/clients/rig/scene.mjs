@@ -1,4 +1,4 @@
-// What one case plays in: a front of its own before the shared node, a store for one account, and its probes.
+// The environment of one test case: its own proxy in front of the shared node, storage for one account, and its probes (client processes).
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -12,7 +12,7 @@ import { silence } from "./silence.mjs";
 
 /** @typedef {Record<string, (scene: Scene) => Promise<void>>} Cases By their names. */
 
-/** The machine lacks what a case needs. */
+/** Thrown to skip a test case when the machine lacks something that it needs. */
 export class Skip extends Error {}
 
 const NAME = "game.test";
@@ -24,7 +24,7 @@ const UNSHARE = ["unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-use
  */
 const withHosts = (file) => [...UNSHARE, "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', file];
 
-/** Starting an engine keeps a core busy, so each core has a queue of starts. Each entry settles when its queue is empty. */
+/** One queue of probe starts for each core, because starting an engine keeps a core busy. Each promise settles when its queue is empty. */
 const queues = Array.from({ length: availableParallelism() }, () => Promise.resolve());
 
 /**
@@ -105,7 +105,7 @@ export class Scene {
   }
 
   /**
-   * Makes the front's port silent on an address.
+   * Makes connection attempts to the proxy's port on `host` get no answer.
    * @param {string} host
    */
   async silence(host) {
@@ -113,7 +113,7 @@ export class Scene {
   }
 
   /**
-   * Checks that the store still has this player, with a refresh token that works.
+   * Checks that the client's stored account is still this player's, with a refresh token that works.
    * @param {Probe} probe
    * @param {string | undefined} player
    */

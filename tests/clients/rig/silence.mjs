@@ -1,4 +1,5 @@
-// An address that drops the first packet of each connection, as a broken route does. It is a listener whose queue is full and is never served.
+// Simulates an address that drops the first packet of each connection, as a broken route does. It is a listener with a full backlog that
+// never accepts.
 
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -13,7 +14,7 @@ const LISTENER = `
   });`;
 
 /**
- * Makes a port of loopback silent, and returns the function that ends that.
+ * Makes connection attempts to a loopback port get no answer. Returns a function that undoes this.
  * @param {string} host
  * @param {number} port
  */

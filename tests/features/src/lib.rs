@@ -1,4 +1,4 @@
-//! One set of dependencies' features, and the size of the run, for the tests of all crates.
+//! Unifies the Cargo features of dependencies for the tests of all crates, and tells tests whether to run at full size.
 //!
 //! This crate depends on everything that any crate of the workspace depends on, and is a dev-dependency of them all. Cargo chooses the
 //! features of a dependency by the packages that a command names. Without this crate, testing one crate chooses other features than
@@ -10,7 +10,7 @@ pub fn full_scale() -> bool {
     std::env::var("ROOKERY_SCALE").is_ok_and(|scale| scale == "full")
 }
 
-/// Chooses a test's number of seeds, rounds or players by the size of the run.
+/// Returns `full` when tests run at their full size, and otherwise `short`. Tests use it for their numbers of seeds, rounds or players.
 pub fn scaled<T>(short: T, full: T) -> T {
     if full_scale() { full } else { short }
 }

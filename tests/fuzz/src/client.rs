@@ -1,4 +1,4 @@
-//! What players send: frames of the client protocol in both encodings, and the payloads in them.
+//! Fuzz targets for what players send: frames of the client protocol in both encodings, and the payloads in them.
 
 use bytes::Bytes;
 use rookery_protocol::client::{
@@ -8,17 +8,18 @@ use rookery_protocol::{Digest, MatchId, NodeName};
 
 use super::FRAME_LEN_MAX;
 
-/// The requests as they were promised to older clients, one a line in hex.
+/// The golden MessagePack requests, which must stay valid for older clients. There is one per line, in hex.
 const GOLDEN: &str = include_str!("../../../protocol/tests/golden/requests.msgpack.txt");
 
-/// The node itself never builds trees: they take three hundred bytes for one, which is beside what is tried here.
+/// The longest input that this target also parses into a `Tree`. A tree takes about 300 bytes for each input byte, and the node itself
+/// never builds one, so that memory use is not under test.
 const TREE_LEN_MAX: usize = 2 << 10;
 
-/// The fields that are a module's, and of those the ones in which null is a value.
+/// The request fields that carry a module's payload. `NULLABLE` lists those in which null is a real value.
 const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 const NULLABLE: [&str; 2] = ["data", "value"];
 
-/// Reads a JSON frame. What it says in MessagePack is the same request, or refused with the same code.
+/// Fuzzes decoding a JSON frame. The equivalent MessagePack frame must give the same request, or the same error code.
 pub(super) fn json(input: &[u8]) {
     let frame = Bytes::copy_from_slice(input);
     let read = decode(Encoding::Json, &frame);
@@ -50,7 +51,7 @@ pub(super) fn json(input: &[u8]) {
     }
 }
 
-/// Reads a MessagePack frame.
+/// Fuzzes decoding a MessagePack frame.
 pub(super) fn msgpack(input: &[u8]) {
     let frame = Bytes::copy_from_slice(input);
     if let Ok(envelope) = decode(Encoding::MsgPack, &frame) {
@@ -72,7 +73,8 @@ pub(super) fn msgpack(input: &[u8]) {
     }
 }
 
-/// A payload and its module's codec, in all four combinations; and what clients write as text.
+/// Fuzzes converting a payload, for all four combinations of frame encoding and module codec. Also fuzzes parsing match ids, digests and
+/// node names.
 pub(super) fn payload(input: &[u8]) {
     let bytes = Bytes::copy_from_slice(input);
     if is_json_text(input) {
@@ -122,8 +124,8 @@ pub(super) fn payload_seeds() -> Vec<Vec<u8>> {
     .into()
 }
 
-/// What holds of every request that was read: its payloads are pieces of the frame, unless that is written anew because a text in it was cut
-/// in the middle of a character.
+/// Checks the invariants of a decoded request. Its payloads must be slices of the frame, unless the frame was rewritten because a string in
+/// it ended in the middle of a character.
 fn check(envelope: &Envelope, frame: &Bytes) {
     let has_halves = frame.windows(3).any(|piece| piece.eq_ignore_ascii_case(br"\ud"));
     let within = |payload: &Payload| match payload {
@@ -151,7 +153,7 @@ fn check(envelope: &Envelope, frame: &Bytes) {
     assert!(all, "a payload is no piece of its frame: {envelope:?}");
 }
 
-/// Floats that are read the same whatever they are written as: JSON's reader may be off by the last bit of others.
+/// Replaces floats with ones that decode identically from both encodings. The JSON parser may get the last bit of other floats wrong.
 fn with_plain_numbers(tree: Tree) -> Tree {
     match tree {
         Tree::Float(float) if (float * 8.0).fract() == 0.0 && float.abs() < 1e9 => Tree::Float(float),
@@ -166,12 +168,12 @@ fn with_plain_numbers(tree: Tree) -> Tree {
     }
 }
 
-/// What a request says, whichever encoding said it: payloads of JSON frames and those of MessagePack frames are the same text here.
+/// Formats a request for comparison across encodings, so that JSON and MessagePack payloads give the same text.
 fn said(request: &Request) -> String {
     format!("{request:?}").replace("Json(b\"", "Raw(b\"")
 }
 
-/// The same frame in MessagePack: payloads are the text of their values, in `bin`.
+/// Converts a JSON frame to its MessagePack form, in which each payload is its JSON text in a `bin` value.
 fn as_msgpack(tree: Tree) -> Tree {
     // The argument of a call is optional, so null means that it is absent.
     let is_call = tree.get("type").and_then(Tree::as_text) == Some("function.call");
@@ -181,7 +183,7 @@ fn as_msgpack(tree: Tree) -> Tree {
     })
 }
 
-/// The same frame in JSON.
+/// Converts a MessagePack frame to its JSON form, by parsing each binary payload as JSON.
 fn as_json(tree: Tree) -> Tree {
     change_payloads(tree, |_, value| match value {
         Tree::Bytes(bytes) => Tree::read(Encoding::Json, &bytes).unwrap_or_default(),

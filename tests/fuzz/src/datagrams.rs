@@ -1,4 +1,4 @@
-//! A client's datagrams, and a node's sequencer under them. An input is a series of pieces, as for synced state.
+//! Fuzzes a node's sequencer with a client's datagrams. An input is a series of length-prefixed pieces, as for synced state.
 
 use bytes::Bytes;
 use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, FRAMES_ROOM, Header, room_for};
@@ -6,7 +6,8 @@ use rookery_datagrams::{Sequencer, Wires};
 
 use super::state::{joined, pieces};
 
-/// The first byte of a piece, but for its higher bits, which say how much time has passed.
+/// The tag of a fuzz input piece that is a received datagram. The low two bits of a piece's first byte are the tag, and the higher bits set
+/// how much time has passed.
 const DATAGRAM: u8 = 0;
 const SOCKET: u8 = 1;
 const PUSH: u8 = 2;
@@ -22,7 +23,8 @@ impl Wires for Checked {
     }
 }
 
-/// What is read is written alike, and no peer makes a sequencer panic, spin, or send a damaged datagram.
+/// Fuzzes the sequencer. A parsed datagram must survive being written and parsed again, and no peer can make the sequencer panic, spin, or
+/// send a malformed datagram.
 pub(super) fn sequencer(input: &[u8]) {
     let (mut sequencer, mut now_ms) = (Sequencer::default(), 0);
     for (kind, bytes) in pieces(input).filter_map(<[u8]>::split_first) {

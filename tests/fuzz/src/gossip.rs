@@ -1,8 +1,8 @@
-//! What other nodes send to the mesh. The targets themselves are in `gossip/src/fuzzing.rs`, since they need what is private there.
+//! Fuzz targets for what other nodes send to the mesh. Their code is in `gossip/src/fuzzing.rs`, since it needs that crate's private items.
 
 use rookery_gossip::fuzzing;
 
-/// The first byte says which of the two formats follows.
+/// Fuzzes the decoders of mesh messages. The input's first byte selects the format: 0 for a broadcast, anything else for frames.
 pub(super) fn frames(input: &[u8]) {
     match input.split_first() {
         Some((0, rest)) => fuzzing::broadcast(rest),

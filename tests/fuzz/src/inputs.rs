@@ -1,5 +1,5 @@
-//! Inputs by their schema: the packed frames that a gateway expands, and the JSON that an owner checks. The first piece of an input is
-//! a schema; in the place of one that is not valid stands [`SCHEMA`].
+//! Fuzz targets for player inputs that have a schema: the packed frames that a gateway expands, and the JSON that an owner checks. The
+//! first piece of a fuzz input is a schema. If it is invalid, [`SCHEMA`] is used instead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const INPUTS: [&str; 4] = [
     r#"{"type":"go","on":false,"way":"b\"","at":{"n":3,"f":0.1,"g":2}}"#,
 ];
 
-/// Both ends of a channel.
+/// Returns the schema in `text` (or the default one if it is invalid), with a client's packer and a gateway's unpacker for it.
 fn ends(text: &[u8]) -> (Arc<InputSchema>, Packer, Unpacker) {
     let schema = InputSchema::parse(str::from_utf8(text).unwrap_or_default()).or_else(|_| InputSchema::parse(SCHEMA));
     let (schema, mut unpacker) = (Arc::new(schema.expect("it is valid")), Unpacker::default());

@@ -1,6 +1,7 @@
-//! The fuzz targets: functions that take the bytes of a peer, a client or an operator, and panic when a decoder breaks a promise.
+//! The fuzz targets: functions that take the bytes of a peer, a client or an operator, and panic when a decoder violates an invariant.
 //!
-//! This crate mutates nothing. `scripts/fuzz` runs its targets under libFuzzer (`tests/fuzz/libfuzzer`), and its test replays the kept corpus.
+//! This crate mutates nothing. `scripts/fuzz` runs its targets under libFuzzer (`tests/fuzz/libfuzzer`), and its test replays the kept
+//! corpus.
 
 mod client;
 mod datagrams;
@@ -13,7 +14,7 @@ mod state;
 
 use rookery_gossip::fuzzing as mesh;
 
-/// One thing that is fuzzed.
+/// One fuzz target.
 #[derive(Debug)]
 pub struct Target {
     /// The target's name, which is also that of its folder in `tests/fuzz/corpus`.
@@ -21,31 +22,32 @@ pub struct Target {
     pub bounds: Bounds,
     /// Returns well-formed inputs to begin with, beside the kept corpus.
     pub seeds: fn() -> Vec<Vec<u8>>,
-    /// Panics when a promise is broken.
+    /// Runs the target on one input. Panics if an invariant is violated.
     pub run: fn(&[u8]),
 }
 
 /// How long the inputs of a target get, and how much memory one may take at its peak.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
-    /// What the server bounds such bytes to, or less where length brings time and no edges.
+    /// The longest fuzz input. It is the server's own limit for such data, or less where longer inputs cost time without adding coverage.
     pub len_max: usize,
     pub memory_per_byte: usize,
     pub memory_fixed: usize,
 }
 
-/// A decoder may take a small multiple of its input, since a value in memory is larger than on the wire. And some: for each list that is
-/// under way, serde reserves up to 1 MiB on the word of its length.
+/// The fuzzing bounds for message decoders. A decoder may use a small multiple of its input, since a value is larger in memory than on the
+/// wire. The fixed allowance is for serde, which reserves up to 1 MiB for each open list based on its declared length.
 const MESSAGE: Bounds = bounds(16 << 10, 64, 8 << 20);
 
-/// A frame of a client, as `limits.frame` has it by default.
+/// The largest client frame, as in the default of `limits.frame`.
 const FRAME_LEN_MAX: usize = 64 << 10;
 const FRAME: Bounds = bounds(FRAME_LEN_MAX, 64, 8 << 20);
 
-/// A field of synced state takes one bit in a frame, and some hundred bytes as a JSON value.
+/// The fuzzing bounds for synced state. A field can take one bit in a frame, but several hundred bytes as a JSON value.
 const STATE: Bounds = bounds(4 << 10, 8 << 10, 8 << 20);
 
-/// Blocks of gossip are compressed: 4 MiB of them may come out of any input (`gossip_filter.rs`), here and in the library, there as texts.
+/// The fuzzing bounds for gossip. Its blocks are compressed, so any input may expand to 4 MiB (`gossip_filter.rs`). That happens once in
+/// the filter and again, as strings, in the gossip library.
 const GOSSIP: Bounds = bounds(16 << 10, 64, 64 << 20);
 
 /// Returns the targets of this build.
@@ -120,7 +122,7 @@ const fn bounds(len_max: usize, memory_per_byte: usize, memory_fixed: usize) -> 
     }
 }
 
-/// What was once a finding stays fixed.
+/// Replays the stored corpus through every fuzz target, so that bugs once found stay fixed.
 #[test]
 fn the_kept_corpus_runs_through_every_target() {
     let corpus = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");

@@ -1,5 +1,5 @@
-//! What nodes say to each other about matches, players and chat. Of each kind: what was read is written, and read again as the same;
-//! and written again with the same bytes.
+//! Fuzz targets for messages between nodes about matches, players and chat. Every decoded message must encode and decode to the same value,
+//! and then encode to the same bytes again.
 
 use std::fmt::Debug;
 
@@ -27,7 +27,7 @@ fn round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(input: &[u8])
     true
 }
 
-/// Messages from JSON, as an honest peer writes them.
+/// Builds seed inputs: converts JSON values to messages of type `T`, and encodes them as a well-behaved peer does.
 fn written<T: Serialize + DeserializeOwned>(values: Vec<Value>) -> Vec<Vec<u8>> {
     let write = |value: Value| {
         let message: T = serde_json::from_value(value.clone()).unwrap_or_else(|error| panic!("{error} in {value}"));

@@ -1,5 +1,5 @@
-//! Synced state: the frames that clients and nodes read, and the rows, steps and snapshots behind them. An input is a series of pieces, each
-//! after two bytes of length.
+//! Fuzz targets for synced state: the frames that clients and nodes read, and the rows, steps and snapshots behind them. An input is a
+//! series of pieces, each with a two-byte length prefix.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use serde_json::Value;
 
 const GOLDEN: &str = include_str!("../../../protocol/state/tests/golden/frames.jsonl");
 
-/// The first byte of a piece for [`replica`]. Any other puts the table of that number.
+/// The first byte of a fuzz input piece that holds a snapshot, for [`replica`]. Any other first byte writes rows to the table with that
+/// number.
 const SNAPSHOT: u8 = 0xff;
 const STEP: u8 = 0xfe;
 const COMMIT: u8 = 0xfd;
@@ -71,7 +72,7 @@ pub(super) fn frames_seeds() -> Vec<Vec<u8>> {
     vec![joined(&frames[..8]), joined(&[b"\xc1\x13\x10\xac\x02\x05{}".to_vec()])]
 }
 
-/// Whatever is put, a gateway can follow the step, and a client can apply its frame.
+/// Fuzzes a replica: whatever rows are written, a gateway must be able to follow the step, and a client to apply its frame.
 pub(super) fn replica(input: &[u8]) {
     let mut pieces = pieces(input).filter_map(<[u8]>::split_first);
     let Some((&SNAPSHOT, snapshot)) = pieces.next() else {

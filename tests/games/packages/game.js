@@ -1,4 +1,4 @@
-// A scene as a match, with its bodies in synced state.
+// Wraps a physics scene as a match, with its bodies in synced state.
 
 import { t } from "rookery";
 import { hashed, newRows } from "./rows.js";
@@ -6,7 +6,10 @@ import { hashed, newRows } from "./rows.js";
 const place = t.fixed(1 / 64);
 const State = t.struct({ steps: t.int(), bodies: t.list(t.struct({ x: place, y: place, z: place })) });
 
-/** It makes a step in each tick, up to the number that a player has sent, and ends when it is told to. */
+/**
+ * Returns a match class for a physics scene. It advances one step in each tick, up to the step number that a player has sent, and finishes
+ * on the input "end".
+ */
 export function played(name, version, Scene, library) {
   return class {
     static manifest = { name, version, tickHz: 60, durability: "replicated" };

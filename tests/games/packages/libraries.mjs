@@ -1,4 +1,4 @@
-// The packages, as a match imports them and as Node.js does.
+// Loads the physics packages under test, both for a match and for Node.js.
 
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ export const PACKAGES = Object.keys(JSON.parse(readFileSync(join(here, "package.
 export const sceneOf = (name) => (name.includes("rapier") ? "rapier.js" : "box2d.js");
 
 /**
- * Node.js imports no `.wasm`, so it gets the `-compat` build of such a package.
+ * Loads a package and its scene in Node.js. Node.js cannot import `.wasm`, so it gets the `-compat` build of a package that does.
  * @param {string} name
  */
 export async function inNode(name) {
@@ -30,7 +30,7 @@ export async function inNode(name) {
  * Writes a project whose match is made by this call of a function of game.js, and returns its script.
  * @param {string} dir
  * @param {string} name
- * @param {string} call It has `Scene` and `library`.
+ * @param {string} call Source code that can refer to `Scene` and `library`.
  */
 export function writeProject(dir, name, call) {
   if (mkdirSync(dir, { recursive: true })) symlinkSync(join(here, "node_modules"), join(dir, "node_modules"));

@@ -1,4 +1,5 @@
-// What `scripts/checks/games packages` runs: a scene of 100 bodies for each package, on a cluster and in Node.js. All their places must be equal.
+// Runs a scene of 100 bodies for each physics package, on a cluster and in Node.js, for `scripts/checks/games packages`. All positions
+// must be equal.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -63,7 +64,7 @@ async function play(cluster, name) {
       return owner === node.name && backup;
     });
   const reaches = (steps) => eventually(`step ${steps}`, async () => (await gateway.ask("GET", `${path}/state`)).state.steps >= steps);
-  /** Lets the match go on, and disturbs it when it is under way. */
+  /** Runs the match from step `from` to step `to`, and calls `disturb` ten steps in. */
   const meanwhile = async (from, to, disturb) => {
     await match.send(to);
     await reaches(from + 10);

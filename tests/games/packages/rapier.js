@@ -34,7 +34,7 @@ export class Scene {
     });
   }
 
-  /** Makes a step, and copies each body's place into the row with its index. */
+  /** Advances the simulation by one step, and copies each body's position into the row with its index. */
   step(rows) {
     this.world.step();
     for (let index = 0; index < BODIES; index++) {

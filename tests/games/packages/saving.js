@@ -1,4 +1,5 @@
-// Tests for `rookery test`: what a match holds of Rapier comes through an upgrade, or is refused. They run on any build, in 2D and 3D.
+// Tests for `rookery test`: the Rapier objects that a match holds either survive an upgrade or are refused. They run on any build, in 2D
+// and 3D.
 
 import { defineSave, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
@@ -56,7 +57,10 @@ class Refusing extends Game {
   }
 }
 
-/** Plays twice. All that `step` returns must be the same with upgrades, restores and refused versions in between as without. */
+/**
+ * Plays a match twice: undisturbed, and with upgrades, restores and refused upgrades in between. `step` must return the same values in
+ * both.
+ */
 function goesOnAlike(prepare, step, steps = 40) {
   const [steady, disturbed] = [false, true].map((isDisturbed) => {
     const host = new MockHost(Game);

@@ -1,4 +1,4 @@
-// A case's library as a match. Each message is a step, and the result has what the steps returned.
+// Wraps a test case's library as a match. Each message runs one step, and the match's result holds what the steps returned.
 
 /**
  * @param {string} name

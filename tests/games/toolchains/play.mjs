@@ -11,12 +11,12 @@ import { eventually, publish, Rookery, writeProject } from "./project.mjs";
 import { here, run } from "./tools.mjs";
 
 /**
- * A file in `cases` exports a list of these by default.
+ * One toolchain test case. The default export of each file in `cases` is a list of them.
  * @typedef {object} Case
  * @property {string} name
  * @property {(dir: string) => void} prepare Installs or builds the WebAssembly in the project's directory.
- * @property {string} library A module that exports `begin(check)`, which returns `step(number)`. A step changes the package's memory, calls
- *   `check`, from a callback if it has one, and returns JSON.
+ * @property {string} library A module that exports `begin(check)`, which returns `step(number)`. A step changes the package's memory,
+ * calls `check`, from a callback if it has one, and returns JSON.
  * @property {Record<string, string>} [settings] Variables for the nodes.
  */
 
@@ -28,7 +28,7 @@ const { values: options } = parseArgs({
 const binary = resolve(options.binary);
 
 /**
- * Writes the project, and returns the values of Node.js.
+ * Writes the project, and returns the results that its steps give in Node.js.
  * @param {Case} one
  * @param {string} dir
  */
@@ -39,7 +39,7 @@ function project(one, dir) {
 }
 
 /**
- * Returns the match's result.
+ * Publishes a case's project, plays it on the cluster, and returns the match's result.
  * @param {Cluster} cluster
  * @param {string} name
  * @param {string} dir

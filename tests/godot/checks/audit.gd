@@ -1,5 +1,5 @@
 extends Node
-## An autoload beside the unchanged template. It stands in for the player's hands, measures what is drawn, and reports.
+## An autoload that tests add to the unchanged template. It simulates the player's input, measures what is drawn, and prints reports.
 ##
 ## Orders: `auto` drives laps, `gas` holds a key, `coast` lets go, `halt` makes no more inputs, `measure` resets the
 ## counts, `shot FILE` saves a picture, and `quit`.
@@ -18,9 +18,10 @@ var _sum := 0
 var _ticks := 0
 var _even := 0
 var _predicted_before := Vector2i.ZERO
-## By seat: the row and the match time of the frame before.
+## For each seat: its row and the match time in the previous frame.
 var _before := {}
-## By seat: where the car was drawn, the direction of its last movement, and how far it has been drawn backwards.
+## For each seat: where its car was last drawn. `_headings` holds the direction of the car's last movement, and `_backwards` how far it has
+## been drawn moving backwards.
 var _drawn := {}
 var _headings := {}
 var _backwards := {}

@@ -6,7 +6,7 @@ func _initialize() -> void:
 	quit(0 if _load_below("res://") > 0 else 1)
 
 
-## Returns how many files were loaded.
+## Loads every script, shader, scene and resource below `folder`, and returns how many were loaded.
 func _load_below(folder: String) -> int:
 	var count := 0
 	for file in DirAccess.get_files_at(folder):

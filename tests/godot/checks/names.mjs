@@ -15,7 +15,7 @@ const NEWER_SYNTAX = [
 
 /** The names in an extension_api.json. */
 class Api {
-  /** By class: its parent, and its members with the most arguments that each takes. */
+  /** For each class: its parent, and its members with the maximum number of arguments of each. */
   classes = new Map();
   names = new Set();
 
@@ -31,7 +31,7 @@ class Api {
     }
   }
 
-  /** Returns the most arguments of a member, or undefined if the class lacks it. */
+  /** Returns the maximum number of arguments of a class's member, or undefined if the class lacks that member. */
   member(owner, name) {
     const of = this.classes.get(owner);
     return of && (of.members.get(name) ?? this.member(of.parent, name));

@@ -1,5 +1,5 @@
 extends SceneTree
-## Writes an `override.cfg` that makes an error of each warning of GDScript that is on, in add-ons too.
+## Writes an `override.cfg` that turns every enabled GDScript warning into an error, in add-ons too.
 
 const PREFIX := "debug/gdscript/warnings/"
 const WARN := 1

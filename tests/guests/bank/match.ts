@@ -1,4 +1,4 @@
-// A shop, and a match that pays, for the tests of commits and functions and for `scripts/bench capacity`.
+// A shop, and a match that pays rewards, for the tests of commits and functions and for `scripts/bench capacity`.
 import { Refusal } from "rookery";
 
 export const functions = {

@@ -1,4 +1,4 @@
-// A match with secrets, whose `join` refuses, kicks or sends on as the data says. It also builds with 0.2.0.
+// A test match with secrets. Its `join` refuses, kicks or transfers the player as the join data asks. It also builds with 0.2.0.
 
 import { type Context, type Manifest, type Match, type Player, Refusal, type Seat, t } from "rookery";
 

@@ -1,4 +1,4 @@
-// A match that takes mail only from its namespace, and says aloud what it is told of senders. `{ tell: target }` sends mail, and
+// A match that accepts mail only from its namespace, and outputs what it learns about each sender. `{ tell: target }` sends mail, and
 // `{ go: target }` transfers the player. `{ draw: true }` is answered with a random number, and `{ fail: true }` fails after drawing one.
 
 import type { Context, Manifest, Match, Outcome, Player, Seat } from "rookery";

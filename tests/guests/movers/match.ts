@@ -1,4 +1,4 @@
-// The game of `scripts/bench scripts`, as src/lib.rs beside it.
+// The game of `scripts/bench scripts` in TypeScript. src/lib.rs beside it is the same game in Rust.
 
 import type { Context, Manifest, Match, Seat } from "rookery";
 import { move, spawn } from "./movers.ts";

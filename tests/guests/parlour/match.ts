@@ -3,12 +3,12 @@
 import { type Context, type FunctionContext, type Manifest, type Player, Refusal, type Seat, type Setup, t } from "rookery";
 
 /**
- * The tests replace it. `Second` has another schema, `Delayed` has a delay, and `Unwatched` has one but no gate `watch`. `Stateless` has
- * no synced state and little grace.
+ * Selects a variant of this game; tests replace the value. `Second` has another schema, `Delayed` has a delay, and `Unwatched` has a delay
+ * but no gate `watch`. `Stateless` has no synced state and a short grace period.
  */
 const EDITION: string = "First";
 
-/** No distance between whole positions is exactly this, or 1.1 times this. */
+/** The visibility radius of moths. No distance between integer positions is exactly this or 1.1 times this, so there are no ties. */
 const RADIUS = 100.5;
 const SIDE = 300;
 
@@ -18,7 +18,10 @@ const Hand = t.struct({
   y: t.int(),
   cards: t.list(t.text()).owner(),
 });
-/** `edge` has the step since which the moth is between 1 and 1.1 times the radius away from a seat. */
+/**
+ * The schema of a moth. For each seat, `edge` holds the step since which the moth has been between 1 and 1.1 times the visibility radius
+ * away.
+ */
 const Moth = t.struct({ x: t.fixed(1).smooth(), y: t.fixed(1).smooth(), tag: t.text(), edge: t.bySeat(t.int()) });
 const State = t.struct({
   step: t.int(),
@@ -29,7 +32,7 @@ const State = t.struct({
   viewers: t.viewers(),
 });
 
-/** The viewer chooses what the gate does. */
+/** The request that this game's gates get. The viewer controls the gate's answer through `data`. */
 interface Asked {
   match: string;
   players: { seat: Seat; player: string; role: string }[];
@@ -47,7 +50,7 @@ function gate(ctx: FunctionContext, { match, players, data, ...rest }: Asked): u
 export const gates = EDITION === "Unwatched" ? { replay: gate } : { watch: gate, replay: gate };
 
 interface Input {
-  /** Is published last, and so tells that the rest has arrived. */
+  /** The round's number. It is published last, so its arrival shows that everything else has arrived. */
   round: number;
   act: "deal" | "fail" | "leak" | "mark" | "count" | "pay" | "shout" | "bot" | "finish";
   /** The match that the sender is transferred to. */
@@ -69,7 +72,7 @@ export default class Parlour {
 
   state = State.create();
   ids = new Map<Seat, string>();
-  /** Without a seed nothing moves. */
+  /** The seed of the random movement. While it is 0, nothing moves. */
   seed = 0;
 
   start(ctx: Context, { params }: Setup): void {

@@ -1,4 +1,4 @@
-// A zone for the tests of worlds. A hero is a number of gold coins. Tests change its constant, and take its gate away.
+// A zone for the tests of worlds. A player's hero is just a number of gold coins. Tests edit this file's constant, and remove its gate.
 import { Refusal } from "rookery";
 
 const IS_LEAVE_BROKEN = false;

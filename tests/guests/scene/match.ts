@@ -1,4 +1,4 @@
-// Leaves a player's texts and gold wherever a module can, for the tests of the rules that cut across.
+// A module that stores a player's texts and gold in every place that a module can, for the tests of cross-cutting rules.
 
 export const leaderboards = { wins: { keep: "sum" } };
 

@@ -1,4 +1,4 @@
-// A match that sleeps, for the tests of that. It keeps a diary of its calls, which a player gets with each join and input.
+// A match for the tests of sleeping matches. It keeps a log of its calls, which a player gets with each join and input.
 
 const EDITION = 1;
 const YEAR_MS = 366 * 86_400_000;

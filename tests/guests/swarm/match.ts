@@ -1,4 +1,5 @@
-// The zone and the other seeded worlds of `scripts/bench game`, as src/lib.rs beside it. A match uses one of the two tables.
+// The zone and the other seeded worlds of `scripts/bench game` in TypeScript; src/lib.rs has them in Rust. A match uses one of the two
+// tables.
 
 import { type Context, type Manifest, type Match, type Seat, type Setup, t } from "rookery";
 import { RADIUS, World } from "./rules.ts";

@@ -8,15 +8,15 @@ const TURN_RATE = 2.2;
 
 export interface Params {
   count: number;
-  /** Every so many entities, one moves. */
+  /** One entity in this many moves. */
   every: number;
   /** Whether a player sees only the entities within `RADIUS` of the one whose key is its seat. */
   near: boolean;
   /** Whether players steer the entities. Otherwise they steer themselves. */
   steered: boolean;
-  /** Ticks that are run at once, so that the entities are under way. */
+  /** How many ticks run immediately at the start, so that the entities are already moving. */
   lead: number;
-  /** Unless it is 0, the world stands still until the first input and after this many further ticks. */
+  /** If not 0, the world is frozen until the first input, then runs this many ticks and freezes again. */
   ticks: number;
 }
 
@@ -33,7 +33,7 @@ export interface Entity {
 }
 
 export class World {
-  /** An entity's key is its position here plus one. */
+  /** All entities. An entity's key is its index here plus one. */
   entities: Entity[] = [];
   params: Params;
   seed = 1;
@@ -51,7 +51,7 @@ export class World {
     if (this.waiting) this.ticksLeft = params.ticks;
   }
 
-  /** An input is a turn (0, 1 or 2) and a mark. */
+  /** Applies a player's input, which is two bytes: a turn (0, 1 or 2) and a marker for measuring latency. */
   input(seat: number, input: Uint8Array): void {
     this.waiting = false;
     const entity = this.entities[seat - 1];

@@ -1,4 +1,4 @@
-// The reference game of `scripts/bench game`, as src/lib.rs beside it: ten players steer among fifty wanderers, and all see all.
+// The reference game of `scripts/bench game` in TypeScript (src/lib.rs in Rust). Ten players steer among fifty wanderers, all visible.
 
 import { type Context, type Manifest, type Match, type Player, type Seat, t } from "rookery";
 import { type Body, newcomer, PLAYER_KEYS, steer, tick, wanderers } from "./rules.ts";

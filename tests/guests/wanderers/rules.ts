@@ -2,7 +2,7 @@
 
 const SIDE = 1000;
 const WANDERERS = 50;
-/** The key of a player's body is this plus the seat. */
+/** The offset of players' keys: the key of a player's body is this plus the seat. */
 export const PLAYER_KEYS = 100;
 
 export interface Body {
@@ -25,7 +25,7 @@ export function newcomer(): Body {
   return { x: SIDE / 2, y: SIDE / 2, dx: 0.3, dy: 0.3, hp: 100, mark: 0 };
 }
 
-/** An input is a direction, as two bytes from 0 to 100, and a mark. */
+/** Applies an input to a body. The input is a direction, as two bytes from 0 to 100, and a marker byte for measuring latency. */
 export function steer(body: Body, input: Uint8Array): void {
   if (input.length === 3) turn(body, input[0], input[1], input[2]);
 }

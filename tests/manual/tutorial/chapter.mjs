@@ -15,7 +15,7 @@ import { readFileSync } from "node:fs";
 /** @typedef {{ edits: Edit[], commands: string[] }} Chapter */
 
 const FILE_NAME = /^(?:\/\/|#|<!--) ([\w/.-]+\.\w+)(?: -->)?$/;
-/** tests/manual/check.mjs checks blocks of these languages. Any other block must be an edit. */
+/** The languages whose code blocks tests/manual/check.mjs checks. Any other block in the tutorial must be an edit. */
 const CHECKED_ELSEWHERE = ["sh", "toml", "text"];
 
 /**
@@ -60,7 +60,7 @@ export function applyEdit({ file, verb, isDiff, lines, line }, before) {
 }
 
 /**
- * A hunk has no line numbers, so its old lines must stand in the file exactly once.
+ * Applies a diff hunk to `text`. A hunk has no line numbers, so its old lines must occur in the file exactly once.
  * @param {string} text
  * @param {string[]} hunk
  * @param {string} where

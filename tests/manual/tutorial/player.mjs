@@ -1,4 +1,5 @@
-// One player's page. The game exposes nothing to tests, so a player knows only the page's text and what is drawn on its canvas.
+// Drives one player's page in the tutorial test. The game exposes nothing to tests, so they see only the page's text and what is drawn on
+// its canvas.
 
 import { eventually } from "../../rig/waiting.mjs";
 
@@ -10,7 +11,10 @@ export const PATIENCE_MS = 60000;
  * @typedef {{ gems: Gem[], dots: Record<string, Dot> }} Field
  */
 
-/** Runs in each page before its scripts, and keeps the field that was drawn last in `field`. While `top.isFrozen`, the canvas stands still. */
+/**
+ * Runs in each page before its scripts, and records the gems and dots that were last drawn in the global `field`. While `top.isFrozen` is
+ * set, the canvas does not change.
+ */
 export function watchCanvas() {
   const pen = CanvasRenderingContext2D.prototype;
   const { clearRect, fillText } = pen;
@@ -45,7 +49,7 @@ export function drawLessOften() {
 }
 
 /**
- * Runs in the page, and holds the arrow keys towards the nearest gem until the player has so many points.
+ * Runs in the page, and holds the arrow keys towards the nearest gem until the player has `points` points.
  * @param {{ name: string, points: number }} goal
  */
 function steerToGems({ name, points }) {
@@ -94,7 +98,7 @@ export class Player {
   }
 
   /**
-   * Waits until the canvas shows something, and returns the field of that moment.
+   * Waits until the playing field drawn on the canvas satisfies `isShown`, and returns that field.
    * @param {string} what
    * @param {(field: Field) => unknown} isShown
    * @returns {Promise<Field>}
@@ -129,7 +133,7 @@ export class Player {
   }
 
   /**
-   * A page that is just being reloaded gives no answer.
+   * Evaluates `question` in the page. Gives `undefined` if that fails, as it does while the page reloads.
    * @template T
    * @param {() => T} question
    */

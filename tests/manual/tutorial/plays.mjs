@@ -1,4 +1,4 @@
-// What each chapter tells the reader to do, and what it says the reader will see.
+// For each tutorial chapter, performs what it tells the reader to do, and checks what it says the reader will see.
 
 import { eventually, expect } from "../../rig/waiting.mjs";
 import { PATIENCE_MS } from "./player.mjs";
@@ -265,7 +265,8 @@ async function win(winner, loser) {
 }
 
 /**
- * For players who have no coins and no wins yet. Returns the winner's line of coins.
+ * Lets `winner` win a round, and checks the leaderboard and the coins. Both players must have no coins or wins yet. Returns the line that
+ * shows the winner's coins.
  * @param {Player} winner
  * @param {Player} loser
  */

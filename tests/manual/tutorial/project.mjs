@@ -11,7 +11,7 @@ const TSC = path.join(ROOT, "clients/typescript/node_modules/.bin/tsc");
 
 /** @typedef {Map<string, string>} Files The text of each file, by its path in the project. */
 
-/** Such as `1-match`, in their order. */
+/** Returns the names of the tutorial's chapters in order, such as `1-match`. */
 export function chapterNames() {
   const pages = readdirSync(path.join(ROOT, "docs/tutorial")).filter((page) => page !== "README.md");
   return pages.map((page) => path.basename(page, ".md")).sort();
@@ -42,7 +42,7 @@ export function writeProject(name, dir) {
 }
 
 /**
- * Requires that a chapter's edits turn the project of the chapter before into its own.
+ * Checks that a chapter's edits turn the previous chapter's project into this chapter's.
  * @param {string} name
  */
 export function checkEdits(name) {

@@ -28,7 +28,7 @@ export class Reader {
   #left = { edits: [], commands: [] };
   /** @type {ReturnType<Workshop["start"]>} `rookery dev` or `rookery node`. */
   server;
-  /** The addresses of the page and of the operators' listener. */
+  /** The URL of the game's page. `ops` is the address of the operators' listener. */
   url = "";
   ops = "";
   /** @type {Page} The dev view. */
@@ -50,7 +50,7 @@ export class Reader {
   }
 
   /**
-   * Plays a chapter, which must use up its edits and commands.
+   * Works through a chapter by calling `perform`, which must use all of the chapter's edits and commands.
    * @param {string} name
    * @param {import("./chapter.mjs").Chapter} chapter
    * @param {(reader: Reader) => Promise<void>} perform
@@ -87,7 +87,7 @@ export class Reader {
   /**
    * Runs the page's next command to its end, and returns its output.
    * @param {string} start
-   * @param {string} [options] Further ones, which save time.
+   * @param {string} [options] Extra command-line options, which make the test faster.
    */
   type(start, options = "") {
     const ops = start === "rookery test" ? "" : `--ops http://${this.ops}`;
@@ -159,7 +159,7 @@ export class Reader {
     await eventually(() => `the pages reload, after: ${this.server.output}`, haveReloaded, PATIENCE_MS);
   }
 
-  /** Presses "New match". Until then, a page may have failed on a match of the chapter before. */
+  /** Presses "New match", and discards the errors logged so far: a page may have failed on a match of the previous chapter. */
   async newMatch() {
     await this.reloading(() => this.view.getByRole("button", { name: "New match" }).first().click());
     for (const tab of this.#tabs) tab.complaints = [];
@@ -223,7 +223,7 @@ export class Reader {
   }
 }
 
-/** Runs in a page. */
+/** Runs in a page, and returns the page's height in pixels plus a margin, at least 160. */
 function pageHeight() {
   return Math.max(document.documentElement.offsetHeight + 8, 160);
 }

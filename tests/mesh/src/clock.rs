@@ -1,4 +1,4 @@
-//! One clock for all processes of this machine: what two of them saw can be put in order.
+//! A clock shared by all processes of this machine, so that events of different processes can be ordered.
 
 use rustix::time::{ClockId, clock_gettime};
 

@@ -1,4 +1,4 @@
-//! Several mesh nodes that are one cluster.
+//! Starts and controls a test cluster of mesh node processes.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl MeshCluster {
         Self::start_from(specs.collect()).await
     }
 
-    /// As `start`, with a node at each place of a network.
+    /// Starts a cluster with one node in each slot of `network`, and waits until each sees all of them ready.
     pub async fn start_on(network: &impl Network, profile: Pace) -> Self {
         let specs = (0..network.nodes()).map(|index| {
             let mut spec = MeshSpec::new(&format!("n{index}"));
@@ -37,7 +37,7 @@ impl MeshCluster {
         Self::start_from(specs.collect()).await
     }
 
-    /// Starts these nodes, the first one first. Those that name no seed are seeded with the first.
+    /// Starts these nodes in order. A node without seeds gets the first node as its seed.
     pub async fn start_from(specs: Vec<MeshSpec>) -> Self {
         let mut nodes: Vec<MeshProcess> = Vec::new();
         for mut spec in specs {
@@ -69,23 +69,23 @@ impl MeshCluster {
         &mut self.nodes
     }
 
-    /// The nodes but this one.
+    /// All nodes except the one at `index`.
     pub fn others(&self, index: usize) -> impl Iterator<Item = &MeshProcess> {
         let others = self.nodes.iter().enumerate().filter(move |(other, _)| *other != index);
         others.map(|(_, node)| node)
     }
 
-    /// `kill -9` and a new life at the same address, of which it waits for no more than that its mesh runs.
+    /// Kills a node with SIGKILL and restarts it at the same address. Waits only until its mesh is running.
     pub async fn restart(&mut self, index: usize) {
         let mut node = self.nodes[index].restart();
         node.ready().await;
         self.nodes[index] = node;
     }
 
-    /// Waits until every node sees exactly these lives, all ready.
+    /// Waits until every node sees exactly the current generations of this cluster's nodes, all ready.
     ///
     /// # Panics
-    /// With what a node sees instead, when that takes longer than `within`.
+    /// If that takes longer than `within`. The message shows what a node sees instead.
     pub async fn settled(&self, within: Duration) {
         let since = Instant::now();
         let expected: Vec<(&str, u64)> = self.nodes.iter().map(|node| (node.name(), node.generation())).collect();

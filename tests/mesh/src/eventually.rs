@@ -1,13 +1,13 @@
-//! Waiting for something that will be true, without guessing how long it takes.
+//! Helpers that poll until a condition holds, so that tests need no fixed sleeps.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How long tests wait for what takes milliseconds on an idle machine. Test machines are not idle.
+/// The default timeout of tests' waits. It is generous even for what takes milliseconds, because test machines are busy.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Between two looks.
+/// The interval at which a waiting test polls its condition.
 pub const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Waits until the condition holds.
@@ -26,7 +26,7 @@ pub async fn until<T>(what: &str, look: impl AsyncFnMut() -> Option<T>) -> T {
     until_within(PATIENCE, what, look).await
 }
 
-/// As [`until`], with a deadline that is itself the promise under test.
+/// Waits until `look` returns a value, like [`until`], but with a deadline that is itself under test.
 ///
 /// # Panics
 /// When there is no value in time.

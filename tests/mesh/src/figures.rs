@@ -5,20 +5,22 @@ use std::fmt;
 /// How many rows a histogram has.
 const ROWS: u64 = 10;
 
-/// Times in microseconds, in order.
+/// Measured times in microseconds, in ascending order.
 #[derive(Debug, Clone)]
 pub struct Figures(Vec<u64>);
 
 impl Figures {
+    /// Collects and sorts measured times, given in microseconds.
+    ///
     /// # Panics
-    /// When there is nothing to sum up.
+    /// If `times_us` is empty.
     pub fn of(mut times_us: Vec<u64>) -> Self {
         assert!(!times_us.is_empty(), "something was measured");
         times_us.sort_unstable();
         Self(times_us)
     }
 
-    /// The time that this share of all (0 to 1) did not exceed.
+    /// Returns the time at the quantile `share`, from 0 to 1.
     pub fn at(&self, share: f64) -> u64 {
         let rank = (self.0.len() as f64 * share).ceil() as usize;
         self.0[rank.clamp(1, self.0.len()) - 1]

@@ -1,8 +1,8 @@
-//! The mesh alone under faults: nodes that are real processes of [`mesh_node`](../mesh_node/index.html), which run nothing but the
-//! mesh, and the means to break them and what is between them.
+//! A harness that tests the gossip mesh alone under faults. Its nodes are real processes of [`mesh_node`](../mesh_node/index.html), which
+//! run only the mesh. It injects faults into those processes and the network between them.
 //!
-//! It knows no part of the server, so it is built in seconds; `rookery_tests` uses its faults for whole nodes as well. Nodes are ended
-//! by their process id when they are dropped, and a test that fails prints what they logged.
+//! It depends on no part of the server, so it builds in seconds. `rookery_tests` also uses its faults for whole nodes. Nodes are killed by
+//! their process id when they are dropped, and a failing test prints their logs.
 
 mod binary;
 mod clock;

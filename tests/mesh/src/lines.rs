@@ -1,12 +1,12 @@
-//! What a process writes, line by line.
+//! Captures a child process's output, line by line.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::FileExt;
 use std::process::Stdio;
 
-/// The lines of one stream so far. They go to a file and not through a pipe, so a test that has seen what a process did also finds
-/// what it wrote before.
+/// The captured lines of one output stream of a process. They go to a file instead of a pipe, so a test that has seen a process act also
+/// finds everything that it wrote before.
 #[derive(Debug)]
 pub struct Lines(File);
 
@@ -17,7 +17,7 @@ impl Default for Lines {
 }
 
 impl Lines {
-    /// The end to which a process writes.
+    /// Returns the handle to give a child process as its output stream.
     pub fn stream(&self) -> Stdio {
         self.0.try_clone().expect("a file can be shared").into()
     }
@@ -26,7 +26,7 @@ impl Lines {
         self.text().lines().find_map(look)
     }
 
-    /// All whole lines, without the end of the last one.
+    /// Returns all complete lines so far, without the final newline.
     pub fn text(&self) -> String {
         let mut bytes = vec![0; self.0.metadata().expect("the file is open").len() as usize];
         self.0.read_exact_at(&mut bytes, 0).expect("the file only grows");
@@ -34,7 +34,7 @@ impl Lines {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// Prints the last lines, each behind a name.
+    /// Prints the last `count` lines, each prefixed with `name`.
     pub fn print_last(&self, count: usize, name: &str) {
         let text = self.text();
         for line in text.lines().skip(text.lines().count().saturating_sub(count)) {
@@ -43,7 +43,7 @@ impl Lines {
     }
 }
 
-/// Calls with each line in turn, in a thread of its own, until the other end closes.
+/// Calls `take` with each line read from `from`, on a separate thread, until the stream closes.
 pub(crate) fn each_line(from: impl Read + Send + 'static, mut take: impl FnMut(String) + Send + 'static) {
     std::thread::spawn(move || {
         let mut from = BufReader::new(from);

@@ -1,24 +1,24 @@
-//! What a test says to a mesh node and what the node says back: one line of JSON each, over the process's standard streams.
+//! The protocol between a test and a mesh node process: one line of JSON per message, over the process's standard streams.
 //!
-//! `Setup` is the process's only argument. Every [`Order`] is answered once, by its number; orders do not wait for each other.
-//! [`Event`]s come by themselves. All times are [`now_us`](crate::now_us), so what two processes say can be put in order.
+//! `Setup` is the process's only argument. Every [`Order`] (a command) is answered once, under its number; orders run concurrently.
+//! [`Event`]s are sent unrequested. All times are [`now_us`](crate::now_us), so the messages of different processes can be ordered.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// How a mesh node is to be.
+/// The configuration of a mesh node process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Setup {
     pub name: String,
-    /// Must rise at each start of the same name; 0 takes the time of day.
+    /// The node's generation, which must rise at each start under the same name. With 0, the time of day is used.
     pub generation: u64,
     pub profile: Pace,
     pub cluster_name: String,
     pub secret: String,
     pub listen: SocketAddr,
-    /// Where others are told to reach it, if that is not where it listens.
+    /// The address that the node advertises to others, if it differs from the one on which it listens.
     pub advertise: Option<String>,
     pub seeds: Vec<String>,
     pub dns: Vec<String>,
@@ -26,7 +26,7 @@ pub struct Setup {
     pub poll_ms: u64,
 }
 
-/// The mesh's profile.
+/// The mesh's timing profile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Pace {
@@ -34,7 +34,7 @@ pub enum Pace {
     Lan,
 }
 
-/// An order under its number.
+/// A command to a mesh node, with the number that its answer will carry.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Numbered {
     pub id: u64,
@@ -45,34 +45,34 @@ pub struct Numbered {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
 pub enum Order {
-    /// Joins each group, once more if it is in it. Answered with `Done`.
+    /// Joins each group, adding another membership if the node is already in it. Answered with `Done`.
     Join { groups: Vec<String> },
-    /// Takes one membership of each group back. Answered with `Done`.
+    /// Drops one membership of each group. Answered with `Done`.
     Leave { groups: Vec<String> },
-    /// States a fact. Answered with `Done`.
+    /// Sets a key and value in the node's gossiped state. Answered with `Done`.
     Fact { key: String, value: String },
-    /// Takes a fact back. Answered with `Done`.
+    /// Removes a key from the node's gossiped state. Answered with `Done`.
     RemoveFact { key: String },
-    /// Says what the node does: `ready`, `draining`, `joining`. Answered with `Done`.
+    /// Sets the node's member state: `ready`, `draining` or `joining`. Answered with `Done`.
     State { state: String },
-    /// Who is in each group, as this node sees it. Answered with `Groups`.
+    /// Asks which nodes are in each group, as this node sees it. Answered with `Groups`.
     Groups { groups: Vec<String> },
-    /// From now on says by `Event::Group` when the nodes of these groups change, and what they are now. Answered with `Done`.
+    /// Starts watching these groups: each change of their nodes is reported as an `Event::Group`. Answered with `Done`.
     Watch { groups: Vec<String> },
     /// Watches these groups no longer. Answered with `Done`.
     Unwatch { groups: Vec<String> },
-    /// Joins that many new groups a second, named `prefix/number`, and leaves each after a second, but one of `stay_one_of`. Answered with
-    /// `Churned` when the time is over and all but those are left.
+    /// Joins `joins_per_s` new groups a second, named `prefix/number`, and leaves each after a second, except one in `stay_one_of`.
+    /// Answered with `Churned` once `for_ms` is over and the other groups are left.
     Churn {
         prefix: String,
         joins_per_s: u64,
         stay_one_of: u64,
         for_ms: u64,
     },
-    /// Sends that many broadcasts, numbered from 0, of that many bytes (8 at least). Answered with `Broadcast`.
+    /// Sends `count` broadcasts to the group, numbered from 0, each of `bytes` bytes (at least 8). Answered with `Broadcast`.
     Broadcast { group: String, count: u64, bytes: usize },
-    /// Sends numbered messages of that many bytes on each of the channels, as fast as they are taken or at a rate; answered with `Bulk`
-    /// when the time is over.
+    /// Sends numbered messages of `bytes` bytes on each of the channels, at `bytes_per_s` or else as fast as possible. Answered with `Bulk`
+    /// after `for_ms`.
     Bulk {
         to: String,
         channels: Vec<u8>,
@@ -80,7 +80,8 @@ pub enum Order {
         for_ms: u64,
         bytes_per_s: Option<u64>,
     },
-    /// Makes a request every so often, each with its deadline, without waiting for the one before. Answered with `RoundTrips` at the end.
+    /// Sends a request to a node every `every_ms`, each with its own deadline, without waiting for earlier ones. Answered with `RoundTrips`
+    /// at the end.
     Ask {
         to: String,
         every_ms: u64,
@@ -89,11 +90,11 @@ pub enum Order {
     },
     /// Everything that the node knows of itself and of the others. Answered with `Report`.
     Report,
-    /// Says goodbye and ends. Answered with `Done`.
+    /// Leaves the cluster gracefully and exits. Answered with `Done`.
     Goodbye,
 }
 
-/// One line of a node.
+/// One line of a mesh node's output: an answer or an event.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "said", rename_all = "snake_case")]
 pub enum Said {
@@ -101,10 +102,10 @@ pub enum Said {
     Answer { id: u64, at_us: u64, answer: Answer },
 }
 
-/// What a node says by itself.
+/// An event that a mesh node reports without being asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// When it was so.
+    /// When the event happened, in microseconds of the machine's monotonic clock.
     pub at_us: u64,
     #[serde(flatten)]
     pub kind: EventKind,
@@ -113,19 +114,19 @@ pub struct Event {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum EventKind {
-    /// The mesh runs.
+    /// The node's mesh has started.
     Ready { generation: u64, addr: String },
-    /// A member is there, or shown in another state or life; no state when it is not shown any more.
+    /// A member has appeared, or changed its state or generation. `state` is `None` if it is no longer listed.
     Member {
         node: String,
         generation: u64,
         state: Option<String>,
     },
-    /// The link to a peer was connected, or its life is over.
+    /// The data link to a peer has connected, or, with `gone`, that generation of the peer has ended.
     Link { node: String, generation: u64, gone: bool },
-    /// The nodes of a watched group.
+    /// The nodes of a watched group have changed to this list.
     Group { group: String, nodes: Vec<String> },
-    /// The mesh ended by itself.
+    /// The mesh has shut down because of a fault.
     Fault { why: String },
 }
 
@@ -133,7 +134,7 @@ pub enum EventKind {
 #[serde(tag = "is", rename_all = "snake_case")]
 pub enum Answer {
     Done,
-    /// The order could not be carried out; what came before the fault has been.
+    /// The command failed. Its steps before the failure have taken effect.
     Refused {
         why: String,
     },
@@ -161,20 +162,20 @@ pub enum Answer {
     Report(Box<Report>),
 }
 
-/// One request of `Order::Ask`.
+/// The timing and result of one request sent for `Order::Ask`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Try {
     pub asked_us: u64,
-    /// None when there was no answer.
+    /// When the answer arrived. `None` if there was none.
     pub answered_us: Option<u64>,
-    /// The life that answered.
+    /// The generation of the node that answered.
     pub generation: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub members: BTreeMap<String, Seen>,
-    /// The figures of the mesh, by the names of `rookery_gossip::Stats`.
+    /// The mesh's statistics, by the field names of `rookery_gossip::Stats`.
     pub stats: BTreeMap<String, u64>,
     /// Memory that is resident, in bytes.
     pub rss: u64,
@@ -185,7 +186,7 @@ pub struct Report {
     pub tasks: u64,
     /// Processor time used since the start, in microseconds.
     pub used_us: u64,
-    /// Messages that came, by sender and channel (`n0/3`), and broadcasts, by sender and group (`n0/room`).
+    /// Tallies of received messages by sender and channel (`n0/3`), and of broadcasts by sender and group (`n0/room`).
     pub received: BTreeMap<String, Tally>,
 }
 
@@ -198,13 +199,13 @@ pub struct Seen {
     pub rtt_us: Option<u64>,
 }
 
-/// What came of one ordered stream of numbered messages.
+/// Counts what was received of one ordered stream of numbered messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     pub count: u64,
     pub bytes: u64,
-    /// The number of the last one.
+    /// The number of the last message received.
     pub last: u64,
-    /// How many did not follow the one before by one.
+    /// How many messages had a number other than the previous one plus one.
     pub jumps: u64,
 }

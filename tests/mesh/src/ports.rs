@@ -1,8 +1,8 @@
-//! Ports for processes of a test, which must be known before they run, or be had again after they were killed.
+//! Allocates ports for test processes that must know their port before they start, or get it back after being killed.
 //!
-//! A port that the system gave (port 0) goes to somebody else as soon as nobody has it: to another test's relay, to a connection
-//! that goes out. So these come from below those that the systems give by themselves (Linux from 32,768, others from 49,152), and
-//! each test process has a block of its own, which is its own as long as it holds the first port.
+//! A port that the system assigns (port 0) can go to another socket as soon as it is closed, such as another test's relay or an outgoing
+//! connection. So these ports come from below the ephemeral range (from 32,768 on Linux, 49,152 elsewhere). Each test process owns a block
+//! of them for as long as it keeps the block's first port bound.
 
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::sync::{LazyLock, Mutex};
@@ -15,21 +15,21 @@ const FIRST: u16 = 10_240;
 /// How many ports are in a block. A port is given again only after all others were.
 const BLOCK: u16 = 512;
 
-/// Nextest runs each test in a process of its own: there are more blocks than it runs tests at a time.
+/// The number of port blocks. Nextest runs each test in its own process, and runs fewer tests than this at a time.
 const BLOCKS: u16 = 18;
 
-/// The ports that are this process's.
+/// The block of ports that this test process owns.
 #[derive(Debug)]
 struct Block {
-    /// Its first port. As long as it is bound, no other process takes the block.
+    /// A listener on the block's first port. While it is bound, no other process takes the block.
     _held: TcpListener,
     first: u16,
-    /// How many were tried, from the one after the first, round and round.
+    /// The cursor of the next port to try. It starts after the block's first port, and wraps around.
     tried: u16,
 }
 
 impl Block {
-    /// Waits until there is one: other test processes end.
+    /// Claims a free block of ports. If there is none, waits for another test process to end.
     fn take() -> Self {
         loop {
             for first in (0..BLOCKS).map(|block| FIRST + block * BLOCK) {
@@ -51,11 +51,11 @@ impl Block {
     }
 }
 
-/// Returns consecutive ports of which nobody has one on any of this machine's addresses, neither for UDP nor for TCP. No other
+/// Returns `count` consecutive ports that are free on all of this machine's addresses, for both UDP and TCP. No other
 /// test of this process and no other test process is given one of them until some hundred more were asked for.
 ///
 /// # Panics
-/// When there are not so many.
+/// If there are not that many free ports.
 pub fn free_ports(count: usize) -> Vec<u16> {
     static BLOCK_OF_OURS: LazyLock<Mutex<Block>> = LazyLock::new(|| Mutex::new(Block::take()));
     let is_free = |port: u16| {

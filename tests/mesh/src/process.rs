@@ -1,4 +1,4 @@
-//! One mesh node as a child process: how it is started, what it is told, what it said, and its end.
+//! Runs one mesh node as a child process: starts it, sends it commands, collects its events, and stops it.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -21,7 +21,7 @@ use crate::{
 /// Log lines printed of each node when a test fails.
 const PRINTED_LINES: usize = 200;
 
-/// Any 32 bytes or more will do.
+/// The cluster secret of test nodes. Any 32 bytes or more will do.
 const SECRET: &str = "a secret that only this test cluster knows";
 
 /// Returns the path of the `mesh_node` binary: `ROOKERY_MESH_NODE` if it is set, else this workspace's, built once a test process.
@@ -36,16 +36,17 @@ pub fn mesh_node_binary() -> &'static Path {
 /// How a mesh node is started.
 #[derive(Debug, Clone)]
 pub struct MeshSpec {
-    /// What it is told.
+    /// The configuration that is passed to the node.
     pub setup: Setup,
     /// A command that the node is started by, such as one that enters a network namespace; empty for none.
     pub by: Vec<String>,
-    /// What it logs, as `RUST_LOG` says it.
+    /// The node's log filter, in the syntax of `RUST_LOG`.
     pub log: String,
 }
 
 impl MeshSpec {
-    /// A node alone, with the lan profile. Port 0 of loopback is a free port, another one each time that it is started.
+    /// Returns the spec of a node without seeds, with the lan profile. It listens on port 0 of loopback, which stands for a new free port
+    /// at each start.
     pub fn new(name: &str) -> Self {
         Self {
             setup: Setup {
@@ -66,10 +67,10 @@ impl MeshSpec {
         }
     }
 
-    /// Starts the process and waits for nothing.
+    /// Starts the process without waiting until it is ready.
     ///
     /// # Panics
-    /// When there is no such process to be had.
+    /// If the process cannot be started.
     pub fn spawn(&self) -> MeshProcess {
         let mut spec = self.clone();
         if spec.setup.listen == SocketAddr::from(([127, 0, 0, 1], 0)) {
@@ -122,11 +123,11 @@ struct Ready {
     addr: String,
 }
 
-/// What the node has said.
+/// The events and answers received from the node.
 #[derive(Debug, Default)]
 struct Heard {
     events: Mutex<Vec<Event>>,
-    /// Rings at each event.
+    /// Notified whenever an event arrives.
     more: Notify,
     answers: Mutex<BTreeMap<u64, oneshot::Sender<(u64, Answer)>>>,
 }
@@ -173,7 +174,7 @@ impl MeshProcess {
     /// Waits until the mesh runs.
     ///
     /// # Panics
-    /// When the process ends instead, or takes longer than tests have patience.
+    /// If the process exits instead, or takes longer than `PATIENCE`.
     pub async fn ready(&mut self) -> &mut Self {
         let what = format!("{} is ready", self.name());
         let ready = self.until_event(PATIENCE, &what, 0, |event| match &event.kind {
@@ -188,22 +189,22 @@ impl MeshProcess {
         self
     }
 
-    /// The address under which others know it.
+    /// The address that the node advertises to others.
     pub fn addr(&self) -> &str {
         &self.ready.as_ref().expect("wait for `ready` first").addr
     }
 
-    /// Which of the node's lives this process is.
+    /// The node's generation, which identifies this run of its process.
     pub fn generation(&self) -> u64 {
         self.ready.as_ref().expect("wait for `ready` first").generation
     }
 
-    /// When its mesh ran.
+    /// When the node's mesh started, in microseconds of the machine's monotonic clock.
     pub fn ready_us(&self) -> u64 {
         self.ready.as_ref().expect("wait for `ready` first").at_us
     }
 
-    /// Gives an order and returns when it was answered, and how.
+    /// Sends a command to the node, and returns the time of the answer and the answer.
     ///
     /// # Panics
     /// When there is no answer within `within`.
@@ -217,7 +218,7 @@ impl MeshProcess {
         }
     }
 
-    /// Gives an order without waiting for its answer.
+    /// Sends a command to the node, and returns a receiver for the answer instead of waiting for it.
     pub fn give(&self, order: Order) -> oneshot::Receiver<(u64, Answer)> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (answer, answered) = oneshot::channel();
@@ -232,10 +233,10 @@ impl MeshProcess {
         answered
     }
 
-    /// Gives an order that is answered with nothing more than that it was carried out; returns when.
+    /// Sends a command whose answer is `Done`, and returns the time at which it was carried out.
     ///
     /// # Panics
-    /// When it was not.
+    /// If it was not carried out.
     pub async fn does(&self, order: Order) -> u64 {
         let what = format!("{order:?}");
         match self.tell(order, PATIENCE).await {
@@ -244,13 +245,13 @@ impl MeshProcess {
         }
     }
 
-    /// Joins groups, and returns when it had done so.
+    /// Makes the node join these groups, and returns the time at which it had done so.
     pub async fn join(&self, groups: impl IntoIterator<Item = impl Into<String>>) -> u64 {
         let groups = groups.into_iter().map(Into::into).collect();
         self.does(Order::Join { groups }).await
     }
 
-    /// Leaves groups, and returns when it had done so.
+    /// Makes the node leave these groups, and returns the time at which it had done so.
     pub async fn leave(&self, groups: impl IntoIterator<Item = impl Into<String>>) -> u64 {
         let groups = groups.into_iter().map(Into::into).collect();
         self.does(Order::Leave { groups }).await
@@ -272,7 +273,8 @@ impl MeshProcess {
         }
     }
 
-    /// Asks another node every so often for so long, each time with this deadline.
+    /// Makes the node send a request to `to` at the interval `every` for the duration `lasts`, each with this deadline. Returns each
+    /// request's result.
     pub async fn ask(&self, to: &str, every: Duration, deadline: Duration, lasts: Duration) -> Vec<Try> {
         let order = Order::Ask {
             to: to.into(),
@@ -286,18 +288,18 @@ impl MeshProcess {
         }
     }
 
-    /// Everything that the node has said by itself so far.
+    /// All events that the node has reported so far.
     pub fn events(&self) -> Vec<Event> {
         self.heard.events().clone()
     }
 
-    /// What it has said by itself since then.
+    /// The events that the node has reported at or after `since_us`.
     pub fn events_since(&self, since_us: u64) -> Vec<Event> {
         let events = self.heard.events();
         events.iter().filter(|event| event.at_us >= since_us).cloned().collect()
     }
 
-    /// Waits for an event at or after `since_us` of which `look` makes something.
+    /// Waits for an event at or after `since_us` for which `look` returns a value, and returns that value.
     ///
     /// # Panics
     /// When there is none within `within`, or the process ends.
@@ -329,7 +331,7 @@ impl MeshProcess {
         found.unwrap_or_else(|_| panic!("within {within:?} it did not come true that {what}"))
     }
 
-    /// All that it logged so far.
+    /// The node's log output so far.
     pub fn log(&self) -> String {
         self.logged.text()
     }
@@ -354,7 +356,7 @@ impl MeshProcess {
         self.running.cont();
     }
 
-    /// A new life of this node at the address that it had. This one is killed if it lives.
+    /// Starts the node again at the same address, with a new generation. Kills this process first if it is still running.
     pub fn restart(&mut self) -> MeshProcess {
         self.kill();
         let mut spec = self.spec.clone();

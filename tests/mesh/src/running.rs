@@ -1,10 +1,10 @@
-//! A process that a test started: its signals and its end. Dropping it kills it.
+//! Sends signals to a process that a test started, and waits for its exit. Dropping the handle kills the process.
 
 use std::process::{Child, ExitStatus};
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-/// A child process. It is only ever signalled by its id, and only while that is its own.
+/// A child process. It is signalled only by its process id, and only while that id cannot have been reused.
 #[derive(Debug)]
 pub struct Running {
     child: Child,

@@ -9,7 +9,7 @@ use hickory_proto::rr::rdata::{A, SRV};
 use hickory_proto::rr::{Name, RData, Record};
 use tokio::net::UdpSocket;
 
-/// A DNS server on a loopback port that knows what it was told so far.
+/// A DNS server on a loopback port, which answers with the records added so far.
 #[derive(Clone, Default)]
 pub struct Zone {
     records: Arc<Mutex<BTreeMap<String, Vec<RData>>>>,
@@ -36,7 +36,7 @@ impl Zone {
             .push(data);
     }
 
-    /// Starts to answer, and returns the address at which it does.
+    /// Starts the DNS server, and returns its address.
     pub async fn serve(&self) -> SocketAddr {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let address = socket.local_addr().unwrap();

@@ -1,4 +1,4 @@
-//! What the mesh promises, checked on real processes under real faults: each module is one promise.
+//! Tests the mesh's guarantees on real processes under real faults. Each module covers one guarantee.
 
 mod mesh {
     mod churn;

@@ -1,4 +1,4 @@
-// Nodes play although an address is not what it seems, or changes.
+// Network test cases in which a node's address changes or resolves misleadingly. The cluster must keep running matches.
 
 import { sleep } from "../../rig/waiting.mjs";
 import { Match, playThroughKill, publish } from "../rig/match.mjs";
@@ -6,7 +6,7 @@ import { expectCluster, formCluster } from "../rig/node.mjs";
 import { kubernetes, LAN, plain } from "../rig/platforms.mjs";
 import { plainName } from "../rig/recipes.mjs";
 
-/** A cluster that has not healed suspects a member again within this time. */
+/** How long a cluster must stay stable to count as healed. One that has not healed suspects a member again within this time. */
 const STEADY_MS = 15_000;
 
 /** @type {(family: 4 | 6) => import("../cases.mjs").Case} */
@@ -18,7 +18,7 @@ const podAddressInBrackets = (family) => async (site) => {
 };
 
 /**
- * The first `count` machines get new addresses under their running nodes, and DNS follows.
+ * Builds a case in which the first `count` machines get new addresses while their nodes run, and DNS is updated.
  * @type {(count: number) => import("../cases.mjs").Case}
  */
 const renumbered = (count) => async (site) => {
@@ -48,7 +48,7 @@ const renumbered = (count) => async (site) => {
 
 /** @type {import("../cases.mjs").Cases} */
 export const addresses = {
-  /** Each node advertises a name that DNS has right, and that its own /etc/hosts maps to 127.0.1.1. */
+  /** Each node advertises a host name that DNS resolves correctly, but that its own /etc/hosts maps to 127.0.1.1. */
   async "own-name-on-loopback"(site) {
     const { nodes, names } = await plain(4)(site);
     for (const node of nodes) {

@@ -1,5 +1,5 @@
-// A newcomer makes an ordinary mistake beside two serving nodes. `rookery doctor` and the node name the cause in time, the newcomer is
-// never ready, and the others always are and still play.
+// Network test cases in which a new node with a common misconfiguration tries to join two serving nodes. `rookery doctor` and the node
+// must name the cause in time. The new node must never be ready, and the others must stay ready and keep running matches.
 
 import { expect, sleep } from "../../rig/waiting.mjs";
 import { sh } from "../rig/command.mjs";
@@ -19,7 +19,7 @@ import { certify, cloneServer, copyDatabase } from "../rig/postgres.mjs";
  * @property {number} [exit] The code with which the node must end.
  */
 
-/** Longer than the 5 s after which a node without peers starts alone. */
+/** How long the misconfigured node is observed. It is longer than the 5 s after which a node without peers starts alone. */
 const WATCH_MS = 12_000;
 
 /** @type {(settings: Record<string, string | null>) => Mistake["make"]} */
@@ -90,7 +90,7 @@ const MISTAKES = {
 };
 
 /**
- * A question whether `listen.peer` is open for UDP blames a firewall, and not that key.
+ * Whether a line of output names `cause`. The hint about `listen.peer` being open for UDP blames a firewall, not that key.
  * @type {(line: string, cause: string) => boolean}
  */
 const blames = (line, cause) => (cause === "UDP" ? line : line.replace("listen.peer open for UDP", "")).includes(cause);
@@ -169,7 +169,10 @@ const beside = (mistake) => async (site) => {
 /** @type {import("../cases.mjs").Cases} */
 export const mistakes = {
   ...Object.fromEntries(Object.entries(MISTAKES).map(([name, mistake]) => [name, beside(mistake)])),
-  /** This firewall admits the answers to what the newcomer sends, which is enough to play. So only `rookery doctor` objects. */
+  /**
+   * The new node is behind a firewall that admits only replies to its own packets. That is enough to play, so only `rookery doctor`
+   * objects.
+   */
   async "stateful-firewall"(site) {
     const { newcomer, serving } = await serve(site);
     await newcomer.machine.chain("filter", "input", "iifname eth0 meta l4proto udp ct state new drop");

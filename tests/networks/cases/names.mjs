@@ -1,4 +1,5 @@
-// A node joins through each name that `getent` resolves on its machine, and through SRV records. A look-up that hangs delays nothing.
+// Network test cases for name resolution. A node must join through any name that `getent` resolves on its machine, and through SRV
+// records. A look-up that hangs must delay nothing.
 
 import { readFileSync } from "node:fs";
 import { expect, inTime, sleep } from "../../rig/waiting.mjs";
@@ -16,8 +17,8 @@ import { LAN, plain } from "../rig/platforms.mjs";
  * @property {string} [name] What the newcomer is given; `NAME` by default.
  * @property {Record<string, string | null>} [etc] Files in place of Debian's.
  * @property {Record<string, Entry[]>} [records] By default `NAME` is the seed. With a file `hosts` there are none.
- * @property {NameServer["fault"]} [fault] That of `DNS`.
- * @property {NameServer["fault"]} [otherFault] That of `OTHER`.
+ * @property {NameServer["fault"]} [fault] The fault of the name server `DNS`.
+ * @property {NameServer["fault"]} [otherFault] The fault of the name server `OTHER`.
  * @property {Record<string, string>} [env]
  */
 
@@ -116,7 +117,7 @@ const SETUPS = {
 };
 
 /**
- * Starts the seed, which looks for nobody. The newcomer has no seeds yet, and neither needs a name to find the database.
+ * Starts the seed node, which has no seeds of its own. The newcomer has no seeds yet, and neither needs a name to find the database.
  * @param {import("../rig/site.mjs").Site} site
  * @param {Setup} setup
  */
@@ -135,7 +136,8 @@ async function prepare(site, { etc = {}, records = etc.hosts ? {} : { [NAME]: [S
 }
 
 /**
- * Also checks that it was the name that has led to the seed, and that a static binary has loaded no library for it.
+ * Waits until the new node has joined the seed. Checks that it found the seed by its name, and that a static binary has loaded no library
+ * for that.
  * @param {{ seed: Node, newcomer: Node }} nodes
  * @param {number} withinMs
  */
@@ -161,7 +163,7 @@ const asGetent = (setup) => async (site) => {
 };
 
 /**
- * The name resolves only after a change, which comes when the node has failed to look it up.
+ * Builds a case in which the seed's name resolves only after `change`, which is applied once a look-up has failed.
  * @type {(setup: Setup, change: (machine: Node["machine"], names: NameServer) => unknown) => import("../cases.mjs").Case}
  */
 const afterChange = (setup, change) => async (site) => {
@@ -173,7 +175,8 @@ const afterChange = (setup, change) => async (site) => {
 };
 
 /**
- * The records are on the machine's name server, or with a port on another one that only `cluster.dns_resolver` names.
+ * Builds a case in which the node finds its seed through `cluster.dns`. The records are on the machine's name server or, if `port` is
+ * given, on another one that only `cluster.dns_resolver` names.
  * @type {(dns: string, records: Record<string, Entry[]>, port?: number) => import("../cases.mjs").Case}
  */
 const byDns = (dns, records, port) => async (site) => {
@@ -188,7 +191,7 @@ const byDns = (dns, records, port) => async (site) => {
 };
 
 /**
- * So many seeds before the good one get no answer, for which the system's resolver waits 150 s.
+ * Builds a case in which the look-ups of `count` seeds before the good one hang. The system's resolver waits 150 s for each.
  * @type {(count: number) => import("../cases.mjs").Case}
  */
 const besideHanging = (count) => async (site) => {

@@ -1,4 +1,5 @@
-// On each platform the guide's settings make a cluster that plays through a kill, and in which `rookery doctor` finds nothing.
+// Tests that on each deployment platform the guide's settings give a cluster whose matches survive a killed node, and in which `rookery
+// doctor` finds nothing.
 
 import { expect } from "../../rig/waiting.mjs";
 import { playThroughKill } from "../rig/match.mjs";

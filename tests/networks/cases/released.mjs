@@ -1,4 +1,4 @@
-// Nodes of the last release and of this build find each other, whichever of them does the looking.
+// Tests that nodes of the last release and of this build find each other, whichever of them does the discovery.
 
 import { fileURLToPath } from "node:url";
 import { expect } from "../../rig/waiting.mjs";
@@ -28,7 +28,7 @@ const joining = (first, key) => async (site) => {
 };
 
 /**
- * Pods of the release's manifest are replaced by those of today's, one at a time, under a match.
+ * Builds a case in which pods of the last release's manifest are replaced by current ones, one at a time, while a match runs.
  * @type {(...families: (4 | 6)[]) => import("../cases.mjs").Case}
  */
 const rollingUpgrade =

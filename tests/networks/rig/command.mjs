@@ -8,7 +8,7 @@ import { once } from "node:events";
 
 const COMMAND_MS = 120_000;
 
-/** What every program gets. Nothing else of the caller's environment reaches a node. */
+/** The environment variables that every program gets. Nothing else of the caller's environment reaches a node. */
 export const BASE_ENVIRONMENT = { PATH: process.env.PATH ?? "", HOME: "/run", LC_ALL: "C" };
 
 /**

@@ -1,4 +1,5 @@
-// A machine: namespaces with their own interfaces, host name, /etc and disk. It has no network until it is plugged into one.
+// Simulates a machine with Linux namespaces that have their own interfaces, host name, /etc and disk. It has no network until it is
+// plugged into one.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,12 +10,12 @@ import { sh } from "./command.mjs";
 
 /** Where each machine sees its own disk. */
 export const DISK = "/run/disk";
-/** What programs need of the real /etc. */
+/** The files of the real /etc that programs on a simulated machine need. */
 const BORROWED = ["ld.so.cache", "passwd", "group", "protocols"];
 export const LOCAL_HOSTS = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n";
 
 export class Machine {
-  /** Where players and operators reach it. */
+  /** The address at which players and operators reach this machine. */
   address = "";
   #pid = 0;
   #interfaces = 0;
@@ -44,7 +45,7 @@ export class Machine {
     return this;
   }
 
-  /** A command that becomes its arguments, on this machine. */
+  /** The command prefix that runs a program in this machine's namespaces. */
   get wrapper() {
     return ["nsenter", `--target=${this.#pid}`, "--net", "--mount", "--uts"];
   }

@@ -128,7 +128,7 @@ export class Match {
     this.#players = await Promise.all(nodes.map((node) => new Player(node, this.id).join()));
   }
 
-  /** Each player sends an input. All must hear each answer once, and the match must have counted all earlier inputs. */
+  /** Makes each player send an input. All players must receive each answer once, and the match must have counted all earlier inputs. */
   async playRound() {
     for (const sender of this.#players) {
       sender.send(++this.#inputs);
@@ -156,7 +156,8 @@ export class Match {
 }
 
 /**
- * Plays a match on each node, so that each has to reach each other. Then it kills the first, plays on in its match, and starts it again.
+ * Plays a match on each node, so that all nodes must reach each other. Then kills the first node, continues playing its match, and
+ * restarts it.
  * @param {Node[]} nodes
  */
 export async function playThroughKill(nodes) {

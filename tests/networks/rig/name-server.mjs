@@ -36,7 +36,7 @@ export class NameServer {
   }
 
   /**
-   * A name without entries does not exist.
+   * Sets the DNS records of a name. A name without entries is answered as nonexistent.
    * @param {string} name
    * @param {Entry[] | (() => Entry[] | Promise<Entry[]>)} entries A function is called for each query.
    */

@@ -1,4 +1,5 @@
-// A node on a machine. Unlike that of tests/rig it gets no name and no addresses from the test, so the manual's settings decide.
+// Runs a node on a simulated machine. Unlike the node of tests/rig, it gets no name or addresses from the test, so the manual's settings
+// determine them.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,7 +15,7 @@ import { DISK } from "./machine.mjs";
 export const until = waiter({ withinMs: 60_000, everyMs: 200, skipsErrors: true });
 export const OPS_TOKEN = "the-token-of-the-operators-0123456789";
 
-/** These fit a node to the machine of the test: its disk, and its limit of open files. */
+/** Environment variables that adapt a node to the test machine's disk and its limit of open files. */
 const LOCAL = { ROOKERY_NODE__DATA_DIR: `${DISK}/data`, ROOKERY_LIMITS__CONNECTIONS: "500" };
 const ROUTINE = /^\S+ +(INFO|DEBUG) |"level":"(INFO|DEBUG)"|^rookery ready /;
 
@@ -46,7 +47,7 @@ export class Node {
     return this.recipe.env.ROOKERY_NODE__NAME ?? this.machine.name;
   }
 
-  /** It is `undefined` unless the node runs. */
+  /** The node's process id, or `undefined` if it is not running. */
   get pid() {
     return this.#child?.pid;
   }
@@ -73,7 +74,7 @@ export class Node {
     return this;
   }
 
-  /** Starts the process, and waits for nothing. */
+  /** Starts the node's process without waiting until it is ready. */
   spawn() {
     const [program, ...words] = this.#prepare(this.recipe.command);
     const child = spawn(program, words, { env: { ...BASE_ENVIRONMENT, ...this.recipe.env, ...LOCAL } });
@@ -112,7 +113,7 @@ export class Node {
   }
 
   /**
-   * Asks a probe. It does not fail when the node is silent.
+   * Requests a health check endpoint. If the node does not answer, it returns `isOk: false` instead of throwing.
    * @param {"readyz" | "healthz"} name
    */
   async probe(name) {

@@ -11,7 +11,7 @@ import * as recipes from "./recipes.mjs";
 /** @typedef {(site: Site) => Promise<{ nodes: Node[], names: import("./name-server.mjs").NameServer }>} Platform */
 /** @typedef {4 | 6} Family */
 
-/** The site's addresses on the network of plain machines. Machine N has 10.0.0.N and fd00::N. */
+/** The addresses of the gateway and the name server on the network of plain machines. Machine N has 10.0.0.N and fd00::N. */
 export const LAN = { gateway: "10.0.0.254", nameServer: "10.0.0.53" };
 
 /** @type {<T>(make: (number: number) => Promise<T>) => Promise<T[]>} */
@@ -54,7 +54,8 @@ export const plain =
   };
 
 /**
- * Each machine is 192.168.1.2 behind a router of its own, which has the address of a plain machine. The router forwards `peerPort` to
+ * Imitates machines behind NAT. Each machine is 192.168.1.2 behind a router of its own, which has the address of a plain machine. The
+ * router forwards `peerPort` to
  * 7701. With `hairpin` it also does that for the machine itself, as clouds do.
  * @type {(how: { peerPort: number, hairpin: boolean }) => Platform}
  */
@@ -84,7 +85,7 @@ export const behindNat =
   };
 
 /**
- * Docker's containers have no IPv6, and ask a name server on their own loopback.
+ * Creates a machine that imitates a Docker container: it has no IPv6, and asks a name server on its own loopback.
  * @param {Site} site
  * @param {string} hostname
  * @param {string} nameServer
@@ -119,7 +120,8 @@ export async function compose(site) {
 }
 
 /**
- * Tasks share an overlay. Their default routes lead to their hosts' bridges, on which each has the same address.
+ * Imitates Docker Swarm. Tasks share an overlay network. Their default routes lead to their hosts' bridges, on which they all have the
+ * same address.
  * @type {Platform}
  */
 export async function swarm(site) {
@@ -142,7 +144,7 @@ export async function swarm(site) {
 }
 
 /**
- * Machines share a private network of IPv6. Their default routes start at addresses that only the proxy reaches.
+ * Imitates Fly.io. Machines share a private IPv6 network. The source addresses of their default routes are reachable only by the proxy.
  * @type {Platform}
  */
 export async function fly(site) {
@@ -165,7 +167,8 @@ export async function fly(site) {
 }
 
 /**
- * The first family is that of `status.podIP` and of the headless service, which names all pods, ready or not.
+ * Imitates Kubernetes with these IP families. The first is the family of `status.podIP` and of the headless service, which names all pods,
+ * ready or not.
  * @type {(...families: Family[]) => Platform}
  */
 export const kubernetes =

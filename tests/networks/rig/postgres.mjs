@@ -1,4 +1,5 @@
-// The site's PostgreSQL, on all of the site's addresses. It takes any password, and offers TLS as `db.example.net`.
+// Runs the PostgreSQL server of a test case, on all of the test site's addresses. It accepts any password, and offers TLS as
+// `db.example.net`.
 
 import { until } from "../../rig/waiting.mjs";
 import { sh } from "./command.mjs";
@@ -6,7 +7,7 @@ import { sh } from "./command.mjs";
 export const DATABASE_HOST = "db.example.net";
 const HOME = "/run/postgres";
 export const DATABASE_CERTIFICATE = `${HOME}/server.pem`;
-/** PostgreSQL refuses to run as root. */
+/** The command prefix that runs a program as an unprivileged user, since PostgreSQL refuses to run as root. */
 const AS_SERVER = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
 /**
@@ -30,7 +31,7 @@ async function serve(folder, port) {
   await until("PostgreSQL answers", () => asServer(`pg_isready -p ${port}`));
 }
 
-/** Starts with the empty database `rookery`. */
+/** Starts PostgreSQL with an empty database `rookery`. */
 export async function startPostgres() {
   const settings = { listen_addresses: "*", fsync: "off", shared_buffers: "16MB", dynamic_shared_memory_type: "mmap" };
   const files = { unix_socket_directories: "", ssl: "on", ssl_cert_file: DATABASE_CERTIFICATE, ssl_key_file: `${HOME}/server.key` };
@@ -52,7 +53,7 @@ export async function startPostgres() {
 export const copyDatabase = (name) => asServer(`createdb --owner rookery ${name} && pg_dump rookery | psql -Xq -v ON_ERROR_STOP=1 ${name}`);
 
 /**
- * Starts a copy of the server's files, as a snapshot of its disk would be.
+ * Starts a second PostgreSQL server on `port` from a copy of the first one's files, like a restored disk snapshot.
  * @param {number} port
  */
 export async function cloneServer(port) {

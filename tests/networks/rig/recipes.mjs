@@ -59,7 +59,7 @@ export function plain() {
   return { command: ["node", "--config", config], config, env, files: { [config]: find(section, /^```toml\n(.*?)^```/ms) } };
 }
 
-/** Returns the value of `cluster.dns` that the guide offers to plain machines. */
+/** Returns the value of `cluster.dns` that the guide suggests for plain machines. */
 export const plainName = () => find(read(GUIDE), /`cluster\.dns = "(.*?)"`/);
 
 /** Returns the nodes, each with the names by which Compose's DNS finds it. */
@@ -76,7 +76,7 @@ export function compose() {
 }
 
 /**
- * Returns a task of the stack, and its service's whole name.
+ * Returns the settings of one task of the Docker Swarm stack, and its service's full name.
  * @param {number} slot
  */
 export function swarm(slot) {

@@ -26,7 +26,7 @@ export class Site {
     this.options = options;
   }
 
-  /** Only a process with namespaces of its own may call this. */
+  /** Sets up the site's /run, loopback and PostgreSQL. Only a process with its own namespaces may call this. */
   async open() {
     await sh("mount -t tmpfs -o mode=755 site /run; ip link set lo up; echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad");
     await startPostgres();

@@ -1,10 +1,10 @@
 //! Counts the statements that a client sends to PostgreSQL, as the server's log would: `begin`, `commit` and each `set` count, too.
 
-/// Follows the messages of one connection, whatever pieces they come in.
+/// Counts statements by parsing one connection's PostgreSQL messages, however the bytes are split into reads.
 #[derive(Debug, Default)]
 pub(crate) struct Statements {
     unread: Vec<u8>,
-    /// The first message has no type.
+    /// Whether the connection's first message has been read. Unlike later ones, it has no type byte.
     has_begun: bool,
 }
 

@@ -18,10 +18,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 /// How long [`Trouble::Slow`] holds each answer.
 const SLOW_BY: Duration = Duration::from_millis(30);
 
-/// The share of writes whose answer is lost. The others come through, so that the node does not take the store for down.
+/// The fraction of writes whose answer is lost. The others succeed, so that the node does not consider the database down.
 const LOST_SHARE: f64 = 0.3;
 
-/// Pieces that are on their way in one direction of a connection. Beyond this the sender waits.
+/// The most chunks in flight in one direction of a connection. Beyond this the sender waits.
 const PIECES_MAX: usize = 1_024;
 
 /// The kernel's buffer for each socket under a limited rate. It is small, so that the sender notices how slow the connection is.
@@ -34,7 +34,7 @@ const READY_AND_IDLE: &[u8] = b"Z\0\0\0\x05I";
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Speed {
     pub delay: Duration,
-    /// What all connections together transfer.
+    /// The bandwidth limit, shared by all connections. `None` for no limit.
     pub bytes_per_s: Option<u32>,
 }
 
@@ -47,7 +47,7 @@ pub enum Trouble {
     LosesAnswers,
     /// Some writes are committed, and their connection never answers again.
     WithholdsAnswers,
-    /// Bytes stay where they are, as with an unplugged cable.
+    /// No bytes are forwarded and connections stay open, as with an unplugged cable.
     Silent,
     /// Connections are closed, as by a server that restarts.
     Closed,
@@ -59,16 +59,16 @@ pub struct Proxy {
     url: String,
     speed: Speed,
     trouble: watch::Sender<Option<Trouble>>,
-    /// A text that marks the transaction whose commit is not answered.
+    /// If set, the proxy drops the answer to the commit of the next transaction that contains this text.
     doomed: Arc<Mutex<Option<String>>>,
-    /// The message with which connections are closed.
+    /// The error message that the proxy sends to a client before it closes the connection.
     farewell: Arc<Mutex<Vec<u8>>>,
-    /// When each direction has transferred what it has taken so far: towards the server, and back.
+    /// For the bandwidth limit: when each direction (to the server, and back) will have finished sending the bytes accepted so far.
     free_at: Arc<[Mutex<Instant>; 2]>,
     statements: Arc<AtomicU64>,
 }
 
-/// What becomes of a piece that was read.
+/// What the proxy does with a chunk that it has read.
 enum Fate {
     Passes,
     Late,
@@ -116,17 +116,18 @@ impl Proxy {
         self.trouble.send_replace(trouble);
     }
 
-    /// The next transaction that contains this text commits, and its connection breaks before the client hears that.
+    /// Lets the next transaction that contains this text commit, and breaks its connection before the client gets the answer.
     pub fn lose_answer_to_commit_of(&self, text: &str) {
         *self.doomed.lock().expect("nobody panics with it") = Some(text.into());
     }
 
-    /// Whether the commit of [`Self::lose_answer_to_commit_of`] has come.
+    /// Whether the answer selected with [`Self::lose_answer_to_commit_of`] has been dropped yet.
     pub fn has_lost_answer(&self) -> bool {
         self.doomed.lock().expect("nobody panics with it").is_none()
     }
 
-    /// Reports this error from now on before it closes a connection, as the proxies of hosted databases do.
+    /// From now on, sends a PostgreSQL error with this severity and code before closing a connection, as the proxies of hosted databases
+    /// do.
     pub fn close_with(&self, severity: &str, code: &str) {
         let fields = format!("S{severity}\0V{severity}\0C{code}\0Mthe proxy has lost its server\0\0");
         let len = (fields.len() as u32 + 4).to_be_bytes();
@@ -189,7 +190,7 @@ impl Proxy {
         self.say_farewell(client).await
     }
 
-    /// Forwards one direction until a side closes or `judge` stops a piece, and says how it ended.
+    /// Forwards one direction of a connection until a side closes or `judge` stops a chunk. Returns how it ended.
     async fn forward(
         &self,
         mut from: ReadHalf<'_>,
@@ -241,7 +242,7 @@ impl Proxy {
     }
 }
 
-/// Takes the next `time` of a direction, and returns when that is over.
+/// Reserves the next `time` of one direction's bandwidth, and returns when that reservation ends.
 fn reserve(free_at: &Mutex<Instant>, time: Duration) -> Instant {
     let mut free_at = free_at.lock().expect("nobody panics with it");
     *free_at = (*free_at).max(Instant::now()) + time;

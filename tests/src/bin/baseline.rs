@@ -27,10 +27,11 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-/// tungstenite's own default of 128 KiB costs 134 KiB a connection and twice the CPU time a message; nobody would serve crowds so.
+/// The size of each socket's buffers. tungstenite's default of 128 KiB costs 134 KiB a connection and twice the CPU time a message, which
+/// would make an unrealistic baseline.
 const BUFFER_BYTES: usize = 4 * 1024;
 
-/// A client that is this far behind is cut off.
+/// The most messages queued for a client. A client that falls further behind is disconnected.
 const QUEUE_MAX: usize = 4096;
 
 fn main() -> anyhow::Result<()> {
@@ -77,14 +78,14 @@ fn acceptor(folder: &Path) -> anyhow::Result<TlsAcceptor> {
     Ok(Arc::new(config).into())
 }
 
-/// Who is in which room.
+/// The clients of each room, by room name.
 #[derive(Default)]
 struct Rooms(RefCell<HashMap<String, Room>>);
 
 /// The clients of one room, in the order in which they came.
 type Room = Rc<RefCell<Vec<Rc<Client>>>>;
 
-/// What waits for one client, and the task that will send it.
+/// One client's queue of outgoing messages, and the waker of the task that sends them.
 #[derive(Default)]
 struct Client {
     queue: RefCell<VecDeque<Message>>,
@@ -127,7 +128,8 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, rooms: &Rooms) -> an
     outcome.map_err(anyhow::Error::from)
 }
 
-/// One wake-up of a client: reads all that has come, feeds all that waits, flushes once. Ready only at the end of the connection.
+/// Handles one wake-up of a client's task: reads all incoming messages, writes all queued ones, and flushes once. Returns `Ready` only when
+/// the connection ends.
 fn relay(
     mut socket: &mut WebSocketStream<impl AsyncRead + AsyncWrite + Unpin>,
     client: &Client,

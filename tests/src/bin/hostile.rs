@@ -1,11 +1,12 @@
-//! Plays every way to misbehave that the runtime's own tests know (`node/runtime/src/matches/machine/hostile/cases.rs`) against a node, beside
-//! hundreds of matches that tick: whether each comes to what the table says, how late the others tick meanwhile by the node's own
-//! histogram, and whether the node's memory returns. `scripts/bench hostile` starts the node, runs it and holds it against our limits.
+//! Runs every misbehaving guest of the runtime's own tests (`node/runtime/src/matches/machine/hostile/cases.rs`) on a node, beside hundreds
+//! of ticking matches. It reports whether each case has its expected outcome, how late the other matches tick by the node's own histogram,
+//! and whether the node's memory use returns to normal. `scripts/bench hostile` starts the node, runs this program and checks its figures
+//! against our limits.
 //!
 //!     hostile CLIENT OPS PID CASES [MATCHES [SECONDS]]
 //!
 //! prints one line of JSON, and on standard error a line a case. `CASES` is the directory that the runtime's test writes. Every case
-//! is played twice: once so that whatever is made once is there, and then for `SECONDS` while the others are watched.
+//! is played twice: once as a warm-up for one-time allocations, and then for `SECONDS` while the other matches are measured.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -18,26 +19,26 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// How long what a match does by itself may take to show.
+/// How long to wait for a match's own misbehaviour, such as a failing tick, to become visible.
 const SHOWN_WITHIN: Duration = Duration::from_secs(20);
 
-/// How often somebody looks.
+/// The interval at which this program polls a match.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Messages to one match that fail, before another one takes its place: fifty failures within a minute would end it, and what is kept of
-/// them for the author is asked of one that goes on.
+/// The most failing messages that are sent to one match before another replaces it. Fifty failures within a minute would end the match, and
+/// its stored failures are read while it still runs.
 const FAILURES_MAX: u64 = 40;
 
-/// The same of messages that do not.
+/// The most messages that are sent to one match when they do not fail.
 const MESSAGES_MAX: u64 = 1_000;
 
-/// How long a match that does something by itself is left alone, when nothing is to come of it.
+/// How long a match that misbehaves by itself is left running, when the case expects no failure.
 const LEFT_ALONE: Duration = Duration::from_millis(2_500);
 
-/// So many matches whose inputs loop are played at once, for so long.
+/// How many matches whose inputs loop endlessly are played at once, and for how long.
 const LOOPING: (usize, Duration) = (25, Duration::from_secs(10));
 
-/// A match that is over is kept for ten seconds; then nothing of it is there.
+/// How long to wait before measuring the node's memory. An ended match is kept for ten seconds, and is then freed.
 const SETTLED_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Deserialize)]
@@ -54,7 +55,7 @@ struct Case {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Expected {
-    /// The call is cut off; whether the match goes on is not looked at.
+    /// The call is aborted and undone. Whether the match continues is not checked.
     Undone,
     Fatal,
     Borne,
@@ -63,13 +64,14 @@ enum Expected {
 }
 
 impl Case {
-    /// Whether a call may have been cut off for this. Ten thousand calls of the host are some 10 ms, and either limit may be the first.
+    /// Whether `kind` is an acceptable reason for aborting this case's call. Ten thousand host calls take about 10 ms, so the time limit
+    /// may be hit before the limit on host calls.
     fn may_be(&self, kind: &Value) -> bool {
         let expected = self.kind.as_deref();
         kind.as_str() == expected || (expected == Some("host_calls") && kind == "time")
     }
 
-    /// The metrics of which one counts it.
+    /// The metrics that may count this case's failure. One of them must rise.
     fn counters(&self) -> Vec<String> {
         let traps = |kind: &str| format!("rookery_match_traps_total{{kind=\"{kind}\",module=\"hostile\"}}");
         match (self.kind.as_deref(), self.expected) {
@@ -81,7 +83,7 @@ impl Case {
     }
 }
 
-/// How late ticks began: how many by each bound, in seconds.
+/// A cumulative histogram of tick lateness: each bucket's upper bound in seconds, and its count.
 #[derive(Debug, Clone, Default)]
 struct Lateness(Vec<(f64, f64)>);
 
@@ -109,7 +111,7 @@ impl Lateness {
         self.0.last().map_or(0.0, |(_, count)| *count)
     }
 
-    /// The bound below which 99 of 100 lie, in milliseconds; 10,000 when it is above the last.
+    /// The 99th percentile of tick lateness, as a bucket's upper bound in milliseconds. 10,000 if it is above the last bound.
     fn p99_ms(&self) -> f64 {
         let enough = 0.99 * self.ticks();
         let bound = self.0.iter().find(|(_, count)| *count >= enough);
@@ -117,14 +119,14 @@ impl Lateness {
     }
 }
 
-/// Where everything is, and who plays.
+/// Runs the hostile cases against the node, with an operator's connection and a player's session.
 struct Driver {
     client: SocketAddr,
     ops: Ops,
     ana: Client,
     ben: Account,
     wrong: Vec<String>,
-    /// From each input that was cut off for its time to the answer to the next one, which may be cut off too.
+    /// The time from each input that timed out to the answer to the next input, which may time out too.
     played_on: Mutex<Vec<Duration>>,
 }
 
@@ -252,7 +254,7 @@ impl Driver {
         Lateness::read(&self.ops.metrics().await)
     }
 
-    /// What these come to together.
+    /// Returns the sum of these metric samples on the node.
     async fn counted(&self, samples: &[String]) -> f64 {
         let mut sum = 0.0;
         for sample in samples {
@@ -261,7 +263,7 @@ impl Driver {
         sum
     }
 
-    /// Plays a case again and again for this long, once at least; returns how often.
+    /// Plays a case repeatedly for `time`, and at least once. Returns how often.
     async fn play(&mut self, case: &Case, digest: &str, time: Duration) -> u64 {
         let counters = case.counters();
         let before = self.counted(&counters).await;
@@ -283,14 +285,14 @@ impl Driver {
         times
     }
 
-    /// How late the others tick while many matches play this case.
+    /// Measures how late the other matches tick while many matches play this case.
     async fn beside_loops(&self, case: &Case, digest: &str) -> anyhow::Result<Lateness> {
         let (before, until) = (self.lateness().await, Instant::now() + LOOPING.1);
         futures_util::future::try_join_all((0..LOOPING.0).map(|_| self.once(case, digest, until))).await?;
         Ok(self.lateness().await.since(&before))
     }
 
-    /// One match of it.
+    /// Creates one match for this case, plays the case in it, and ends the match.
     async fn once(&self, case: &Case, digest: &str, until: Instant) -> anyhow::Result<()> {
         let created = self
             .ana
@@ -359,7 +361,7 @@ impl Driver {
         Ok(())
     }
 
-    /// The failure of this export, as it is kept for the author.
+    /// Waits for the failure of this case's export to appear in the match's stored failures, and returns it.
     async fn failure(&self, case: &Case, target: &str) -> anyhow::Result<Value> {
         let since = Instant::now();
         loop {
@@ -380,7 +382,7 @@ impl Driver {
         }
     }
 
-    /// Messages, one after the other, until there is no more time, or the match has had enough.
+    /// Sends the match one message after another, until the time is up or `FAILURES_MAX` or `MESSAGES_MAX` is reached.
     async fn messages(&self, case: &Case, target: &str, until: Instant) -> anyhow::Result<()> {
         let (mut failed, mut cut_at) = (0, None::<Instant>);
         for n in 1..=MESSAGES_MAX {
@@ -414,7 +416,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Finds out how slow a call may be, and is that slow.
+    /// Searches for the slowest call that stays within the CPU budget, and then keeps sending calls that are nearly that slow.
     async fn slowly(&self, target: &str, until: Instant) -> anyhow::Result<()> {
         let mut n = 0;
         let mut is_borne = async |len: usize| {

@@ -1,9 +1,8 @@
-//! What this machine takes for the things that a server does all the time: system calls, wake-ups, page faults. They differ
-//! several times over between machines with the same processor, and every figure of the bench with them, so `scripts/bench` prints them with
-//! its tables.
+//! Measures what this machine takes for a server's most common operations: system calls, wake-ups and page faults. These differ severalfold
+//! between machines with the same processor, and all benchmark figures vary with them, so `scripts/bench` prints them with its tables.
 //!
-//! Prints a line of JSON: processor time of the whole process in microseconds, the middle of several short runs. Which core it runs on is
-//! left to the caller (`taskset`); one of the figures needs a second one and is missing where there is none.
+//! Prints a line of JSON with the whole process's CPU time in microseconds, as the median of several short runs. The caller chooses the
+//! core (`taskset`). One figure needs a second core, and is missing if there is none.
 
 use std::hint::black_box;
 use std::io::{Read, Write};
@@ -17,7 +16,7 @@ use std::time::Duration;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use rustix::time::{ClockId, clock_gettime};
 
-/// Short runs of each kind.
+/// How many short runs each measurement makes. Their median is reported.
 const RUNS: usize = 5;
 
 const PAGE_BYTES: usize = 4096;
@@ -83,7 +82,8 @@ fn socket_pair() -> anyhow::Result<(TcpStream, TcpStream)> {
     Ok((near, far))
 }
 
-/// The first touch of a page. Pieces of 1 MiB are touched as soon as they are there, so that no huge page fits.
+/// Measures the CPU time of a page fault: the first touch of a page. Each 1 MiB allocation is touched immediately, so that no huge page
+/// fits.
 fn page_fault() -> f64 {
     const PIECES: usize = 16;
     const PIECE_BYTES: usize = 1 << 20;
@@ -102,7 +102,7 @@ fn page_fault() -> f64 {
     })
 }
 
-/// Two threads that wake each other in turn, the second one on `core`: the processor time of one sleep and its end.
+/// Measures the CPU time of one sleep and wake-up, with two threads that wake each other in turn. The second runs on `core`.
 fn hand_over(core: CpuSet) -> anyhow::Result<f64> {
     const TIMES: usize = 5_000;
     let turn = Arc::new(AtomicBool::new(false));
@@ -136,7 +136,7 @@ fn hand_over(core: CpuSet) -> anyhow::Result<f64> {
     Ok(took / 2.0)
 }
 
-/// A core that this process may not run on; none unless somebody has pinned it.
+/// Returns a core outside this process's CPU affinity. `None` unless the process has been pinned.
 fn other_core(here: &CpuSet) -> Option<CpuSet> {
     let other = (0..CpuSet::MAX_CPU).find(|core| !here.is_set(*core))?;
     if !Path::new(&format!("/sys/devices/system/cpu/cpu{other}")).exists() {

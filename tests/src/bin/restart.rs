@@ -1,5 +1,5 @@
-//! Stops and starts all nodes under 500 matches and 2,000 players, for `scripts/bench restart`. Its argument is the number of nodes, which
-//! run `ROOKERY_BIN` on SQLite. It prints one line of JSON, and fails if a match ends or an input is lost or doubled.
+//! Stops and restarts all nodes while they serve 500 matches and 2,000 players, for `scripts/bench restart`. Its argument is the number of
+//! nodes, which run `ROOKERY_BIN` on SQLite. It prints one line of JSON, and fails if a match ends or an input is lost or doubled.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,8 @@ use rookery_tests::harness::TestCluster;
 use rookery_tests::harness::tables::{Size, Tables};
 use serde_json::json;
 
-/// Longer than the default grace period, and than clients take to reach their longest pause between attempts.
+/// How long all nodes stay stopped. It is longer than the default grace period, and than clients take to reach their longest reconnect
+/// backoff.
 const STOPPED_FOR: Duration = Duration::from_secs(20);
 
 #[tokio::main]

@@ -24,7 +24,7 @@ const TICK_MS: u64 = 100;
 
 const ROUNDS: usize = 7;
 
-/// What one of `calls` takes: the middle of all rounds.
+/// Returns the time of one `call`: the mean over `calls` calls, as the median of all rounds.
 fn each(calls: u32, mut call: impl FnMut()) -> Duration {
     let round = |_| {
         let began = Instant::now();
@@ -48,7 +48,7 @@ struct Playing {
 }
 
 impl Playing {
-    /// One that is recorded and can be put back, as those of a node are.
+    /// Creates a match that keeps its history so that failed calls can be undone, like a node's matches.
     fn recorded(module: &Module) -> Playing {
         let start = StartRecord::new(MatchId::from_u128(1), module, 42, 1_700_000_000_000);
         let mut playing = Playing {
@@ -100,7 +100,8 @@ impl Playing {
         self.apply(Event::Tick { elapsed_ms });
     }
 
-    /// What its owner does after each of its events, which took this long: it is recorded, and now and then that begins anew.
+    /// Does the owner's bookkeeping after an event that lasted `took`: notes its time, and renews the history's base snapshot when that is
+    /// due.
     fn keep_record(&mut self, took: Duration) {
         if self.game.note_event_time(took) {
             let began = Instant::now();
@@ -109,7 +110,7 @@ impl Playing {
         }
     }
 
-    /// A tick of a match that can be put back, as its owner has it.
+    /// Runs one tick, including the owner's bookkeeping for undoing failed calls.
     fn recorded_tick(&mut self) {
         let began = Instant::now();
         self.tick();
@@ -117,7 +118,7 @@ impl Playing {
     }
 }
 
-/// `Rss:` counts a page for each match that maps it, and `Pss:` once.
+/// Reads this process's memory use of the given `kind`, in bytes. `Rss:` counts a shared page for each match that maps it, and `Pss:` once.
 fn resident_bytes(kind: &str) -> usize {
     let sums = std::fs::read_to_string("/proc/self/smaps_rollup").expect("this is Linux");
     let line = sums.lines().find_map(|line| line.strip_prefix(kind));
@@ -125,7 +126,7 @@ fn resident_bytes(kind: &str) -> usize {
     kib.expect("every process has it") << 10
 }
 
-/// A game of JSON as a node has it: recorded, and with the time of its bases.
+/// Measures a game with the JSON codec as a node runs it: with its history, and including the time for base snapshots. Prints the figures.
 fn measure_game(module: &Module) {
     let before = ["Pss:", "Rss:"].map(|kind| (kind, resident_bytes(kind)));
     let mut matches = Vec::new();

@@ -1,8 +1,8 @@
-//! A player: an account, and a session that speaks the contract in either encoding. Tests write and read JSON, whatever the
-//! encoding: payload fields travel as the module's JSON text in MessagePack, and come back as the value they are. A frame of
-//! synced state comes as a push of the type `state`, with its bytes as base64 in `data`.
+//! A test client: an account, and a session that speaks the protocol in either encoding. Tests write and read JSON, whatever the encoding.
+//! In MessagePack, payload fields travel as the module's JSON text and are parsed again on receipt. A frame of synced state appears as a
+//! push of the type `state`, with its bytes as base64 in `data`.
 //!
-//! A task of its own reads the socket, so that a test may send thousands of messages before it looks at what came.
+//! A separate task reads the socket, so a test may send thousands of messages before it looks at the responses.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -20,10 +20,10 @@ use tokio::task::JoinHandle;
 use super::socket::{Closing, Frame, Sender, Socket};
 use super::{Ops, PATIENCE};
 
-/// Pushes that wait to be looked at. Past this the client reads no more, as a slow one would.
+/// The most pushes that are queued for the test to read. Beyond this the client stops reading its socket, as a slow client would.
 const PUSHES_MAX: usize = 1 << 17;
 
-/// Fields that carry a module's bytes.
+/// The frame fields that carry a module's payload.
 const PAYLOAD_FIELDS: [&str; 5] = ["data", "ctx", "params", "result", "value"];
 
 /// A player's account, good on every node of the cluster.
@@ -35,7 +35,7 @@ pub struct Account {
 }
 
 impl Account {
-    /// A new guest.
+    /// Creates a guest account on the node at `client_address`.
     pub async fn guest(client_address: SocketAddr) -> Self {
         // The client listener's HTTP is as plain as the operators'.
         let (status, answer) = Ops::new(client_address).post("/v1/auth/guest", json!({})).await;
@@ -57,7 +57,7 @@ pub struct Refused {
     pub details: Value,
 }
 
-/// What came instead of an answer.
+/// Why a request of the test client did not succeed.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Trouble {
     Refused(Refused),
@@ -97,7 +97,7 @@ impl Client {
         opened.unwrap_or_else(|trouble| panic!("the session does not open: {trouble:?}"))
     }
 
-    /// As [`Client::open_with`], where the node may be gone or going.
+    /// Opens a session like [`Client::open_with`], but returns an error instead of panicking, for nodes that may be down or stopping.
     ///
     /// # Errors
     /// The node is not there, goes away, or refuses.
@@ -185,10 +185,10 @@ impl Client {
         }
     }
 
-    /// As [`Client::ask`], where the connection may close.
+    /// Sends a request and waits for its answer like [`Client::ask`], but returns an error if the connection closes.
     ///
     /// # Errors
-    /// The answer is an `error`, or none comes any more.
+    /// The answer is an `error`, or the connection has closed.
     ///
     /// # Panics
     /// When no answer comes on a connection that stays open.
@@ -219,7 +219,7 @@ impl Client {
         }))
     }
 
-    /// Sends a request that has no number and so no answer.
+    /// Sends a request without an `id`, which therefore gets no answer.
     pub async fn tell(&self, kind: &str, fields: Value) {
         self.write(kind, None, fields).await;
     }
@@ -255,7 +255,7 @@ impl Client {
             .expect("the node pushes something or closes")
     }
 
-    /// As [`Client::next_push`]; `Err` when nothing comes in time.
+    /// Waits for the next push like [`Client::next_push`], but for at most `within`.
     ///
     /// # Errors
     /// The time is over.
@@ -267,7 +267,7 @@ impl Client {
     /// The next push.
     ///
     /// # Panics
-    /// When nothing comes, or with how the connection closed.
+    /// If no push arrives, or the connection closes.
     pub async fn expect_push(&self) -> Value {
         let push = self.next_push().await;
         push.unwrap_or_else(|| panic!("the connection closed: {:?}", self.closed.borrow()))
@@ -281,7 +281,7 @@ impl Client {
         self.push_where(kind, |push| push["type"] == kind).await
     }
 
-    /// The next push that fits; those before it are dropped.
+    /// Waits for the next push for which `fits` is true. Earlier pushes are dropped.
     ///
     /// # Panics
     /// When none comes, or the connection closes.
@@ -360,7 +360,7 @@ impl Client {
     }
 }
 
-/// A frame as JSON. Payload bytes become the JSON value that they are the text of, or base64 if they are not.
+/// Converts a frame to JSON. Payload bytes are parsed as JSON text if they are valid, and otherwise become base64.
 fn value_of(tree: Tree) -> Value {
     match tree {
         Tree::Null => Value::Null,

@@ -1,5 +1,5 @@
-//! Several nodes that are one cluster: one database, one secret, each seeded with the first. The database is a SQLite file, or one
-//! of the cluster's own on the PostgreSQL server that the tests were given.
+//! Starts and controls a test cluster: nodes with one database and one secret, each with the first node as its seed. The database is a
+//! SQLite file, or a dedicated one on the tests' PostgreSQL server.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use super::postgres::{self, Database};
 use super::{NodeProcess, NodeSpec, Ops, PATIENCE, bundled};
 
-/// Any 32 bytes or more will do.
+/// The cluster secret of test nodes. Any 32 bytes or more will do.
 pub(super) const SECRET: &str = "a secret that only this test cluster knows";
 
-/// How a cluster is to be.
+/// Configures and starts a test cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Builder {
     nodes: usize,
@@ -55,7 +55,7 @@ impl Builder {
         self
     }
 
-    /// No match is copied: what outlives its node does so by its saved state, as with modules that cannot be captured.
+    /// Turns backups off. A match then survives its node only through its saved state, as with modules whose memory cannot be captured.
     pub fn without_backups(self) -> Self {
         self.set("node.without", "backups")
     }
@@ -65,7 +65,7 @@ impl Builder {
         self.set("cluster.timing", "short")
     }
 
-    /// See [`NodeSpec::compiling_alone`].
+    /// Stops the nodes from sharing compiled modules, so that each compiles its own. See [`NodeSpec::compiling_alone`].
     pub fn compiling_alone(mut self) -> Self {
         self.compiles_alone = true;
         self
@@ -174,7 +174,7 @@ fn cluster_spec(name: &str, dir: &Path, store_url: &str) -> NodeSpec {
     spec
 }
 
-/// Gives a node the compiled engines of scripts that the commands keep for this user. To compile one takes each node some seconds.
+/// Lets a node use the compiled script engines in this user's cache. Compiling one would take each node several seconds.
 fn share_engines(data_dir: &Path) -> std::io::Result<()> {
     let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = cache.or_else(|| Some(std::env::home_dir()?.join(".cache")));
@@ -188,8 +188,8 @@ fn sqlite_url(dir: &Path) -> String {
     format!("sqlite://{}", dir.join("shared.db").display())
 }
 
-/// While this is there, the cluster's store takes nothing. On PostgreSQL nobody reads either; on SQLite another process has the
-/// file for writing, and reads go on.
+/// An outage of the cluster's database, during which it accepts no writes. On PostgreSQL reads fail too. On SQLite another process holds
+/// the write lock, and reads continue.
 #[derive(Debug)]
 #[must_use = "the outage ends when this is dropped, or is told to"]
 pub enum Outage<'a> {
@@ -198,10 +198,10 @@ pub enum Outage<'a> {
 }
 
 impl Outage<'_> {
-    /// Gives the store back.
+    /// Ends the outage, so that the database is available again.
     ///
     /// # Panics
-    /// When the store does not take it.
+    /// If the database refuses that.
     pub async fn end(self) {
         match self {
             Self::Sqlite(mut connection) => {
@@ -219,13 +219,13 @@ pub struct TestCluster {
     nodes: Vec<NodeProcess>,
     dir: TempDir,
     store_url: String,
-    /// What is set on every node.
+    /// The configuration keys and values that are set on every node.
     settings: Vec<(String, String)>,
     database: Option<Database>,
 }
 
 impl TestCluster {
-    /// Starts a cluster with nothing configured beyond what makes it one.
+    /// Starts a cluster of `nodes` nodes with only the configuration that a cluster needs.
     pub async fn start(nodes: usize) -> Self {
         Builder::new(nodes).start().await
     }
@@ -243,10 +243,10 @@ impl TestCluster {
         &self.store_url
     }
 
-    /// Takes the store away from all nodes.
+    /// Makes the database unavailable to all nodes, until the returned outage is ended.
     ///
     /// # Panics
-    /// When it cannot be had.
+    /// If the database cannot be locked or closed.
     pub async fn take_store(&self) -> Outage<'_> {
         if let Some(database) = &self.database {
             database.close().await;
@@ -262,7 +262,8 @@ impl TestCluster {
         Outage::Sqlite(connection)
     }
 
-    /// A copy of the PostgreSQL database, like a standby that gets nothing more. The nodes lose their connections for a moment.
+    /// Returns a copy of the PostgreSQL database, like a standby that has stopped replicating. The nodes lose their connections for a
+    /// moment.
     pub async fn snapshot(&self) -> Database {
         let database = self.closed_database().await;
         let copy = database.copy().await;
@@ -276,12 +277,12 @@ impl TestCluster {
         copy
     }
 
-    /// Puts a [snapshot](Self::snapshot) in the database's place. All writes since are lost.
+    /// Replaces the database with a [snapshot](Self::snapshot). All writes since the snapshot are lost.
     pub async fn fail_over_to(&self, snapshot: Database) {
         self.closed_database().await.replace_by(snapshot).await;
     }
 
-    /// Puts a copy in the database's place that lacks nothing.
+    /// Replaces the database with a complete copy, like a switchover that loses no writes.
     pub async fn switch_over(&self) {
         self.fail_over_to(self.closed_database().await.copy().await).await;
     }
@@ -322,8 +323,8 @@ impl TestCluster {
         self.ops(0).publish(bundled(name)).await
     }
 
-    /// A node that is not one of the cluster's yet: same secret, same database, configured as all nodes are, and seeded with
-    /// the first.
+    /// Returns the spec of a new node for this cluster, without starting it. It has the same secret, database and settings as the others,
+    /// and the first node as its seed.
     pub fn newcomer(&self, name: &str) -> NodeSpec {
         let mut spec = cluster_spec(name, self.dir.path(), &self.store_url);
         for (key, value) in &self.settings {
@@ -341,7 +342,7 @@ impl TestCluster {
         self.settled().await;
     }
 
-    /// Makes a node that was started by hand the last one of this cluster.
+    /// Appends a node that the test started itself to this cluster's nodes.
     pub fn adopt(&mut self, node: NodeProcess) {
         self.nodes.push(node);
     }
@@ -366,7 +367,7 @@ impl TestCluster {
     /// Waits until every node sees all others ready.
     ///
     /// # Panics
-    /// With what the node sees, when it does not.
+    /// If that does not happen in time. The message shows what the node sees.
     pub async fn settled(&self) {
         let mut names: Vec<&str> = self.nodes.iter().map(NodeProcess::name).collect();
         names.sort_unstable();

@@ -13,7 +13,7 @@ pub fn hostile() -> &'static [u8] {
     include_bytes!("../../guests/hostile/hostile.wasm")
 }
 
-/// Returns the component of a `stored` match that counts its own ticks aloud; tests/guests/counter says how.
+/// Returns the component of a `stored` match that counts its ticks and broadcasts each count. See tests/guests/counter.
 pub fn counter() -> &'static [u8] {
     include_bytes!("../../guests/counter/counter.wasm")
 }
@@ -28,12 +28,12 @@ pub fn ledger() -> &'static [u8] {
     include_bytes!("../../guests/ledger/ledger.wasm")
 }
 
-/// Returns the component that writes to other matches and sends players there; tests/guests/courier says how.
+/// Returns the component of a match that sends mail to other matches and transfers players to them. See tests/guests/courier.
 pub fn courier() -> &'static [u8] {
     include_bytes!("../../guests/courier/courier.wasm")
 }
 
-/// Returns the component of a `replicated` match that sends everything back; tests/guests/mirror says how.
+/// Returns the component of a `replicated` match that echoes its inputs. See tests/guests/mirror.
 pub fn mirror() -> &'static [u8] {
     include_bytes!("../../guests/mirror/mirror.wasm")
 }
@@ -59,8 +59,8 @@ pub async fn publish_script(cluster: &super::TestCluster, file: impl AsRef<std::
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// The script of a match that turns players away within `join`.
+/// The path of a test script whose match refuses players in its `join` handler.
 pub const DOOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/door/match.ts");
 
-/// The script of a shop, and of a match that pays.
+/// The path of a test script with a shop and a match that pays out rewards.
 pub const BANK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/bank/match.ts");

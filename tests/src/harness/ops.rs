@@ -1,4 +1,4 @@
-//! The operators' HTTP of one node, as a script would use it.
+//! A test client for one node's operator HTTP API, which calls it as an operator's script would.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use ureq::SendBody;
 use ureq::http::{HeaderValue, Request};
 use ureq::middleware::MiddlewareNext;
 
-/// Compiling a module in a debug build under load takes seconds.
+/// The timeout of an HTTP request. It is long because compiling a module takes seconds in a debug build under load.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
-/// One node's operators' listener.
+/// An HTTP client for one node's operator API.
 #[derive(Debug, Clone)]
 pub struct Ops {
     base: String,
@@ -31,7 +31,7 @@ impl Ops {
         }
     }
 
-    /// The same listener for the holder of a token.
+    /// Returns a client for the same node that sends `token` as a bearer token with every request.
     pub fn with_token(&self, token: &str) -> Self {
         let bearer = HeaderValue::from_str(&format!("Bearer {token}")).expect("a token is plain text");
         let authorise = move |mut request: Request<SendBody>, next: MiddlewareNext| {
@@ -105,7 +105,7 @@ impl Ops {
             .to_owned()
     }
 
-    /// The match's view: by id or name.
+    /// Fetches the operator API's description of a match. `target` is the match's id or name.
     pub async fn match_view(&self, target: &str) -> Value {
         let (status, view) = self.get(&format!("/v1/matches/{target}")).await;
         assert_eq!(status, 200, "no view of match {target}: {view}");

@@ -1,4 +1,4 @@
-//! Matches on chosen nodes, and what tests ask of them.
+//! Test helpers that place matches on chosen nodes and inspect them.
 
 use std::process::Command;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Client, Encoding, TestCluster, eventually, rookery_binary, until};
 use serde_json::{Value, json};
 
-/// The match's owner and backup, once it has both.
+/// Waits until the match has an owner and a backup, and returns their node indexes. `asked` is the node to query.
 pub async fn pair(cluster: &TestCluster, asked: usize, id: &str) -> (usize, usize) {
     until("the match has a backup", async || {
         let view = cluster.ops(asked).match_view(id).await;
@@ -29,7 +29,7 @@ pub async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
     .await;
 }
 
-/// A new match that this node owns.
+/// Creates a match, moves it to `node`, and returns its id.
 pub async fn create_on(cluster: &TestCluster, module: &str, node: usize) -> String {
     let id = cluster.node(node).guest(Encoding::Json).await.create(module).await;
     move_to(cluster, &id, node).await;
@@ -42,7 +42,7 @@ pub async fn seated(cluster: &TestCluster, node: usize, id: &str) -> Client {
     player
 }
 
-/// The next output of this match that fits. Fails if any match is reset or lost before.
+/// Waits for the next output of match `id` that satisfies `fits`. Panics if any match is reset, lost or fails first.
 pub async fn output(player: &Client, id: &str, fits: impl Fn(&Value) -> bool) -> Value {
     let is_loss = |push: &Value| {
         ["match.reset", "match.lost", "match.failed"]

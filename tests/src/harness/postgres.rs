@@ -1,10 +1,10 @@
-//! A database of one test cluster on the PostgreSQL server that the tests were given, gone when it is dropped.
+//! Creates a temporary database for one test cluster on the tests' PostgreSQL server. Dropping it deletes the database.
 //!
-//! It starts no server: `scripts/with-postgres` does, and says where it is.
+//! `scripts/with-postgres` starts that server and passes its URL to the tests.
 
 use sqlx::Connection;
 
-/// Where the server is, as `postgres://user:password@host:port/database`.
+/// The environment variable that holds the PostgreSQL server's URL, as `postgres://user:password@host:port/database`.
 const SERVER: &str = "ROOKERY_TEST_POSTGRES";
 
 /// Returns the server's URL.
@@ -15,7 +15,7 @@ pub(super) fn server() -> String {
     std::env::var(SERVER).expect("start the tests by scripts/with-postgres")
 }
 
-/// A database that nobody else uses.
+/// A temporary PostgreSQL database that belongs to one test.
 #[derive(Debug)]
 pub struct Database {
     server: String,
@@ -29,7 +29,7 @@ impl Database {
         Self::create(&server()).await
     }
 
-    /// A copy of this database, to which nobody may be connected.
+    /// Creates a copy of this database. The original must have no open connections.
     pub async fn copy(&self) -> Self {
         Self::create_with(&self.server, &format!("template {}", self.name)).await
     }
@@ -49,12 +49,12 @@ impl Database {
         }
     }
 
-    /// What `store.url` is set to.
+    /// Returns the database's URL, for the configuration key `store.url`.
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// Refuses every connection, and ends those that there are.
+    /// Makes the database refuse new connections, and terminates the existing ones.
     pub(super) async fn close(&self) {
         run(
             &self.server,
@@ -65,7 +65,7 @@ impl Database {
         run(&self.server, format!("{end} = '{}'", self.name)).await;
     }
 
-    /// Puts another database in the place of this one, which is closed.
+    /// Drops this database, which must be closed, and renames `other` to take its place.
     pub(super) async fn replace_by(&self, other: Self) {
         run(&self.server, format!("drop database {} with (force)", self.name)).await;
         run(

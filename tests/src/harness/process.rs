@@ -10,19 +10,20 @@ use rookery_mesh_tests::{Lines, Running, free_ports};
 
 use super::{Account, Client, Encoding, Ops, PATIENCE, rookery_binary, until_within};
 
-/// Log lines printed of each node when a test fails.
+/// How many log lines of each node are printed when a test fails.
 const PRINTED_LINES: usize = 200;
 
 const LISTENERS: [&str; 3] = ["listen.client", "listen.peer", "listen.ops"];
 
-/// A free port, another one each time that a node is started.
+/// A listen address that makes the OS pick a free port, which differs on each start of a node.
 const ANY_PORT: &str = "127.0.0.1:0";
 
-/// How a node is configured. Everything goes by the environment; the operator's own variables are not the test's.
+/// A test node's configuration, which is passed in environment variables. The node does not inherit `ROOKERY_*` settings from the test's
+/// own environment.
 #[derive(Debug, Clone)]
 pub struct NodeSpec {
     name: String,
-    /// The program; the binary under test unless it is said.
+    /// The binary to run. `None` means the binary under test.
     program: Option<PathBuf>,
     arguments: Vec<String>,
     environment: BTreeMap<String, String>,
@@ -31,7 +32,7 @@ pub struct NodeSpec {
 }
 
 impl NodeSpec {
-    /// A node alone, on free ports of loopback, with its files in a folder of its own below `dir`.
+    /// Configures a standalone node on free loopback ports, with its own data folder below `dir`.
     pub fn new(name: &str, dir: &Path) -> Self {
         let mut spec = Self::bare(name, dir);
         spec.set("node.name", name)
@@ -63,7 +64,7 @@ impl NodeSpec {
         self.variable(&variable_of(key), value)
     }
 
-    /// Sets an environment variable as it is.
+    /// Sets an environment variable by its literal name.
     pub fn variable(&mut self, name: &str, value: impl std::fmt::Display) -> &mut Self {
         self.environment.insert(name.into(), value.to_string());
         self
@@ -81,7 +82,7 @@ impl NodeSpec {
         self
     }
 
-    /// The node finds no module compiled by another one: for tests of what happens while it compiles.
+    /// Keeps the node from using modules that other nodes have compiled. For tests of what happens during compilation.
     pub fn compiling_alone(&mut self) -> &mut Self {
         self.compiles_alone = true;
         self
@@ -157,7 +158,7 @@ fn writes_to_sqlite(pid: u32) -> bool {
         .any(|line| line.split_whitespace().skip(1).take(wanted.len()).eq(wanted))
 }
 
-/// Where a node listens, as its ready line says.
+/// A node's listen addresses, parsed from the line that it prints when it is ready.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Addresses {
     client: SocketAddr,
@@ -195,10 +196,10 @@ impl NodeProcess {
         &self.spec.name
     }
 
-    /// Waits for the ready line.
+    /// Waits until the node prints that it is ready.
     ///
     /// # Panics
-    /// When the process ends instead, or takes longer than tests have patience.
+    /// When the process ends instead, or takes longer than `PATIENCE`.
     pub async fn ready(&mut self) -> &mut Self {
         let name = self.spec.name.clone();
         let what = format!("{name} is ready");
@@ -220,7 +221,7 @@ impl NodeProcess {
         self.said.find_map(Addresses::of_ready_line).is_some()
     }
 
-    /// Waits for the process to end by itself, within what it promises.
+    /// Waits for the process to exit by itself. Panics if that takes longer than `within`.
     pub async fn exited(&mut self, within: Duration) -> ExitStatus {
         let what = format!("{} ended", self.spec.name);
         until_within(within, &what, async || self.try_exited()).await
@@ -253,12 +254,12 @@ impl NodeProcess {
         Client::open(self.client_address(), encoding, &account).await
     }
 
-    /// All that it printed on standard output.
+    /// Returns everything that the node has printed to standard output.
     pub fn said(&self) -> String {
         self.said.text()
     }
 
-    /// All that it logged so far.
+    /// Returns everything that the node has logged so far.
     pub fn log(&self) -> String {
         self.logged.text()
     }
@@ -281,8 +282,8 @@ impl NodeProcess {
         self.running.kill();
     }
 
-    /// SIGSTOP: the process keeps its sockets and does nothing. It is not left in a write to SQLite, which would keep all other
-    /// nodes from writing.
+    /// Freezes the process with SIGSTOP; its sockets stay open. It is never left frozen during a write to SQLite, which would block all
+    /// other nodes' writes.
     pub fn stop(&mut self) {
         let since = Instant::now();
         self.running.stop();
@@ -304,12 +305,12 @@ impl NodeProcess {
         self.running.terminate();
     }
 
-    /// How the next process of this node will be configured; this one is as it was.
+    /// Returns the configuration to use for this node's next start. Changing it does not affect the running process.
     pub fn next_life(&mut self) -> &mut NodeSpec {
         &mut self.spec
     }
 
-    /// A new process with the same configuration, on the addresses that this one had. This one is killed if it lives.
+    /// Starts a new process with the same configuration and addresses. Kills this process first if it is still running.
     pub fn restart(&mut self) -> NodeProcess {
         self.kill();
         self.spec.spawn()

@@ -1,4 +1,4 @@
-//! A WebSocket as a client holds it, and nothing above it: any bytes may be sent, and what comes back is read when asked for.
+//! A raw WebSocket client with no protocol logic. A test can send any bytes, and incoming frames are read only on request.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub struct Closing {
     pub reason: String,
 }
 
-/// What a node sent.
+/// A WebSocket frame received from a node, or the end of the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
     Text(Bytes),
@@ -100,14 +100,14 @@ impl Socket {
     /// The next frame that is not a ping or a pong.
     ///
     /// # Panics
-    /// When none comes within the patience of tests.
+    /// When none comes within `PATIENCE`.
     pub async fn next(&mut self) -> Frame {
         self.next_within(PATIENCE)
             .await
             .expect("the node says something or closes")
     }
 
-    /// As [`Socket::next`]; none when nothing comes in time.
+    /// Like [`Socket::next`], but returns `None` if no frame arrives in time.
     pub async fn next_within(&mut self, within: Duration) -> Option<Frame> {
         tokio::time::timeout(within, self.read()).await.ok()
     }
@@ -120,7 +120,7 @@ impl Socket {
         }
     }
 
-    /// The two directions, for a client that sends and hears at the same time.
+    /// Splits the socket into its two halves, so that a client can send and receive concurrently.
     pub(super) fn split(self) -> (Sender, Receiver) {
         let (sink, stream) = self.stream.split();
         (
@@ -140,7 +140,7 @@ fn message_of(encoding: Encoding, frame: Bytes) -> Result<Message, Box<Error>> {
     })
 }
 
-/// What a read of the stream means; none for pings and pongs.
+/// Converts the result of a stream read into a `Frame`. Returns `None` for pings and pongs.
 fn frame_of(read: Option<Result<Message, Error>>) -> Option<Frame> {
     let broken = |reason: String| Some(Frame::Closed(Closing { code: None, reason }));
     match read {
@@ -157,7 +157,7 @@ fn frame_of(read: Option<Result<Message, Error>>) -> Option<Frame> {
     }
 }
 
-/// The way to the node.
+/// The sending half of a `Socket`.
 #[derive(Debug)]
 pub(super) struct Sender {
     sink: SplitSink<WebSocketStream<TcpStream>, Message>,
@@ -170,7 +170,7 @@ impl Sender {
     }
 }
 
-/// The way from the node.
+/// The receiving half of a `Socket`.
 #[derive(Debug)]
 pub(super) struct Receiver {
     stream: SplitStream<WebSocketStream<TcpStream>>,

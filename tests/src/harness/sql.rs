@@ -1,4 +1,4 @@
-//! A connection of a test's own to a database of either kind, and the schemas of earlier releases.
+//! Gives tests a direct connection to SQLite or PostgreSQL, and creates the schemas of earlier releases.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection, Row, SqliteConnection};
 
 const MIGRATIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../migrations");
 
-/// A connection to what `store.url` names.
+/// A direct connection to the SQLite or PostgreSQL database at a `store.url`.
 #[derive(Debug)]
 pub enum SqlConnection {
     Sqlite(SqliteConnection),

@@ -1,8 +1,8 @@
-//! Matches of every durability, in Rust and in TypeScript, at which players of the Rust client count in turns. The tests of restarts and
-//! `scripts/bench restart` stop the nodes under them.
+//! A workload for restart tests: players on the Rust client take turns counting, in Rust and TypeScript matches of every durability. The
+//! restart tests and `scripts/bench restart` stop the nodes while the matches are played.
 //!
-//! A match answers each input to everyone, with the number of inputs that it has applied. So every player notices an input that is lost or
-//! doubled, and a count stands still unless all of its players are there.
+//! A match answers each input by broadcasting the number of inputs that it has applied. So every player notices a lost or duplicated input,
+//! and the count advances only while all of the match's players are present.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -17,19 +17,19 @@ use super::{Builder, PATIENCE, TestCluster, publish_script, witness};
 
 const DURABILITIES: &[&str] = &["memory", "replicated", "stored"];
 
-/// A player sends these without waiting for an answer.
+/// How many inputs a player sends in one turn, without waiting for answers in between.
 const INPUTS_PER_TURN: u64 = 2;
 const SEATED_AT_ONCE: usize = 8;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// How much is played.
+/// The size and pace of the workload.
 #[derive(Debug, Clone, Copy)]
 pub struct Size {
     pub matches: usize,
     pub players_per_match: u64,
-    /// The time before each turn.
+    /// How long a player waits before each turn.
     pub thinking: Duration,
-    /// The durabilities that are played in TypeScript too. Each takes seconds to build.
+    /// The durabilities that are also tested with a TypeScript module. Each such module takes seconds to build.
     pub scripts: &'static [&'static str],
 }
 
@@ -45,10 +45,10 @@ impl Size {
 /// What has become of a match, as one of its players sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Fate {
-    /// Nothing is missing.
+    /// The match has continued without losing anything.
     #[default]
     Continues,
-    /// It went back to a save, and has taken an input since.
+    /// The match was restored from a save, and has accepted an input since.
     Restored,
     Lost,
     Wrong(String),
@@ -57,7 +57,7 @@ pub enum Fate {
 #[derive(Debug, Clone, Default)]
 struct Seen {
     fate: Fate,
-    /// The last number that the match has said.
+    /// The latest count that this player has received from the match.
     count: u64,
     heard_at: Option<Instant>,
     paused_for: Option<String>,
@@ -140,7 +140,8 @@ impl Tables {
         tables
     }
 
-    /// Sends SIGTERM to all nodes, and returns how long they took to stop. Every player has been told of the pause by then.
+    /// Sends SIGTERM to all nodes, and returns how long they took to stop. On return, every player has been notified that their match is
+    /// paused.
     pub async fn stop(&mut self) -> Duration {
         let (nodes, began) = (0..self.cluster.nodes().len(), Instant::now());
         nodes.clone().for_each(|node| self.cluster.node_mut(node).terminate());
@@ -180,7 +181,7 @@ impl Tables {
         }
     }
 
-    /// Waits until everybody's pause is over, and they have seen a move since this time.
+    /// Waits until every player's match is unpaused and the player has received a move after `since`.
     pub async fn all_see_a_move(&self, since: Instant) {
         self.until_all("see a move", |seen| {
             seen.heard_at > Some(since) && seen.paused_for.is_none()
@@ -198,7 +199,8 @@ impl Tables {
         assert!(others.is_empty(), "{} matches: {others:?}", others.len());
     }
 
-    /// Waits until everybody has had another turn or knows why not. Returns each match's id, module and fate.
+    /// Waits until every player has had another turn, or has learned that their match was restored or lost. Returns each match's id, module
+    /// and fate.
     ///
     /// # Panics
     /// When the players of a match disagree.
@@ -236,7 +238,7 @@ impl Tables {
     }
 }
 
-/// Creates a match, and seats its players through the nodes in turn. Every other one reads frames of synced state.
+/// Creates a match and joins its players through the nodes, round-robin. Every second player asks for frames of synced state.
 async fn seat(nodes: &[SocketAddr], module: &str, size: Size) -> Vec<(Rookery, Match)> {
     let mut seats: Vec<(Rookery, Match)> = Vec::new();
     for (place, node) in (0..size.players_per_match).zip(nodes.iter().cycle()) {
@@ -255,7 +257,7 @@ async fn seat(nodes: &[SocketAddr], module: &str, size: Size) -> Vec<(Rookery, M
     seats
 }
 
-/// Takes the turns of one place at a table, for as long as the match continues.
+/// Plays the turns of the player at position `place`, until the match is restored or lost.
 async fn play(table: &Match, place: u64, size: Size, seen: &Mutex<Seen>) -> anyhow::Result<Fate> {
     let seen = || seen.lock().expect("no player panics");
     let (mut sent, mut unacknowledged) = (0, FuturesUnordered::new());

@@ -1,6 +1,6 @@
 //! Makes players' tokens under any cluster secret and for any time, which no node does on request.
 //!
-//! It shares no code with the server, so it also holds the format of tokens.
+//! It shares no code with the server, so it also pins the token format.
 
 use jsonwebtoken::{EncodingKey, Header};
 use ring::hkdf;
@@ -26,7 +26,8 @@ impl Tokens {
         self.resume_for(player, issued_s, 3_600)
     }
 
-    /// Returns a resume token that is valid for so long from `issued_s`. It lacks the time of sign-in, as those of release 0.1.0 do.
+    /// Returns a resume token that is valid for `valid_s` seconds from `issued_s`. It lacks the time of sign-in, as those of release 0.1.0
+    /// do.
     pub fn resume_for(&self, player: PlayerId, issued_s: u64, valid_s: u64) -> String {
         let mut claims = claims(player, issued_s);
         claims["exp"] = json!(issued_s + valid_s);

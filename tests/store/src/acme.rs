@@ -1,4 +1,4 @@
-//! The encrypted state of certificates.
+//! Tests how the database stores the encrypted state of ACME certificates.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Leaderboards: their rules against a naive model, ranks against a plain count, many writers, definitions, and removal.
+//! Tests leaderboards: their rules against a naive model, ranks against a plain count, concurrent writers, definitions, and removal.
 
 mod bans;
 mod model;
@@ -21,7 +21,7 @@ suite! {
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Thursday, 30 December 2027, at noon.
+/// A fixed time for the tests: noon on Thursday, 30 December 2027.
 const THEN_MS: i64 = 1_830_168_000_000;
 
 const ROOM: ModuleLimits = ModuleLimits {
@@ -46,7 +46,7 @@ async fn number(store: &Store, sql: &'static str) -> i64 {
     rows[0].get("n").unwrap()
 }
 
-/// Opens the store on a clock that stands still between calls of `set_clock`.
+/// Opens the store with a fake database clock, which changes only through `set_clock`.
 async fn stopped(place: &Place) -> Store {
     let store = place.open().await;
     let sql = "create table hand (now_ms bigint); insert into hand values (0); drop view clock;

@@ -1,4 +1,4 @@
-//! The pulse, and the writes that are one statement.
+//! Tests the change poll (one shared statement a second), and the writes that consist of a single statement.
 
 use rookery_ownership::quorum::Renewal;
 use sqlx::{AssertSqlSafe, Connection, PgConnection};

@@ -1,4 +1,4 @@
-//! Channels: numbers without gaps under concurrent writes, and sweeping.
+//! Tests chat channels: gapless message numbers under concurrent writes, and cleanup.
 
 use std::time::Duration;
 

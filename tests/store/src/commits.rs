@@ -1,4 +1,4 @@
-//! Commits of values and counters: all or nothing, once for each key, and together with the end of a match.
+//! Tests commits of values and counters: they are atomic, idempotent per key, and written together with the end of a match.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ async fn amounts(store: &Store, owner: &str) -> Vec<i64> {
     lines.iter().map(|line| line.amount).collect()
 }
 
-/// The rules, without a database.
+/// An in-memory model of the commit rules, to compare the database with.
 #[derive(Clone, Default)]
 struct Model {
     ledgers: BTreeMap<String, Vec<i64>>,

@@ -1,4 +1,4 @@
-//! Shared content: versions in the order of commits, conditional writes, the limit, and deleted tombstones.
+//! Tests shared content: versions in commit order, conditional writes, the limit, and deleted tombstones.
 
 use super::*;
 

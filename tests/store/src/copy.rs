@@ -1,4 +1,4 @@
-//! Copying a database: everything arrives, in every direction, or nothing does.
+//! Tests copying a database: in every direction, either everything is copied or nothing is.
 
 use super::*;
 use rookery_database::connect::{self, Schema};

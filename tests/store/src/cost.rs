@@ -1,7 +1,7 @@
-//! Cost follows the request: every statement of the store runs against large tables, and must read about as many rows as it returns or
-//! changes, unless `tests/store/cost.txt` says why not.
+//! Checks that the cost of SQL statements is proportional to the request. Every statement of the store runs against large tables, and must
+//! read about as many rows as it returns or changes, unless `tests/store/cost.txt` says why not.
 //!
-//! Nobody lists the statements. `statements.rs` finds them in the source, `arguments.rs` makes their arguments from their text,
+//! The statements are not listed by hand. `statements.rs` finds them in the source, `arguments.rs` makes their arguments from their text,
 //! `tables.rs` fills the tables that the catalogue has, and `meter.rs` counts. Nothing depends on a clock or on chance.
 
 mod arguments;
@@ -29,10 +29,12 @@ suite! {
 const READ_FREE: u64 = 100;
 const READ_PER_ROW: u64 = 12;
 
-/// The most rows that a statement may return or change. Its lists have one item and its limits are small, so more means no bound.
+/// The most rows that a statement may return or change. The test passes one-item lists and small limits, so a statement that exceeds this
+/// is unbounded.
 const ROWS_MAX: u64 = 1_000;
 
-/// One statement for each way to cost too much, and one that does not. The macros are there to be seen through.
+/// Sample source code to test the checker itself: one statement for each way to cost too much, and one cheap statement. Its macros test
+/// macro expansion.
 const PLANTED: &str = r#"
     macro_rules! page {
         ($table:literal where $($part:expr),+) => {
@@ -61,13 +63,13 @@ const TRUE_STATISTICS: &str = "
     alter table matches alter owner reset (n_distinct), alter owner_generation reset (n_distinct);
     reindex index matches_live_digest; analyze matches";
 
-/// Statements that are meant to read sleepers.
+/// The statements that are allowed to read the rows of sleeping matches.
 const OF_ALL_MATCHES: &[&str] = &["sleepers.rs COUNT_BEHIND", "modules.rs AWAITING", "upgrades.rs LEFT"];
 
 enum Verdict {
     Cheap,
     Costly(Case, Reading),
-    /// The database takes none of the arguments that were made for the statement.
+    /// The database rejected all of the arguments that were generated for the statement.
     Refused(Case, String),
 }
 
@@ -114,7 +116,7 @@ async fn no_statement_reads_far_more_than_it_returns_or_changes(place: &Place) {
     assert_eq!(planted, expected, "the test does not tell its planted statements apart");
 }
 
-/// Where nearly all matches sleep, PostgreSQL's statistics know one owner. It then expects any owner to have all matches.
+/// When nearly all matches sleep, PostgreSQL's statistics contain a single owner. The planner then expects any owner to have all matches.
 async fn no_statement_about_a_node_reads_the_sleepers(place: &Place) {
     let exceptions = Exceptions::read();
     let mut meter = Meter::open(place).await;

@@ -1,4 +1,4 @@
-//! Connections to a PostgreSQL that is far away, has several hosts, or has other settings than the defaults.
+//! Tests connections to a PostgreSQL server that has high latency, several hosts, or non-default settings.
 
 use rookery_test_proxy::{Proxy, Speed, Trouble};
 

@@ -1,4 +1,4 @@
-//! Many effects in one transaction, and the rows that go when nothing needs them.
+//! Tests writing many effects in one transaction, and deleting rows that are no longer needed.
 
 use std::collections::BTreeMap;
 
@@ -113,7 +113,7 @@ async fn effects_in_one_transaction_come_out_as_one_after_the_other(place: &Plac
     }
 }
 
-/// Checks an outcome against the values before it, and changes these.
+/// Checks a write's outcome against the model's values, then applies the write to the model.
 fn follow(model: &mut BTreeMap<String, ValueRow>, change: &ValueChange, outcome: WriteOutcome) {
     let key = change.key.key.clone();
     let version = model.get(&key).map(|row| &row.version);

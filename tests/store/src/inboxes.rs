@@ -1,4 +1,4 @@
-//! Notifications: numbers without gaps, the read mark, and their bounds.
+//! Tests notifications: gapless numbering, the read marker, and limits.
 
 use rookery_protocol::client::{JsonText, NotificationPage};
 use serde_json::json;

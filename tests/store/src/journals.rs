@@ -1,4 +1,4 @@
-//! The writes of zones: places, journals and last receipts.
+//! Tests what zones write to the database: which zone holds each player, journals, and last receipts.
 
 use rookery_store::{JournalPiece, PlaceChanges, Title, ZoneWrite};
 
@@ -37,7 +37,7 @@ fn piece(id: MatchId, after: u64, last: u64) -> ZoneWrite {
     }
 }
 
-/// Makes the write twice, as after a lost answer. Returns the players whose places the zone has not got.
+/// Applies the zone's write twice, like a retry after a lost answer. Returns the players whom the zone failed to claim.
 async fn change(store: &Store, id: MatchId, change: impl FnOnce(&mut PlaceChanges)) -> Vec<PlayerId> {
     let mut write = write_of(id);
     change(&mut write.places);

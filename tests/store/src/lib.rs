@@ -13,7 +13,7 @@ use rookery_database::sql::{self, Database, Sql, Transaction, args, transact};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 use rookery_store::*;
 
-/// Statements of a test's own.
+/// Lets a test run its own SQL statements.
 trait Statements {
     async fn read(&self, sql: &Sql, args: Vec<sql::Arg>) -> Result<Vec<sql::Row>, StoreError>;
     async fn write<T>(
@@ -87,7 +87,8 @@ impl Place {
     }
 }
 
-/// Hands the operations of a store on PostgreSQL to itself, so that the suite also checks their encoding between nodes.
+/// A relay that sends a PostgreSQL store's operations back to the same store, so that the suite also checks how they are encoded between
+/// nodes.
 struct Loopback(Store);
 
 impl relay::Carrier for Loopback {
@@ -232,7 +233,7 @@ async fn row(store: &Store, id: MatchId) -> MatchRow {
     store.read_match(id).await.unwrap().unwrap()
 }
 
-/// Runs all at once and returns the results in order.
+/// Runs all futures concurrently and returns their results in order.
 async fn all<T: Send + 'static>(work: impl IntoIterator<Item = impl Future<Output = T> + Send + 'static>) -> Vec<T> {
     let tasks: Vec<_> = work.into_iter().map(tokio::spawn).collect();
     let mut results = Vec::new();

@@ -1,4 +1,4 @@
-//! Linking and unlinking credentials, and the tokens of providers.
+//! Tests linking and unlinking credentials, and the tokens of sign-in providers.
 
 use super::*;
 

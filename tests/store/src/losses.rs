@@ -1,4 +1,4 @@
-//! Lost writes on PostgreSQL: the counters that show them, and the rows that are written again.
+//! Tests lost writes on PostgreSQL: the counters that detect them, and the rewriting of lost rows.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Matches' rows: creating them, names and quick keys, group commit, starting and ending.
+//! Tests the `matches` table: creating rows, names and quick-match keys, group commit, starting and ending.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Migrating a database that is in use: the steps give what the plain SQL gives, whatever happens between them.
+//! Tests online migrations: running one in steps must give the same result as its plain SQL, whatever happens between the steps.
 
 use std::sync::atomic::AtomicBool;
 use std::task::Poll;
@@ -17,11 +17,11 @@ suite! {
     a_unique_index_that_the_rows_violate_stops_the_migration_and_refuses_no_row,
 }
 
-/// The number of migrations of 0.1.0, and of 0.2.0.
+/// The number of migrations in release 0.1.0. `SECOND_RELEASE` is the number in 0.2.0.
 const FIRST_RELEASE: usize = 7;
 const SECOND_RELEASE: usize = 20;
 
-/// A running node, 1,000 values, and rows in the other tables of 0.1.0 that later got an index.
+/// SQL that inserts a running node, 1,000 values, and rows in the other tables of 0.1.0 that later got an index.
 macro_rules! rows {
     ($value:literal) => {
         concat!(
@@ -44,7 +44,7 @@ const ROWS: Sql = Sql {
     postgres: rows!("'0'"),
 };
 
-/// One statement of each kind, on a table with a rowid and on one without.
+/// The SQL of a test migration with one statement of each kind, on a table with a rowid and on one without.
 macro_rules! addition {
     ($integer:literal, $traits:literal, $trigger:literal) => {
         concat!(
@@ -79,7 +79,7 @@ const ADDITION: Sql = Sql {
     ),
 };
 
-/// Everything that the catalogue says of the tables.
+/// A query for everything that the database's catalogue records about the tables.
 const SCHEMA: Sql = Sql {
     sqlite: "select concat_ws(' ', type, name, tbl_name, sql) as line from sqlite_schema
              union all select integrity_check from pragma_integrity_check
@@ -152,7 +152,7 @@ async fn check_schema(place: &Place, migrations: &[Migration]) {
     assert!(differences.is_empty(), "{differences:#?}");
 }
 
-/// Runs a migration until it ends, or kills it as soon as what it does fits.
+/// Runs the migrations and returns their result. Aborts them and returns `None` as soon as their status text satisfies `fits`.
 async fn run_until(
     database: &Database,
     migrations: &[Migration],
@@ -184,7 +184,7 @@ async fn kill_at(database: &Database, migrations: &[Migration], words: &str) {
     assert!(ended.is_none(), "it never said {words:?}: {ended:?}");
 }
 
-/// Also fails for a new migration that the runner refuses only when it sees the table.
+/// This test also catches a new migration that the runner rejects only once it inspects the table.
 async fn the_steps_of_all_migrations_give_the_schema_of_their_plain_sql(place: &Place) {
     let database = filled(place, 1).await;
     run_to_end(&database, &MIGRATIONS[..17]).await.unwrap();
@@ -334,7 +334,7 @@ async fn an_index_whose_entries_were_changed_while_it_was_unfinished_is_built_ag
     check_schema(&place, &migrations).await;
 }
 
-/// A transaction that has a lock until it is dropped.
+/// Opens a transaction that takes a lock, and holds it until the returned connection is dropped.
 async fn holding(place: &Place, lock: &'static str) -> PgConnection {
     let mut connection = PgConnection::connect(&place.url).await.unwrap();
     sqlx::raw_sql("begin").execute(&mut connection).await.unwrap();

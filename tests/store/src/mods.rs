@@ -1,4 +1,4 @@
-//! Modders and mods: the order of their changes, the limits of a publication, and a mod's data.
+//! Tests modders and mods: the order of their changes, the limits on publishing, and a mod's data.
 
 use super::modules::module;
 use super::*;

@@ -1,4 +1,4 @@
-//! Players who change their names, and are found by them.
+//! Tests renaming players and finding them by name.
 
 use rookery_protocol::client::FoundPlayer;
 

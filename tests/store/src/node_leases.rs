@@ -1,4 +1,4 @@
-//! The store as the witness of who lives.
+//! Tests the table of node leases, by which the database decides which nodes are alive.
 
 use rookery_ownership::quorum::Renewal;
 

@@ -134,7 +134,7 @@ async fn a_closed_store_is_unavailable(place: &Place) {
     assert!(store.list_nodes().await.unwrap_err().is_unavailable());
 }
 
-/// Opening must fail within the time in which a node has to report it.
+/// Opens a store that must fail to open, and returns the error message. It must fail within the time that a node has to report it.
 async fn refused(url: &str) -> String {
     let asked = Instant::now();
     let options = StoreOptions {

@@ -1,4 +1,4 @@
-//! Named tokens, and the audit log.
+//! Tests operators' named tokens and the audit log.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The limit for the number of a player's values.
+//! Tests the limit on how many values a player may store.
 
 use super::*;
 

@@ -1,7 +1,7 @@
-//! Compares the statements that renew leases and change owners with their model, which the simulation of `rookery_ownership` runs in
-//! the database's place. Both get the same seeded histories, and must agree on every row after every round.
+//! Compares the statements that renew leases and change owners with their model, which replaces the database in the simulation of
+//! `rookery_ownership`. Both get the same seeded histories, and must agree on every row after every round.
 //!
-//! Time passes by making the nodes' rows older. The database's clock does not step here: `succession.rs` has those cases.
+//! The test advances time by backdating the nodes' rows. Jumps of the database's clock are tested in `succession.rs`.
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -20,8 +20,8 @@ suite! {
 
 const TIMING: Timing = Timing::SHORT;
 
-/// One millisecond of the model in those of the database. It is far longer than a history takes, so a lease ends in the same
-/// millisecond of the model on any machine.
+/// How many database milliseconds stand for one millisecond of the model. That is far longer than a test history takes to run, so a lease
+/// ends in the same model millisecond on any machine.
 const SCALE: u64 = 300_000;
 
 /// For how long a store must have seen a steady clock before it lets long leases end.
@@ -33,15 +33,15 @@ const ROUNDS: usize = 25;
 /// What becomes of a match whose nodes are gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
-    /// It is taken over when the lease is over.
+    /// Another node takes the match over when the lease expires.
     Saved,
-    /// It is lost when the lease is over.
+    /// The match is lost when the lease expires.
     Named,
-    /// Without a backup it has no lease, and is lost when its owner has missed two renewals.
+    /// Without a backup the match has no lease, and is lost when its owner has missed two renewals.
     Unnamed,
 }
 
-/// One history: the database, and the model of what it holds.
+/// One random sequence of operations, applied to both the database and its model.
 struct History<'a> {
     place: &'a Place,
     store: &'a mut Store,
@@ -95,7 +95,7 @@ impl<'a> History<'a> {
         }
     }
 
-    /// An owner, and half of the time a backup.
+    /// Picks a random owner and, half of the time, a backup.
     fn choose_nodes(&mut self) -> (NodeLife, Option<NodeLife>) {
         let owner = self.random.random_range(0..NAMES.len());
         let backup = (owner + self.random.random_range(1..NAMES.len())) % NAMES.len();
@@ -128,7 +128,8 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Swaps some rows, live or not. Half of the swaps start from a configuration that the row does not have.
+    /// Runs a compare-and-swap of owner and backup on random matches, live or ended. Half of the swaps expect a configuration that the row
+    /// does not have.
     async fn swap(&mut self) {
         let mut swaps = Vec::new();
         for index in 0..self.matches.len() {
@@ -176,7 +177,8 @@ impl<'a> History<'a> {
         assert_eq!(renewed.unwrap() == Renewed::Done, is_renewed, "{life:?}, {number}");
     }
 
-    /// Witnesses give up nodes that have been silent for a term. Some votes are for an earlier renewal.
+    /// Has every node vote to give up the nodes that have been silent for `TIMING.unsupported_ms()`. Some votes refer to an earlier
+    /// renewal.
     async fn vote(&mut self) {
         let is_silent = |stamp: u64| stamp + TIMING.unsupported_ms() <= self.now_ms;
         for row in self.nodes.iter_mut().filter(|row| is_silent(row.stamp)) {
@@ -189,7 +191,7 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Goes on to the millisecond in which a term of some node ends, or to the one before.
+    /// Advances time to the millisecond in which one of a node's leases or timeouts expires, or to the millisecond before.
     async fn pass_time(&mut self) {
         const AGE: Sql = Sql::both("update nodes set renewed_at = renewed_at - $1, given_up_at = given_up_at - $1");
         let terms_ms = [TIMING.stopped_after_ms(), TIMING.node.lasts_ms, TIMING.pair_lease_ms];
@@ -217,7 +219,8 @@ impl<'a> History<'a> {
         }
     }
 
-    /// One node renews its lease and takes what it may. Returns the kinds of those matches, and whether they had a backup.
+    /// Has one node renew its lease and claim the orphaned matches that it may. Returns each such match's kind, and whether it had a
+    /// backup.
     async fn claim(&mut self) -> Vec<(Kind, bool)> {
         let index = self.random.random_range(0..NAMES.len());
         let (me, number) = (self.nodes[index].life.clone(), self.nodes[index].renewal.number);
@@ -240,7 +243,8 @@ impl<'a> History<'a> {
         claimed
     }
 
-    /// Makes the requests of a node that looks for matches without an owner. They are repeated if the store has doubted the clock meanwhile.
+    /// Makes the database calls of a node that looks for matches without an owner. Repeats them if the store stopped trusting the
+    /// database's clock meanwhile.
     async fn claim_in_the_database(&mut self, me: &NodeLife) {
         let (lease_ms, stopped_ms) = (TIMING.node.lasts_ms * SCALE, TIMING.stopped_after_ms() * SCALE);
         let live = self.matches.iter().map(|(_, _, row)| row).filter(|row| !row.is_over);
@@ -266,7 +270,7 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Waits until the store trusts the clock, and returns for how long that has been steady.
+    /// Waits until the store trusts the database's clock, and returns how long that clock has been steady.
     async fn steady_ms(&mut self) -> u64 {
         loop {
             // If the machine's clock was set, the store would keep every pair for a whole lease.
@@ -296,7 +300,7 @@ impl<'a> History<'a> {
     }
 }
 
-/// The histories above cannot show a statement that is early by some of the database's milliseconds.
+/// Uses real time, because the scaled model histories cannot detect a statement that acts a few database milliseconds early.
 async fn no_match_is_taken_before_its_lease_is_over_by_the_databases_clock(place: &Place) {
     const LEASE_MS: u64 = 1_000;
     let store = place.open().await;

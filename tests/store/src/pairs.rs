@@ -1,4 +1,4 @@
-//! Matches with an owner and a backup, and what is kept of those that are lost.
+//! Tests matches with an owner and a backup, and what the database keeps of lost matches.
 
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::insight::LogLine;

@@ -1,4 +1,4 @@
-//! Changes of passwords beside the sign-ins that they must end.
+//! Tests password changes, and the sign-ins that they must revoke.
 
 use rookery_protocol::peer::players::Login;
 use rookery_store::personal::{Listing, PASSWORD_EVENTS, SIGN_INS};
@@ -31,7 +31,7 @@ fn account(kind: CredentialKind, key: &str, sign_in: &str) -> NewAccount {
     }
 }
 
-/// A player with the password `old` and a sign-in of their name.
+/// Registers a player with the password `old` and one sign-in, which is named after the player.
 async fn register(store: &Store, name: &str) -> PlayerId {
     let account = account(CredentialKind::Password, name, name);
     store.open_account(account.clone()).await.unwrap();

@@ -1,4 +1,4 @@
-//! Finding players, their sanctions, and their export and erasure.
+//! Tests finding players, their sanctions, and the export and erasure of their data.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ async fn tables(store: &Store) -> Vec<String> {
     rows.iter().map(|row| row.get("name").unwrap()).collect()
 }
 
-/// The tables that have the mark in any column.
+/// Returns the tables that contain the marker string `MARK` in any column.
 async fn marked(store: &Store) -> BTreeSet<String> {
     let (mut found, names) = (BTreeSet::new(), tables(store).await);
     let mut transaction = store.database().begin().await.unwrap();
@@ -104,7 +104,7 @@ fn commit(player: Option<PlayerId>, ops: Value) -> Commit {
     }
 }
 
-/// Operations of a match that leave the mark with a player.
+/// Returns a match's commit operations that write the marker string `MARK` into a player's data.
 fn rewards(player: PlayerId) -> Value {
     json!([
         {"op": "put", "owner": player, "collection": "bag", "key": "note", "value": MARK},
@@ -146,7 +146,7 @@ async fn queue(store: &Store, queue: &str, player: PlayerId) -> TicketId {
     id
 }
 
-/// Writes in every way in which a player's words reach the store. After an erasure some of them are refused.
+/// Writes through every path by which a player's text reaches the database. After an erasure, some of these writes are refused.
 async fn write_everywhere(store: &Store, ana: PlayerId, ben: PlayerId, running: MatchId) {
     store.join_mods(&[("kit.ctf".into(), ana)]).await.unwrap();
     say(store, ana, "room:lobby", MARK).await;

@@ -1,4 +1,4 @@
-//! Whole recordings: their bounds, their order, and what deletes them.
+//! Tests recordings of whole matches: their size limits, their order, and their deletion.
 
 use rookery_store::personal::ErasureCause;
 
@@ -14,7 +14,7 @@ suite! {
     a_range_of_ids_has_its_ends_and_matches_of_any_status,
 }
 
-/// A piece of 872 bytes counts as 1,000, and a recording's own row as 128.
+/// Returns a recording piece of `bytes` bytes. For the size limits, a piece of 872 bytes counts as 1,000, and a recording's own row as 128.
 fn piece(match_id: MatchId, bytes: usize) -> NewPiece {
     NewPiece {
         match_id,
@@ -64,7 +64,7 @@ async fn recorded(store: &Store, id: MatchId) -> Option<(u64, Option<RecordingBo
     Some((row.pieces, row.stopped))
 }
 
-/// The total, and the number of pieces.
+/// Returns the total bytes of all recordings, and the number of pieces.
 async fn held(store: &Store) -> (u64, u64) {
     let sql = Sql::both("select bytes, (select count(*) from recording_pieces) as pieces from recordings_total");
     let row = store.read(&sql, args![]).await.unwrap().remove(0);

@@ -1,4 +1,4 @@
-//! Records of ended matches, by player and module, in pages.
+//! Tests paged listing of the records of ended matches, by player and by module.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Relations in the database: they come out as the rules say, alone and in commits, and limits hold when nodes race.
+//! Tests relations between players in the database: results follow the rules, alone and in commits, and limits hold when nodes race.
 
 #[path = "../../../protocol/rules/tests/rules/world.rs"]
 mod world;
@@ -49,7 +49,7 @@ fn refusal(committed: Committed) -> (String, Option<usize>) {
     (rejection.error, rejection.index)
 }
 
-/// Makes players known without an account.
+/// Makes the database know these players without creating accounts, by sending each a notification.
 async fn introduce(store: &Store, players: impl IntoIterator<Item = PlayerId>) {
     let notify = |player| json!({"op": "notify", "player": player, "kind": "hello"});
     commit(store, players.into_iter().map(notify).collect()).await;
@@ -68,7 +68,7 @@ async fn found(store: &Store, player: PlayerId, name: &str, max_members: u32) ->
     relate(store, Relate::Found { player, group }).await.map(|_| id)
 }
 
-/// All that the database has, with the counts.
+/// Loads the whole social graph from the database, including its counts.
 async fn stored(store: &Store) -> Graph {
     let mut graph = Graph::default();
     let all = async |sql| store.read(&Sql::both(sql), args![]).await.unwrap();
@@ -104,7 +104,8 @@ async fn check_sizes(store: &Store, graph: &Graph) {
     }
 }
 
-/// Makes some changes in one transaction, each kept or undone. A draft that has read too little decides otherwise than the whole graph.
+/// Makes random changes in each transaction, and keeps or undoes each. If a `SocialDraft` loads too few rows, its verdicts differ from
+/// those of the whole in-memory graph.
 async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Place) {
     let (store, seed) = (place.open().await, rand::random());
     println!("seed {seed}");

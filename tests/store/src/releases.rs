@@ -1,4 +1,4 @@
-//! Releases: their chunks, the transaction that activates one, and what sweeps may remove.
+//! Tests game releases: their chunks, the transaction that activates one, and what cleanup may remove.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ fn digest(fill: u8) -> Digest {
     Digest([fill; 32])
 }
 
-/// A chunk has as many bytes as its number says.
+/// Returns a test chunk for each number, by digest. Chunk `n` is `n` bytes long.
 fn chunks(numbers: &[u8]) -> BTreeMap<Digest, Bytes> {
     numbers.iter().map(|&n| (digest(n), (0..n).collect())).collect()
 }
@@ -50,7 +50,7 @@ fn module(name: &str, fill: u8) -> (NewModule, Definitions) {
     )
 }
 
-/// The next release, with this version of `duel`.
+/// Builds the activation of the next game release, with the version of `duel` that `fill` identifies.
 async fn next(store: &Store, fill: u8) -> Activation {
     let state = store.read_releases().await.unwrap();
     Activation {
@@ -74,7 +74,7 @@ async fn next(store: &Store, fill: u8) -> Activation {
     }
 }
 
-/// Returns the new mark.
+/// Activates the next game release, and returns the new `releases_mark`.
 async fn deploy(store: &Store, fill: u8) -> u64 {
     store.activate_release(&next(store, fill).await).await.unwrap().unwrap();
     store.releases_mark().await.unwrap()

@@ -1,4 +1,4 @@
-//! The recent figures of nodes.
+//! Tests storing the nodes' recent samples of metrics.
 
 use super::*;
 

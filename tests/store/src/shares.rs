@@ -1,4 +1,4 @@
-//! Players' shares of the connections, of the queue of writes, and of the database's time.
+//! Tests players' quotas of database connections, of the write queue, and of the database's time.
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;

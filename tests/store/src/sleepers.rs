@@ -1,4 +1,4 @@
-//! Matches that sleep: their one swap, their alarms, their players and their upgrades.
+//! Tests sleeping matches: falling asleep and waking by one compare-and-swap each, alarms, their players, and upgrades.
 
 use rookery_ownership::row::Swap;
 use rookery_store::copy::copy;

@@ -161,7 +161,7 @@ async fn life(store: &Store, node_name: &str) -> NodeLife {
     node(node_name, register(store, node_name).await)
 }
 
-/// A lease time that no lease has exceeded, and one that is exceeded as soon as the clock has moved.
+/// A lease duration so long that no lease in these tests expires. With `NO_TIME_MS`, a lease expires as soon as the clock moves.
 const LONG_MS: u64 = 600_000;
 
 const NO_TIME_MS: u64 = 0;
@@ -752,7 +752,7 @@ async fn matches_without_a_lease_are_lost_when_their_node_never_returns(place: &
     }
 }
 
-/// SQLite has only one writer, but PostgreSQL's transactions overlap. Here the statements of both are begun and committed by hand.
+/// Tests of overlapping transactions on PostgreSQL; SQLite has only one writer. The tests begin and commit both transactions by hand.
 mod overlapping {
     use super::*;
     use rookery_store::internals::take_over;

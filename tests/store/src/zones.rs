@@ -1,4 +1,4 @@
-//! The live rows of zones, by name.
+//! Tests looking up the rows of live zones by name.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Matches, backups and sessions even out by themselves while they are played.
+//! Tests that matches, backups and sessions are rebalanced across nodes automatically during play.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use rookery_tests::harness::{TestCluster, until_within};
 use super::crowd::{Crowd, Resets, three_nodes};
 use super::report::{self, size};
 
-/// What each node has, if all are within 30 % of their share.
+/// Returns each node's value of the metric `sample`, if all values are within 30 % of an even share of `total`.
 async fn even(cluster: &TestCluster, sample: &str, total: usize) -> Option<Vec<f64>> {
     let (share, mut counts) = (total as f64 / 3.0, Vec::new());
     for node in cluster.nodes() {

@@ -1,8 +1,8 @@
-//! Players of the real client at tables of ten, who check all that they hear. Each sends ten numbered lines a second. Every line comes back to
-//! its sender, and every tenth goes to the whole table.
+//! Simulated players on the real client, ten to a match (a table), who verify every output. Each sends ten numbered lines a second. Every
+//! line is echoed to its sender, and every tenth goes to the whole table.
 //!
-//! - Each line is heard once and in order, by all for whom it is.
-//! - One `seq` of a table is the same line for everybody: two owners would number different ones.
+//! - Every recipient of a line gets it once and in order.
+//! - A given `seq` of a table is the same line for everybody. Two simultaneous owners would give it to different lines.
 //! - In the end the match has counted exactly the lines that were sent.
 
 use std::collections::VecDeque;
@@ -23,7 +23,7 @@ const TABLE: usize = 10;
 const LINE_EVERY: Duration = Duration::from_millis(100);
 const FOR_ALL_EVERY: u64 = 10;
 
-/// A table at which nobody hears anything for this long stands still.
+/// A match counts as stalled when none of its players receives anything for this long.
 const STANDSTILL: Duration = Duration::from_millis(400);
 
 /// Three nodes that take thousands of players from one address.
@@ -46,24 +46,25 @@ pub(super) fn url(cluster: &TestCluster, node: usize) -> String {
     format!("http://{}", cluster.node(node).client_address())
 }
 
-/// Whether players may be told that they have missed something.
+/// Which players may receive a reset, which tells them that they have missed outputs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Resets {
     Never,
-    /// Those who began on this node, which the others take for dead while it has their sockets.
+    /// Only players who first connected to this node may be reset. The other nodes consider it dead while it still holds those players'
+    /// sockets.
     OfPlayersOn(usize),
 }
 
 #[derive(Default)]
 struct Heard {
-    /// Sender and line by `seq`.
+    /// The sender and line number of each output, indexed by `seq`.
     lines: Vec<Option<(u8, u32)>>,
     at: Option<Instant>,
-    /// From when to when.
+    /// The start and end of each period in which the match was stalled.
     standstills: Vec<(Instant, Instant)>,
-    /// Between two outputs at one client.
+    /// The gaps between consecutive outputs at a client.
     silences: Histogram,
-    /// From when a line was due until its sender heard it.
+    /// The latencies from when a line was due to be sent until its sender received the echo.
     echoes: Histogram,
     sent: [u64; TABLE],
     resets: u64,
@@ -71,14 +72,14 @@ struct Heard {
 
 pub(super) struct Table {
     pub(super) id: String,
-    /// Inputs before the players came.
+    /// The number of setup inputs that the match got before the players joined.
     prepared: u64,
     heard: Mutex<Heard>,
     all_applied: Barrier,
 }
 
 impl Table {
-    /// How long after `since` it went on, if it stood still a second after `fault`.
+    /// If the match was stalled one second after `fault`, returns how long after `since` it resumed.
     pub(super) fn went_on(&self, fault: Instant, since: Instant) -> Option<Duration> {
         let (heard, then) = (self.heard.lock().unwrap(), fault + Duration::from_secs(1));
         let standstill = heard.standstills.iter().find(|(from, to)| (*from..*to).contains(&then));
@@ -94,7 +95,7 @@ pub(super) struct Crowd {
 }
 
 impl Crowd {
-    /// Seats players through all nodes, in matches with so many MiB of memory.
+    /// Creates `tables` matches with `mib` MiB of memory each, and joins players to them through all nodes.
     pub(super) async fn seat(cluster: &TestCluster, tables: usize, mib: u64, resets: Resets) -> Self {
         cluster.ops(0).publish(mirror()).await;
         let seating = futures_util::stream::iter(0..tables).map(async |number| {
@@ -146,7 +147,7 @@ impl Crowd {
         crowd
     }
 
-    /// The tables whose `owner` or `backup` this node is.
+    /// Returns the matches for which `node` has this `role`, which is `owner` or `backup`.
     pub(super) async fn with(&self, cluster: &TestCluster, role: &str, node: usize) -> Vec<Arc<Table>> {
         let views = views(cluster).await;
         let has = |table: &&Arc<Table>| {
@@ -157,7 +158,7 @@ impl Crowd {
         self.tables.iter().filter(has).cloned().collect()
     }
 
-    /// Waits until something new is heard at every table.
+    /// Waits until every match has delivered a new output.
     pub(super) async fn plays(&mut self) {
         let since = Instant::now() + STANDSTILL;
         eventually("every match plays", async || {
@@ -183,7 +184,8 @@ impl Crowd {
         }
     }
 
-    /// Has everybody stop talking and hear the rest, and reports the run. The players stay seated while the result is kept.
+    /// Has all players stop sending and receive the remaining outputs, then reports the run. The players stay seated until the result is
+    /// dropped.
     pub(super) async fn finish(self, run: &str, done: &str) -> (Vec<Arc<Rookery>>, Vec<Match>) {
         self.stop.cancel();
         let seats = tokio::time::timeout(Duration::from_secs(60), self.playing.join_all()).await;
@@ -248,7 +250,7 @@ impl Player {
         self.seat
     }
 
-    /// Which lines of that chair this player hears.
+    /// Returns the step between the line numbers that this player receives from the player at `chair`.
     fn step(&self, chair: usize) -> u64 {
         if chair == self.chair { 1 } else { FOR_ALL_EVERY }
     }
@@ -283,7 +285,8 @@ impl Player {
         }
     }
 
-    /// Returns what the match has counted, and the last line of each chair; none of a chair that was not heard since a reset.
+    /// Receives and checks outputs until the end. Returns the match's input count and the last line from each player, which is `None` if
+    /// nothing came from that player since a reset.
     async fn listen(&self) -> (Option<u64>, [Option<u64>; TABLE]) {
         let (mut counted, mut last, mut before) = (None, [Some(0); TABLE], None);
         loop {

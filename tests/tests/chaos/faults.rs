@@ -1,4 +1,4 @@
-//! What nobody plans: nodes that are killed, stopped and cut off, and a database that is away.
+//! Tests unplanned faults: nodes that are killed, frozen or partitioned, and database outages.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use serde_json::json;
 use super::crowd::{Crowd, Resets, three_nodes, url};
 use super::report::{self, seconds, size};
 
-/// Gives a node every third match. Matches stay where they were taken over, so a node that has returned owns none.
+/// Moves every third match to `node`. Matches stay where they were taken over, so a restarted node would otherwise own none.
 async fn give_share(cluster: &TestCluster, crowd: &Crowd, node: usize) {
     for table in crowd.tables.iter().skip(node).step_by(3) {
         let to = json!({"to": cluster.node(node).name()});

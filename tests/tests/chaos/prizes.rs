@@ -1,5 +1,6 @@
-//! Matches that each end with a reward, a score and a webhook, while nodes are killed, the database is cut off and answers to COMMIT are
-//! lost. Half of them are `replicated` and half `stored`. Afterwards records, ledger, boards and the receiver agree exactly.
+//! Tests matches that each end with a reward, a score and a webhook, while nodes are killed, the database is cut off and answers to COMMIT
+//! are lost. Half of the matches are `replicated` and half `stored`. Afterwards the match records, the counter ledger, the leaderboards and
+//! the webhook receiver must agree exactly.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -96,7 +97,7 @@ async fn pairs(database: &mut PgConnection, query: &'static str) -> BTreeMap<Str
     rows.into_iter().collect()
 }
 
-/// Whether every match is whole at this instant: ended with its line of the ledger and its score, or else without both.
+/// Asserts that no match is half committed right now: each has either ended with both its ledger entry and its score, or has neither.
 async fn none_is_half_done(database: &mut PgConnection) {
     let torn = "select m.id, 0::bigint from matches m
                 left join ledger l on l.source = 'match:' || m.id

@@ -1,7 +1,8 @@
-//! A seeded schedule of overlapping faults on three to five real nodes, under matches of every kind.
+//! Runs a seeded schedule of overlapping faults on three to five real nodes, while matches of every kind are played.
 //!
-//! `plan` makes the schedule and `director` carries it out, while the players of `tables` play. What they hear, and what `audit` sees in the
-//! database, goes into a `record`. Only `checker` judges it. A seed fixes the schedule and the orders, but not the timing of the nodes.
+//! `plan` makes the schedule and `director` carries it out, while the players of `tables` play. What they receive, and what `audit` sees in
+//! the database, goes into a `record`. Only `checker` judges it. A seed fixes the schedule and the players' inputs, but not the timing of
+//! the nodes.
 
 mod audit;
 mod checker;
@@ -64,7 +65,7 @@ async fn run(plan: Plan) {
     );
 }
 
-/// Carries out the plan, and then looks until nothing waits any more or the time is over.
+/// Carries out the plan, then repeats the checks until no violation may still resolve itself, or the time is up.
 async fn play(plan: &Plan, logs: PathBuf) -> (Record, Vec<Violation>) {
     let database = Database::empty().await;
     let mut director = Director::start(plan, database.url(), logs.clone()).await;

@@ -1,4 +1,4 @@
-//! The size of a run, and what it reports.
+//! Chooses the size of a chaos run, and reports its measurements.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ fn folder() -> Option<PathBuf> {
     std::env::var_os("ROOKERY_CHAOS").map(PathBuf::from)
 }
 
-/// The first in CI, the second for `scripts/chaos`.
+/// Returns `small` in CI, and `full` when run by `scripts/chaos`.
 pub(super) fn size<T>(small: T, full: T) -> T {
     if folder().is_some() { full } else { small }
 }
@@ -21,7 +21,7 @@ pub(super) async fn seconds(small: u64, full: u64) {
     tokio::time::sleep(Duration::from_secs(size(small, full))).await;
 }
 
-/// Adds a row to one of the tables.
+/// Adds a row to one of the report's tables.
 pub(super) fn row(table: &str, cells: &[String]) {
     let line = format!("| {} |", cells.join(" | "));
     println!("{line}");
@@ -34,7 +34,7 @@ pub(super) fn row(table: &str, cells: &[String]) {
     }
 }
 
-/// Reports times, and whether this percentile of them is within its limit.
+/// Adds these durations to the report, and states whether their `percent` percentile is within `limit_ms`.
 pub(super) fn times(what: &str, mut times: Vec<Duration>, percent: usize, limit_ms: u128) {
     assert!(!times.is_empty(), "nothing was measured: {what}");
     times.sort();

@@ -1,4 +1,4 @@
-//! What operators do: move matches, and restart one node after the other.
+//! Tests planned maintenance: moving matches, and rolling restarts.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use super::crowd::{Crowd, Resets, three_nodes, url};
 use super::report::{self, seconds, size};
 
-/// Returns whether the first order was carried out.
+/// Moves a match to `node`, with retries. Returns whether the first attempt succeeded.
 async fn move_to(cluster: &TestCluster, id: &str, node: usize) -> bool {
     let to = json!({"to": cluster.node(node).name()});
     // Beside other tests the next owner may stand still for seconds. Then the order is refused, and the match stays or is taken late.

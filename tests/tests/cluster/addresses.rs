@@ -1,5 +1,5 @@
-//! Nodes that listen on all addresses of a machine without a way into the world, and on machines that have IPv6 only: closed networks
-//! and many container networks are like that.
+//! Tests nodes that listen on all addresses of a machine with no route to the internet, or with IPv6 only. Both are common in closed
+//! networks and container networks.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use rookery_mesh_tests::{Lines, Running};
 use rookery_tests::harness::{Namespaces, Network, eventually, rookery_binary};
 
-/// A machine's namespace as the command that enters it.
+/// Returns a command that runs `program` in a machine's network namespace.
 fn at(network: &Namespaces, machine: usize, program: impl AsRef<std::ffi::OsStr>) -> Command {
     let enter = network.enter(machine);
     let mut command = Command::new(&enter[0]);
@@ -38,7 +38,7 @@ fn start(network: &Namespaces, machine: usize, any: &str, seed: &str, dir: &Path
     (Running::new(child), logged)
 }
 
-/// The names of ready nodes with the addresses by which the machine's node says they are reached.
+/// Asks the node on `machine` for the ready nodes, and returns their names with their addresses.
 fn ready(network: &Namespaces, machine: usize) -> Vec<String> {
     let output = at(network, machine, rookery_binary())
         .args(["status", "--json"])

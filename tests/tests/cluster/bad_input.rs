@@ -1,5 +1,5 @@
-//! Whatever a client sends, it gets the code of the contract, its connection goes on where the contract says so, and nobody
-//! else feels it.
+//! Tests bad input from clients. The client gets the documented error code, its connection stays open where the protocol says so, and no
+//! other client is affected.
 
 use rookery_features::scaled;
 use rookery_protocol::PlayerId;
@@ -28,7 +28,7 @@ fn closing(code: u16, reason: &str) -> Closing {
     }
 }
 
-/// Says each on a fresh session, hears `code`, and finds the connection as good as before.
+/// Sends each frame on a fresh session. Checks that the answer is the error `code`, and that the connection still works.
 async fn check_frames(cluster: &TestCluster, encoding: Encoding, code: &str, frames: &[&[u8]]) {
     let account = Account::guest(cluster.node(0).client_address()).await;
     for frame in frames {
@@ -135,7 +135,7 @@ async fn the_wrong_kind_of_frame_is_a_bad_message_and_text_that_is_not_utf8_ends
     others_are_served(node).await;
 }
 
-/// A request that is well-formed and wrong, and the code that it gets. Its `id` comes back.
+/// Returns well-formed but invalid requests, each with its expected error code. The error must carry the request's `id`.
 fn wrong_requests() -> Vec<(Value, &'static str)> {
     let (join, send) = ("match.join", "match.send");
     let nowhere = "01kaghost0000000000000000a";
@@ -820,7 +820,7 @@ async fn one_player_has_so_many_matches_and_no_more_however_fast_they_ask() {
     }
 }
 
-/// How many a client sends again before it looks whether they came.
+/// How many inputs the client resends before it checks whether they have arrived.
 const WINDOW: u64 = 250;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -845,7 +845,8 @@ async fn thousands_of_rapid_inputs_are_refused_by_rate_and_applied_in_order_once
     others_are_served(node).await;
 }
 
-/// Returns how many refusals were told, and how many inputs it took.
+/// Sends inputs faster than the rate limit, and resends until all are applied. Returns the number of `rate_limited` errors and the total
+/// number of inputs sent.
 async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
     let client = cluster.node(0).guest(encoding).await;
     let target = client.create("echo").await;

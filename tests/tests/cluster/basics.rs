@@ -1,4 +1,4 @@
-//! The harness itself, and the plainest use of a cluster: an echo that crosses nodes.
+//! Tests the harness itself, and the simplest use of a cluster: an echo across nodes.
 
 use rookery_tests::harness::{Builder, Encoding, TestCluster};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! `rookery call`: what a script relies on when it speaks to a cluster as players do.
+//! Tests `rookery call`, with which scripts talk to a cluster as players do.
 
 use std::io::Write;
 use std::process::{Command, Output, Stdio};

@@ -1,4 +1,5 @@
-//! Nodes near the limits of their memory and mappings: no good copy is given up, and no death takes other nodes along.
+//! Tests nodes near their limits of memory and mappings. No valid replica of a match may be dropped, and one node's death must not bring
+//! down others.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ fn status_bytes(node: &NodeProcess, field: &str) -> u64 {
     kib.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
 }
 
-/// Leaves a node less address space than one more match takes, or as much as it likes.
+/// Limits a node's address space to less than one more match needs, or lifts the limit if `has_room`.
 fn set_room(node: &NodeProcess, has_room: bool) {
     let current = (!has_room).then(|| status_bytes(node, "VmSize:") + (3 << 30));
     prlimit(

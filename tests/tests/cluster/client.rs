@@ -10,7 +10,7 @@ async fn guest(node: &NodeProcess, encoding: Encoding, name: &str) -> Rookery {
     game.expect("the node makes a guest")
 }
 
-/// The numbers that the match says next.
+/// Returns the next `count` numbers that the match sends.
 async fn numbers(seat: &Match, count: usize) -> Vec<u64> {
     let mut heard = Vec::new();
     while heard.len() < count {

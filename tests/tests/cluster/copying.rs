@@ -1,4 +1,4 @@
-//! The way from a lone node on SQLite to a cluster on PostgreSQL, as docs/reference/operating.md has it.
+//! Tests migrating from a single node on SQLite to a cluster on PostgreSQL, as docs/reference/operating.md describes it.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! A match whose creation was not answered: its row never says for long that it runs where nothing does.
+//! Tests match creations that get no answer. The match's row must not stay live for long if no node runs the match.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use rookery_tests::harness::{Encoding, TestCluster, eventually};
 use serde_json::json;
 use sqlx::Connection;
 
-/// The creators give up one after the other, while the group of their writes still waits for the file, and then gets it.
+/// The creators time out one after the other while their batched writes wait for the locked SQLite file. The writes then go through.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_are_written_after_their_creators_gave_up_end_or_get_their_matches() {
     let cluster = TestCluster::start(1).await;

@@ -1,5 +1,5 @@
-//! The databases that operators have: servers that take encrypted connections only, poolers in front of them, and those that come up
-//! after the nodes. The programs are the real ones; `scripts/test` installs them.
+//! Tests common PostgreSQL setups: servers that require TLS, connection poolers, and databases that start after the nodes. The tests use
+//! the real programs, which `scripts/test` installs.
 
 mod migrating;
 
@@ -15,19 +15,19 @@ use rookery_tests::harness::{Encoding, NodeSpec, Ops, SqlConnection, TestCluster
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection, Row as _};
 
-/// What cannot be mended by waiting is said sooner than a database that is away is given up.
+/// The time within which a node must report a permanent database error. It is shorter than the node's wait for an unreachable database.
 const SAID_WITHIN: Duration = Duration::from_secs(5);
 
 /// A PostgreSQL server of this test's own that takes encrypted connections only. It ends when its standard input does.
 struct Encrypted {
     child: Child,
-    /// Without parameters.
+    /// The server's URL, without query parameters.
     url: String,
     authority: PathBuf,
 }
 
 impl Encrypted {
-    /// Its certificate is for `name`, by an authority that this machine does not know.
+    /// Starts the server with a certificate for `name`, signed by an authority that this machine does not trust.
     fn start(dir: &Path, name: &str) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();
@@ -71,7 +71,7 @@ impl Drop for Encrypted {
     }
 }
 
-/// A pooler in front of the tests' server, configured by nothing but what it must have.
+/// A connection pooler in front of the tests' PostgreSQL server, with only the required settings.
 struct Pooler {
     child: Child,
     url: String,
@@ -131,7 +131,8 @@ async fn own_database() -> String {
     format!("{place}/{name}")
 }
 
-/// What a player and an author need of the database: an account, a publication, a match, and a value that is read again.
+/// Checks the basic operations that need the database: creating an account, publishing a module, creating a match, and reading back a
+/// stored value.
 async fn check_play(cluster: &TestCluster) {
     cluster.publish("duel").await;
     let last = cluster.nodes().len() - 1;
@@ -158,7 +159,7 @@ async fn encrypted_sessions(url: &str) -> (i64, i64) {
     (row.get("yes"), row.get("no"))
 }
 
-/// Starts a node that cannot use its database, and returns what it says of it.
+/// Starts a node that cannot use its database, and returns its error output.
 async fn refusal(dir: &Path, store_url: &str) -> String {
     let mut spec = NodeSpec::new("refused", dir);
     spec.set("store.url", store_url);
@@ -255,7 +256,7 @@ async fn nodes_play_behind_a_pooler_that_lends_sessions_and_leave_nothing_in_the
     }
 }
 
-/// As any client of a pooler connects.
+/// Returns the connection options of an ordinary client of a pooler, which leave out `extra_float_digits`.
 fn plain(url: &str) -> sqlx::postgres::PgConnectOptions {
     let options: sqlx::postgres::PgConnectOptions = url.parse().unwrap();
     options.extra_float_digits(None)

@@ -1,4 +1,5 @@
-//! Datagrams beside the WebSocket on real nodes: a game loses nothing by them, and a connection gets nothing without its ticket.
+//! Tests datagrams alongside the WebSocket on real nodes. Using them must lose no game messages, and a connection without a ticket gets
+//! nothing.
 
 mod playing;
 mod tickets;

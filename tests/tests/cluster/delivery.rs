@@ -1,5 +1,5 @@
-//! Two players on nodes A and B in a match on node C: whatever happens to the connections between the nodes, each hears
-//! everything once and in order; and when C dies, both are told.
+//! Tests delivery to two players on nodes A and B in a match on node C. Whatever happens to the connections between the nodes, each player
+//! receives everything once and in order. When C dies, both are told.
 
 use std::time::{Duration, Instant};
 
@@ -7,20 +7,22 @@ use rookery_tests::harness::{Client, Encoding, TestCluster, until};
 use serde_json::json;
 use tokio::sync::watch;
 
-/// Numbered inputs of each player.
+/// How many numbered inputs each player sends.
 const INPUTS: u64 = 10_000;
 
-/// Inputs that a player has under way. The gateway keeps 64 KiB of them; this stays below, and refusals are borne anyhow.
+/// The most unacknowledged inputs that a player has. This stays below the 64 KiB that the gateway keeps, though the test tolerates refusals
+/// too.
 const WINDOW: u64 = 256;
 
-/// How far a player talks ahead of what it heard of the other one. So at most 2,256 outputs wait for a player whose connection is
-/// cut, which the owner's ring of 4,096 holds: a reset would be a fault. (At full speed the ring lasts for a third of a second.)
+/// How many inputs a player may send ahead of those received from the other player. So at most 2,256 outputs wait for a player whose
+/// connection is cut. They fit in the owner's ring buffer of 4,096, so a reset would be a bug. (At full speed the ring lasts for a third of
+/// a second.)
 const LEAD: u64 = 1_000;
 
-/// The promise: who plays on a dead owner hears so within this.
+/// The guaranteed time within which players learn that their match's owner has died.
 const LOST_WITHIN: Duration = Duration::from_secs(15);
 
-/// What one player heard: who said it and its number, in the order in which it came.
+/// The messages that one player received, in order, each as its sender and number.
 type Heard = Vec<(String, u64)>;
 
 /// Sends all numbered inputs as a well-behaved client does, and listens until all of both players' have come.

@@ -1,4 +1,4 @@
-//! The demo: a node of it that is drained or killed is back a moment later, and Ctrl-C leaves nothing behind.
+//! Tests the demo cluster: a drained or killed node is back a moment later, and Ctrl-C leaves nothing behind.
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,7 +9,7 @@ use rookery_tests::harness::{Ops, free_ports, rookery_binary, until_within};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::NamedTempFile;
 
-/// A debug build on a busy machine takes its time to bring three nodes and a world up.
+/// The timeout of these tests. A debug build on a busy machine is slow to start three nodes and a world.
 const WITHIN: Duration = Duration::from_secs(90);
 
 /// A running demo. Dropping it kills the process; its nodes end when their pipes close.
@@ -19,7 +19,7 @@ struct Demo {
 }
 
 impl Demo {
-    /// Starts one on ports that are free, and waits until it can be opened. It must not open with advice for production.
+    /// Starts a demo on free ports, and waits until it can be opened. Its startup output must not contain advice meant for production.
     async fn start() -> Self {
         for _ in 0..5 {
             // Node 1 has the first three, node 2 those from ten later, and node 3 those from twenty later.
@@ -54,12 +54,12 @@ impl Demo {
         panic!("no demo comes up");
     }
 
-    /// The operators' side of node `index`, from 0.
+    /// Returns a client for the operator API of the node with this zero-based index.
     fn ops(&self, index: u16) -> Ops {
         Ops::new(SocketAddr::from((Ipv4Addr::LOCALHOST, self.port + 10 * index + 2)))
     }
 
-    /// Waits until node 1 says that this node is ready under a later generation than that one, and returns its generation.
+    /// Waits until node 1 reports `node` as ready with a generation later than `after`, and returns that generation.
     async fn ready(&self, node: &str, after: u64) -> u64 {
         until_within(WITHIN, "the node is back", async || {
             let (_, cluster) = self.ops(0).get("/v1/cluster").await;

@@ -1,5 +1,5 @@
-//! What `deploy/` and docs/reference/load-balancers.md promise: names of metrics exist, rules and configurations are accepted by the
-//! programs that read them, and a load balancer's cookie changes nothing but the way.
+//! Checks the files in `deploy/` and docs/reference/load-balancers.md. The metrics that they name exist, the real programs accept the rules
+//! and configurations, and a load balancer's cookie affects only routing.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -57,7 +57,7 @@ async fn the_dashboard_and_the_alerts_name_metrics_that_exist_and_the_dashboard_
     );
 }
 
-/// Runs a checker of Debian's; `scripts/test` installs them.
+/// Runs a configuration checker from a Debian package, and asserts that it succeeds. `scripts/test` installs the checkers.
 fn accepts(program: &str, arguments: &[&str]) {
     let output = Command::new(program).args(arguments).current_dir(deploy("")).output();
     let output = output.unwrap_or_else(|error| panic!("{program} could not be run ({error}); Debian has it"));
@@ -184,7 +184,7 @@ fn no_supervisor_kills_a_node_that_is_still_stopping() {
     }
 }
 
-/// Every variable that a container file sets, with a value in place of what is only known where it runs.
+/// Returns every environment variable that a container manifest sets, with placeholders for values that are known only at deployment.
 fn variables_of(environment: &saphyr::Yaml<'_>) -> Vec<(String, String)> {
     let secret = "a secret that is long enough to be one";
     let known_there = |name: &str| match name {
@@ -271,7 +271,7 @@ fn the_container_files_set_what_the_binary_takes_and_run_commands_that_it_has() 
     );
 }
 
-/// A load balancer that was started for a test, ended with it.
+/// A load balancer process that runs for the duration of a test.
 pub(super) struct Balancer(std::process::Child);
 
 impl Balancer {
@@ -290,7 +290,7 @@ impl Drop for Balancer {
     }
 }
 
-/// One of the files, with this cluster's nodes in place of those that it names.
+/// Returns the load balancer configuration at `path`, rewritten to use this cluster's nodes and to listen on `listen`.
 fn configured_for(cluster: &TestCluster, path: &str, listen: SocketAddr) -> String {
     let mut text = read(path)
         .replace("listen 8080", &format!("listen {listen}"))
@@ -305,7 +305,7 @@ fn configured_for(cluster: &TestCluster, path: &str, listen: SocketAddr) -> Stri
     text.replace("rook-", "node-")
 }
 
-/// Waits until somebody listens there.
+/// Waits until `listen` accepts TCP connections.
 pub(super) async fn serves(listen: SocketAddr) {
     eventually("the balancer listens", async || {
         tokio::net::TcpStream::connect(listen).await.is_ok()
@@ -313,7 +313,7 @@ pub(super) async fn serves(listen: SocketAddr) {
     .await;
 }
 
-/// Puts a balancer in front of the cluster, by one of the files, and says where it listens.
+/// Starts a load balancer in front of the cluster with the configuration at `path`. Returns it and its listen address.
 pub(super) async fn balance(
     cluster: &TestCluster,
     program: &str,
@@ -328,7 +328,8 @@ pub(super) async fn balance(
     (balancer, listen)
 }
 
-/// Whoever comes by the balancer gets a socket, a browser comes back to its node, and nobody is refused while a node drains.
+/// Checks that clients get a WebSocket through the load balancer, that a browser's cookie routes it back to its node, and that nobody is
+/// refused while a node drains.
 async fn check_balancer(program: &str, path: &str, start: impl Fn(&Path, &Path) -> Command) {
     let cluster = TestCluster::start(3).await;
     let (_balancer, listen) = balance(&cluster, program, path, start).await;
@@ -433,7 +434,7 @@ async fn haproxy_takes_a_draining_node_out_of_every_backend() {
     assert!(cluster.node_mut(1).try_exited().is_none(), "it drains still");
 }
 
-/// nginx by this file, its own files in this folder.
+/// Returns the command that runs nginx with the configuration `file`, and with its runtime files in `dir`.
 pub(super) fn nginx(file: &Path, dir: &Path) -> Command {
     let mut nginx = Command::new("nginx");
     let pid = dir.join("nginx.pid");
@@ -445,14 +446,14 @@ pub(super) fn nginx(file: &Path, dir: &Path) -> Command {
     nginx
 }
 
-/// HAProxy by this file.
+/// Returns the command that runs HAProxy with the configuration `file`.
 pub(super) fn haproxy(file: &Path, _: &Path) -> Command {
     let mut haproxy = Command::new("haproxy");
     haproxy.arg("-db").arg("-f").arg(file);
     haproxy
 }
 
-/// Asks for an upgrade with these cookies, and returns the answer's head.
+/// Requests a WebSocket upgrade with these cookies, and returns the response's status line and headers.
 async fn upgrade(client: SocketAddr, cookie: &str) -> String {
     upgrade_at(client, "/v1/ws", cookie).await
 }

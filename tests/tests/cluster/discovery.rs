@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use rookery_mesh_tests::Zone;
 use rookery_tests::harness::{NodeProcess, NodeSpec, eventually, free_ports};
 
-/// A node of one cluster that is to find the others by these names.
+/// Configures a node that discovers the rest of its cluster by looking up `names` at the DNS server `server`.
 fn node(dir: &tempfile::TempDir, name: &str, server: SocketAddr, names: &[String]) -> NodeSpec {
     let mut spec = NodeSpec::new(name, dir.path());
     spec.set(

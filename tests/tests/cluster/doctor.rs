@@ -25,7 +25,7 @@ async fn finds_nothing(spec: &NodeSpec) {
     assert_eq!(findings(spec).await, [""; 0]);
 }
 
-/// Expects one finding, with all these words.
+/// Runs the doctor, and asserts that it reports exactly one finding, which contains all of `words`.
 async fn finds(spec: &NodeSpec, words: &[&str]) {
     let found = findings(spec).await;
     let has_all = |finding: &String| words.iter().all(|word| finding.contains(word));

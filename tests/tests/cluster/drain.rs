@@ -1,5 +1,5 @@
-//! Draining: a node leaves without dropping anybody, by SIGTERM and by the operators' call, and comes back; and a rolling restart
-//! by the procedure of docs/reference/operating.md, under players.
+//! Tests draining. A node leaves without dropping any player, on SIGTERM or an operator's request, and rejoins. Also tests the rolling
+//! restart of docs/reference/operating.md while players are playing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -18,13 +18,13 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::Error as SocketError;
 
-/// Generous: what ends a node is its deadline, and then its last states and its farewell.
+/// A generous timeout for a draining node to exit. It covers the drain deadline, the final saves and leaving the cluster.
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
 /// The error codes that a player may get while nodes start and stop (docs/reference/operating.md).
 const DOCUMENTED: [&str; 4] = ["draining", "unavailable", "match.closed", "match.not_joined"];
 
-/// Where a node of `nodes` listens.
+/// Extracts the socket address from the URL of a node, as listed in a message's `nodes` field.
 fn address_of(url: &Value) -> SocketAddr {
     let url = url.as_str().expect("a URL is text");
     url.rsplit("//")
@@ -34,7 +34,7 @@ fn address_of(url: &Value) -> SocketAddr {
         .expect("the URL has an address")
 }
 
-/// How a node answers who wants a session over this socket, which it then closes.
+/// Sends `session.open` on the socket, and returns the node's answer. The node is expected to close the socket afterwards.
 async fn open_over(mut socket: Socket, account: &Account) -> Value {
     let encoding = socket.encoding();
     let open = json!({"type": "session.open", "id": 1, "token": account.access_token});
@@ -53,7 +53,7 @@ async fn open_over(mut socket: Socket, account: &Account) -> Value {
     answer
 }
 
-/// How a node answers a proxy that wants a socket for somebody.
+/// Attempts a WebSocket handshake as a proxy would, and returns the status and body of the node's refusal.
 async fn handshake_refusal(address: SocketAddr, encoding: Encoding) -> (u16, Value) {
     let refused = Socket::try_connect(address, encoding, None, &[("x-forwarded-for", "192.0.2.7")]).await;
     match refused.map_err(|error| *error) {
@@ -263,9 +263,9 @@ async fn asked(client: &Client, kind: &str, fields: Value) -> Option<Result<Valu
     }
 }
 
-/// What all players share.
+/// The state shared by all players of the rolling restart test.
 struct Round {
-    /// The match of each table, and a lock so that one makes the next.
+    /// The current match of each group of players. The lock ensures that only one player creates the group's next match.
     tables: Vec<tokio::sync::Mutex<String>>,
     errors: Mutex<BTreeMap<String, u64>>,
     /// Matches that failed, and when.
@@ -280,8 +280,8 @@ impl Round {
         *self.errors.lock().unwrap().entry(code.to_owned()).or_default() += 1;
     }
 
-    /// Takes the player to its table, and makes a new match when the one there is over. The match, and the last input that it has
-    /// of the player; none when the node closes the connection.
+    /// Joins the match of the player's table, and creates a new one if that match is over. Returns the match and the number of the player's
+    /// last input that it has applied. Returns `None` if the node closes the connection.
     async fn sit(&self, client: &Client, table: usize) -> Option<(String, u64)> {
         loop {
             let mut current = self.tables[table].lock().await;
@@ -302,7 +302,7 @@ impl Round {
         }
     }
 
-    /// One player: plays, and moves on when its node goes away.
+    /// Runs one player, who plays and reconnects to another node whenever the current one goes away.
     async fn play(&self, account: Account, mut address: SocketAddr, encoding: Encoding, table: usize) {
         while !self.over.load(Ordering::Relaxed) {
             let client = Client::open(address, encoding, &account).await;
@@ -324,7 +324,7 @@ impl Round {
         }
     }
 
-    /// Plays on one node, until the player goes, the node closes the connection, or all is over.
+    /// Plays on one node until the player moves to another, the node closes the connection, or the test is over.
     async fn visit(&self, client: &Client, table: usize, visit: &mut Visit) {
         loop {
             let Some((game_match, mut n)) = self.sit(client, table).await else {
@@ -382,12 +382,12 @@ impl Round {
     }
 }
 
-/// A player on one node.
+/// The state of a player's connection to one node.
 #[derive(Default)]
 struct Visit {
-    /// Empty when it failed: the player looks for another one.
+    /// The id of the player's match. Empty after the match has failed, which makes the player look for another.
     game_match: String,
-    /// Where to go, and when.
+    /// The node to reconnect to, and when to do so.
     next: Option<(SocketAddr, Instant)>,
 }
 

@@ -1,4 +1,4 @@
-//! What a match has asked for happens once and in order, whatever becomes of the database, of the match or of its node.
+//! Tests that a match's effects happen once and in order, whatever happens to the database, the match or its node.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ async fn count(cluster: &TestCluster, query: &'static str) -> i64 {
     counted.expect("the query is right")
 }
 
-/// Holds what this statement locks, until the connection is dropped.
+/// Runs `statement` in a transaction, and holds its locks until the returned connection is dropped.
 async fn lock(cluster: &TestCluster, statement: &'static str) -> PgConnection {
     let mut connection = connect(cluster).await;
     for statement in ["begin", statement] {
@@ -53,14 +53,14 @@ async fn lock(cluster: &TestCluster, statement: &'static str) -> PgConnection {
     connection
 }
 
-/// The match's status, and the number of all values at the same moment.
+/// Returns the match's status and the total number of stored values, read in one statement.
 async fn record(cluster: &TestCluster, game_match: &str) -> (String, i64) {
     let query = sqlx::query_as("select status, (select count(*) from storage) from matches where id = $1");
     let found = query.bind(game_match).fetch_one(&mut connect(cluster).await).await;
     found.expect("the match has a row")
 }
 
-/// Returns how many values there are when the record is first seen to say `ended`.
+/// Returns how many stored values exist when the match's status is first seen to be `ended`.
 async fn values_at_the_end(cluster: &TestCluster, game_match: &str) -> i64 {
     let (status, values) = until("the record is written", async || {
         let (status, values) = record(cluster, game_match).await;
@@ -71,7 +71,7 @@ async fn values_at_the_end(cluster: &TestCluster, game_match: &str) -> i64 {
     values
 }
 
-/// The courier's next answer: `[key, version, value]`, or the error.
+/// Returns the next storage result that the courier match forwards to the player: `[key, version, value]`, or the error.
 async fn kept(player: &Client) -> Value {
     let is_answer = |push: &Value| push["data"]["kept"].is_number() || push["data"]["answer"].is_number();
     let push = player.push_where("an answer to the match", is_answer).await;
@@ -89,7 +89,7 @@ async fn applied(player: &Client, game_match: &str) {
         .await;
 }
 
-/// Longer than an attempt waits for a lock.
+/// The length of the database outage. It is longer than one attempt waits for a lock.
 const OUTAGE: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -320,7 +320,7 @@ async fn writes_that_are_under_way_while_their_match_moves_happen_once_and_in_or
     }
 }
 
-/// Signals a node while the cluster is borrowed by its outage.
+/// Sends a signal to a node by its process id, for use while an outage has borrowed the `TestCluster`.
 fn signal(pid: u32, signal: rustix::process::Signal) {
     let pid = rustix::process::Pid::from_raw(pid as i32).expect("a process has an id");
     rustix::process::kill_process(pid, signal).expect("our own child can be signalled");

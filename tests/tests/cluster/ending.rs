@@ -1,4 +1,4 @@
-//! What a match hears from outside: its end, an operator's signal, and all values of a long scan.
+//! Tests what reaches a match from outside: its end, an operator's signal, and all values of a long scan.
 
 use rookery_test_guest::{KEEP_PLAYER, STORE_SIGNAL, tape};
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually};
@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use super::rolling_back::rookery;
 
-/// Stores its signals for its player. The input 1 finishes it, and any other fails.
+/// Returns a test module that writes the signals it receives to its player's storage. The input `1` finishes the match, and any other input
+/// traps.
 pub(super) fn scribe() -> Vec<u8> {
     let message = "(if (i32.ne (i32.load8_u (local.get $ptr)) (i32.const 49)) (then unreachable)) (call $finish @'1')";
     let guest = tape("1.0.0").on("join", KEEP_PLAYER).on("message", message);
@@ -114,7 +115,8 @@ async fn an_operator_creates_a_match_that_clients_may_not_and_signals_it_through
     assert_eq!(ops.post("/v1/matches/other/signal", json!({"data": null})).await.0, 404);
 }
 
-/// Writes 1,100 values, 100 at a time, and counts them when its interval has run again after it threw.
+/// A match script that writes 1,100 values, 100 at a time. It then scans and counts them from an interval callback, which throws on its
+/// first runs.
 const CENSUS: &str = r#"
 export default class {
   static manifest = { name: "census" };

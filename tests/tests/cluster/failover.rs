@@ -1,4 +1,4 @@
-//! A database that goes back in time, or exists twice. `scripts/chaos failover` does the same with real standbys.
+//! Tests a database that loses recent writes, or that runs twice. `scripts/chaos failover` does the same with real standbys.
 
 use std::process::Command;
 

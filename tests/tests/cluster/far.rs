@@ -1,4 +1,4 @@
-//! A node that is far from the database: the round trips of each kind of request, and what happens without a nearer node.
+//! Tests a node with high latency to the database: the round trips of each kind of request, and what happens without a nearer node.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 const FAR: usize = 1;
 
-/// The most round trips to the database's region. Who raises one makes every far player wait longer.
+/// The most round trips to the database's region that each kind of request may take. Raising a number makes every distant player wait
+/// longer.
 const ROUND_TRIPS: &[(&str, u32)] = &[
     ("sign-in", 2),
     ("refresh", 2),
@@ -24,7 +25,7 @@ const ROUND_TRIPS: &[(&str, u32)] = &[
     ("end with a prize", 3),
 ];
 
-/// What a node does by the clock.
+/// The database operations that a node runs periodically, which are left out of the count of round trips.
 const PERIODIC: [&str; 7] = [
     "pulse",
     "ping",
@@ -35,7 +36,8 @@ const PERIODIC: [&str; 7] = [
     "append_samples",
 ];
 
-/// Counts the operations of the far node. One that it runs itself counts as a transaction of three trips.
+/// Counts the distant node's round trips to the database's region. A relayed operation counts as one, and one that the node runs itself as
+/// a transaction of three.
 async fn trips(cluster: &TestCluster) -> u32 {
     let trips = |line: &str| {
         let (operation, count) = line

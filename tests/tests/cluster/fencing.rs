@@ -1,4 +1,4 @@
-//! An owner whose lease is over says nothing more, even if nothing tells it that its match has another owner.
+//! Tests that an owner whose lease has expired sends no more outputs, even if it never learns that its match has a new owner.
 //!
 //! Usually something else stops a stale owner first: its backup refuses its records, the store refuses its saves, or the gateways know the
 //! next epoch. Here it has no backup, reaches neither the store nor another node, and is its player's gateway. Only its own clock is left.
@@ -17,7 +17,8 @@ const OWNER: usize = 1;
 /// A node's lease with short timing.
 const LEASE_MS: i64 = 5_000;
 
-/// The owner's next renewal is its last, and is answered late. A lease that counted from the answer would outlast the database's.
+/// SQL for a trigger that answers the owner's next lease renewal late, and rejects all later ones. An owner that counted its lease from the
+/// answer would then outlast the lease in the database.
 const LAST_RENEWAL: &str = "
     create sequence renewals;
     create function last_renewal() returns trigger language plpgsql as $$ begin
@@ -31,7 +32,7 @@ const LAST_RENEWAL: &str = "
 const SILENT_MS: &str = "select now_ms - renewed_at from nodes, clock where name = 'node-2'";
 const TAKEN: &str = "select count(*) from matches where owner = 'node-1'";
 
-/// Fails if the player has heard anything of an input after the first.
+/// Fails if the player has received an acknowledgement or an output for any input after the first.
 async fn hears_nothing_new(player: &Client, when: &str) {
     // The node may have sent its player away by now.
     let _ = player.attempt("session.ping", json!({})).await;

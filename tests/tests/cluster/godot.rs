@@ -1,4 +1,4 @@
-//! `rookery dev` beside a game in Godot. `scripts/checks/godot` runs the engine itself.
+//! Tests `rookery dev` with a Godot project. `scripts/checks/godot` runs the engine itself.
 
 use std::time::Duration;
 

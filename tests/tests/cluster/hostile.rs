@@ -1,5 +1,5 @@
-//! Match logic that means harm, in real nodes: each abuse is undone and its match goes on, until it is once too often; it is counted
-//! and kept for the author, and nobody beside it notices.
+//! Tests malicious match logic on real nodes. Each abusive call is rolled back and the match continues, until it has failed too often. Each
+//! failure is counted and kept for the author, and other matches are unaffected.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::wire::others_are_served;
 
-/// What the guest does, and what it may be cut off for. The first is what it aims at. Time may run out before what is counted
-/// does: an unoptimised host takes longer for 10,000 calls than a guest has.
+/// Each abuse that the guest commits, with the failure reasons that are accepted for it. The first reason is the intended one. Time may run
+/// out before a counted limit is reached: an unoptimised host takes longer for 10,000 calls than a guest's budget.
 const DEEDS: [(&str, &[&str]); 9] = [
     ("loop", &["time"]),
     ("grow", &["memory", "time"]),
@@ -25,15 +25,15 @@ const DEEDS: [(&str, &[&str]); 9] = [
     ("bad_json", &["bad_output"]),
 ];
 
-/// Calls in which it does so. `receive` is left to the runtime's own tests: mail is not carried between matches yet.
+/// The guest calls in which each abuse is tried. `receive` is left to the runtime's own tests.
 const CALLS: [&str; 9] = [
     "start", "join", "leave", "message", "tick", "timer", "resync", "signal", "answer",
 ];
 
-/// Pairs of a hostile and a quiet time that one deed has.
+/// The most rounds of measurement for one abuse. A round compares a period with the abuse to a quiet period.
 const ROUNDS_MAX: usize = 20;
 
-/// Failures within a minute with which a match fails for good (`Limits::traps_max`).
+/// The number of failed calls within a minute at which a match fails permanently (`Limits::traps_max`).
 const TRAPS_MAX: u64 = 50;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,7 +107,7 @@ async fn a_match_that_fails_again_and_again_fails_for_good() {
     assert_eq!((&failed["match"], &failed["reason"]), (&json!(target), &json!("trap")));
 }
 
-/// One abuse: creates the match, makes the call happen, and returns the kind of failure that is kept of it.
+/// Creates a match, has it commit the abuse `deed` in the guest call `call`, and returns the kind of failure that was recorded.
 async fn abuse(cluster: &TestCluster, ana: &Client, account: &Account, deed: &str, call: &str) -> String {
     let what = format!("{deed} in {call}");
     let order = json!({"do": deed, "in": call});
@@ -171,7 +171,7 @@ async fn abuse(cluster: &TestCluster, ana: &Client, account: &Account, deed: &st
     kept.into_inner().expect("set when it was seen")
 }
 
-/// One abuse in all calls, one after the other: each fails for a reason that fits, and is counted.
+/// Tries one abuse in each guest call in turn. Checks that each call fails for one of `reasons`, and is counted.
 async fn abuse_every_call(cluster: &TestCluster, (deed, reasons): (&str, &[&str])) {
     let node = cluster.node(0);
     let ana = node.guest(Encoding::Json).await;

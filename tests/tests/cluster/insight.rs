@@ -1,4 +1,5 @@
-//! What the author of a script learns of its matches in production, through any node; and calls that are slow but honest.
+//! Tests the diagnostics that a script's author gets for matches in production, through any node. Also tests calls that are slow but
+//! legitimate.
 
 use std::process::{Command, Stdio};
 

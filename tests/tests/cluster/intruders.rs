@@ -1,4 +1,4 @@
-//! Who does not get into a cluster, what is said about it, and that whoever listens on the wire reads nothing.
+//! Tests which nodes are refused entry to a cluster, what is logged about it, and that an eavesdropper cannot read the traffic.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ fn store_of_home(dir: &tempfile::TempDir) -> String {
     format!("sqlite://{}", dir.path().join("home").join("rookery.db").display())
 }
 
-/// Waits for the one line by which a node says that it refused a peer.
+/// Waits until the node logs that it refused a peer for the reason `why`.
 async fn refuses(node: &NodeProcess, why: &str) {
     let line = format!("peer refused: {why}");
     eventually(&format!("{} says {line}", node.name()), async || {
@@ -42,7 +42,7 @@ async fn refuses(node: &NodeProcess, why: &str) {
     .await;
 }
 
-/// Waits until it has refused at least twice, and checks that it said so once.
+/// Waits until the node has refused a peer at least twice, and checks that it logged the refusal only once.
 async fn refuses_aloud_once(node: &NodeProcess, why: &str) {
     refuses(node, why).await;
     let ops = node.ops();
@@ -172,7 +172,7 @@ async fn a_stranger_does_not_keep_a_node_from_its_players_whoever_dials_whom() {
     assert!(player.is_open());
 }
 
-/// Believes every server.
+/// A TLS certificate verifier that accepts every server.
 #[derive(Debug)]
 struct Gullible(Arc<CryptoProvider>);
 
@@ -211,7 +211,8 @@ impl ServerCertVerifier for Gullible {
     }
 }
 
-/// Visits a node over QUIC as one who knows the protocol's name, with a certificate of its own or none, and says how it ended.
+/// Connects to a node over QUIC with the right protocol name, and with the test's own certificate or none. Returns how the connection
+/// ended.
 async fn visit(node: SocketAddr, with_certificate: bool) -> String {
     let provider = Arc::new(rookery_gossip::crypto_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
@@ -255,7 +256,7 @@ async fn a_quic_client_without_our_certificate_is_refused_with_one_line() {
     assert_eq!(home.ops().members("ready").await, ["home"]);
 }
 
-/// An operator's authority, and what it gives to nodes.
+/// An operator's certificate authority, which issues certificates to nodes.
 struct Operator {
     issuer: rcgen::Issuer<'static, KeyPair>,
     pem: String,
@@ -279,7 +280,7 @@ impl Operator {
         }
     }
 
-    /// Writes what a node of this name needs, good until the beginning of that year.
+    /// Writes the CA, certificate and key files for the node `name` into `dir`. The certificate expires on 1 January of `year`.
     fn issue(&self, dir: &std::path::Path, name: &str, year: i32) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
@@ -295,7 +296,7 @@ impl Operator {
     }
 }
 
-/// A node that shows a certificate instead of one that is made from the secret.
+/// Configures a node to use an issued certificate instead of one derived from the cluster secret.
 fn certified(dir: &tempfile::TempDir, name: &str) -> NodeSpec {
     let mut spec = node(dir, name, OURS);
     for file in ["ca", "cert", "key"] {

@@ -1,5 +1,5 @@
-//! A node that leaves by `rookery drain`, as an operator sees it and as the players of its zones do: the command waits until it is
-//! gone, and nine zones go on elsewhere as if nothing had happened.
+//! Tests `rookery drain` from the operator's and the players' side. The command waits until the node is gone, and nine zones keep running
+//! without a visible interruption.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Output;
@@ -14,10 +14,10 @@ use rookery_tests::harness::placed::metric_becomes;
 
 const ZONES: usize = 9;
 
-/// Outputs of one incarnation have numbers below this.
+/// Outputs of a match's first incarnation have a `seq` below this. A higher one means that the match was restored.
 const INCARNATION: u64 = 1 << 40;
 
-/// A command of this binary, asked of one node.
+/// Runs a `rookery` command against the node with the index `asked`.
 async fn command(cluster: &TestCluster, asked: usize, arguments: &[&str]) -> Output {
     let ops = format!("http://{}", cluster.node(asked).ops_address());
     let mut command = std::process::Command::new(rookery_binary());
@@ -30,7 +30,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// What a command that went well printed.
+/// Asserts that a command succeeded, and returns its standard output.
 fn said(output: &Output) -> String {
     let (said, complained) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{:?}: {said}{complained}", output.status);
@@ -66,7 +66,7 @@ async fn owners(cluster: &TestCluster, asked: usize) -> BTreeMap<String, String>
         .collect()
 }
 
-/// What these nodes counted between them.
+/// Returns the sum of the metric `sample` over these nodes.
 async fn counted(cluster: &TestCluster, nodes: &[usize], sample: &str) -> f64 {
     let mut sum = 0.0;
     for node in nodes {
@@ -79,17 +79,17 @@ async fn counted(cluster: &TestCluster, nodes: &[usize], sample: &str) -> f64 {
     sum
 }
 
-/// What a player heard of the zones that it sits in.
+/// What a player has received from the zones that they have joined.
 #[derive(Debug, Default)]
 struct Diary {
-    /// The seat in each.
+    /// The player's seat in each zone, by match id.
     seats: BTreeMap<String, u64>,
-    /// The count that each said last, and its number.
+    /// The `seq` and the count of each zone's latest output, by match id.
     last: BTreeMap<String, (u64, u64)>,
 }
 
 impl Diary {
-    /// Sits down in all zones.
+    /// Joins all zones.
     async fn begin(client: &Client) -> Self {
         let mut diary = Self::default();
         for no in 0..ZONES {
@@ -100,7 +100,8 @@ impl Diary {
         diary
     }
 
-    /// Each count is one more than the one before, under a higher number of the same incarnation, and nothing else happens.
+    /// Records and checks a push. Each count must be one more than the last, with a higher `seq` of the same incarnation. An unexpected
+    /// kind of push panics.
     fn note(&mut self, push: &Value) {
         let kind = push["type"].as_str().expect("a push has a type");
         match kind {
@@ -118,7 +119,7 @@ impl Diary {
         }
     }
 
-    /// Reads on until every zone has counted on by this much.
+    /// Reads pushes until every zone's count has advanced by `by`.
     async fn count_on(&mut self, client: &Client, by: u64) {
         let goal: BTreeMap<String, u64> = self
             .seats

@@ -1,4 +1,4 @@
-//! Nodes that come back, leave in order, or stand still: what the others see, and what becomes of their matches.
+//! Tests nodes that restart, shut down cleanly or freeze: what the other nodes see, and what happens to their matches.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 use sqlx::Connection;
 use tokio::time::Instant;
 
-/// SIGTERM ends a node within its drain deadline, and a node with nothing to hand over at once.
+/// The timeout for a node to exit after SIGTERM. A node exits within its drain deadline, or at once if it has nothing to hand over.
 const ENDS_WITHIN: Duration = Duration::from_secs(25);
 
 /// A match on the node with this index.

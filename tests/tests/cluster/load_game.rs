@@ -1,4 +1,5 @@
-//! `rookery load game` plays an author's bots on real nodes. No test here depends on a time: the bounds of lateness are out of reach.
+//! Tests `rookery load game`, which runs an author's bots against real nodes. No test depends on timing: the latency limits are set too
+//! high to be reached.
 
 mod verdicts;
 
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 
 const BRIEF: &str = "--warmup 0 --late 1h --slow 1h";
 
-/// It fails if another bot shares its variable.
+/// A bot script that throws if it shares its module-level variable with another bot.
 const BOT: &str = r#"import { name } from "rookery/game";
 let own: unknown;
 export async function play(game: any) {

@@ -1,4 +1,4 @@
-//! Players whose accounts, sign-ins or sanctions a restore or a failover has taken away.
+//! Tests players whose accounts, sign-ins or sanctions were lost in a database restore or failover.
 
 use rookery_tests::harness::placed::{command, metric_becomes};
 use rookery_tests::harness::{Account, Client, Encoding, Ops, PATIENCE, SqlConnection, TestCluster, eventually};

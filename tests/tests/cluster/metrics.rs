@@ -1,4 +1,4 @@
-//! What Prometheus relies on: every family is there from the start, is well-formed, and moves from its cause.
+//! Tests `/metrics`: every metric family exists from startup, is well-formed, and changes when its event occurs.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use rookery_tests::harness::{Encoding, NodeSpec, Ops, TestCluster, eventually, hostile};
 use serde_json::json;
 
-/// Every family of the contract, and its kind.
+/// Every documented metric family, and its type.
 const FAMILIES: [(&str, &str); 33] = [
     ("rookery_members", "gauge"),
     ("rookery_gossip_keys", "gauge"),
@@ -43,7 +43,7 @@ const FAMILIES: [(&str, &str); 33] = [
     ("rookery_build_info", "gauge"),
 ];
 
-/// Samples whose labels come from closed sets: a rate over them works from the first event on.
+/// The samples that must exist from startup, because their labels come from fixed sets. A rate over them then includes the first event.
 const FROM_THE_START: [&str; 36] = [
     "rookery_members{state=\"joining\"}",
     "rookery_members{state=\"ready\"}",
@@ -83,7 +83,7 @@ const FROM_THE_START: [&str; 36] = [
     "rookery_sessions",
 ];
 
-/// One module's samples, there once a match of it has started.
+/// The samples that must exist for a module once one of its matches has started.
 const OF_A_MODULE: [&str; 17] = [
     "rookery_matches{module=\"echo\",role=\"owner\"}",
     "rookery_matches{module=\"echo\",role=\"backup\"}",
@@ -109,7 +109,7 @@ fn value(text: &str, sample: &str) -> Option<f64> {
         .find_map(|line| line.strip_prefix(sample)?.strip_prefix(' ')?.parse().ok())
 }
 
-/// A sample that must be there.
+/// Returns the value of a sample in `/metrics`. Panics if it is missing.
 async fn sample(ops: &Ops, sample: &str) -> f64 {
     let text = ops.metrics().await;
     value(&text, sample).unwrap_or_else(|| panic!("{sample} is not in /metrics"))
@@ -123,7 +123,7 @@ async fn rises(ops: &Ops, name: &str, from: f64) {
     .await;
 }
 
-/// `promtool check metrics` has nothing to object to.
+/// Asserts that `promtool check metrics` accepts the text.
 fn check_with_promtool(text: &str) {
     let mut promtool = Command::new("promtool")
         .args(["check", "metrics"])

@@ -1,4 +1,5 @@
-//! Nodes with different databases form no cluster. `failover.rs` has the copy that is in use beside its original.
+//! Tests that nodes with different databases do not form a cluster. `failover.rs` covers a database copy that is used alongside its
+//! original.
 
 use rookery_tests::harness::{Database, Encoding, NodeProcess, TestCluster, eventually};
 

@@ -1,5 +1,5 @@
-//! How many files a process may open ends what a node takes, and nothing else: players beyond it are refused, operators and other nodes are
-//! not. On a real node with real limits, as a shell's `ulimit` sets them.
+//! Tests a node at its limit of open files: it refuses further players, but still serves operators and other nodes. The tests use a real
+//! node with real limits, set by a shell's `ulimit`.
 
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 
 const SECRET: &str = "what the nodes with few files have in common";
 
-/// A node under limits of its own, ended with the test.
+/// A node process with its own resource limits, which is stopped when the test ends.
 struct Limited {
     process: Child,
     client: SocketAddr,
@@ -27,7 +27,7 @@ impl Drop for Limited {
 }
 
 impl Limited {
-    /// `limits`: what is typed into the shell that becomes the node.
+    /// Starts a node from a shell that first runs the `ulimit` commands in `limits`.
     fn start(dir: &tempfile::TempDir, limits: &str) -> Self {
         let ports = free_ports(3);
         let address = |index: usize| SocketAddr::from(([127, 0, 0, 1], ports[index]));
@@ -55,7 +55,7 @@ impl Limited {
         }
     }
 
-    /// Opens as many sockets; those that the node keeps.
+    /// Opens `count` TCP connections, and returns those that the node does not close at once.
     async fn crowd(&self, count: usize) -> Vec<TcpStream> {
         let mut kept = Vec::new();
         for _ in 0..count {

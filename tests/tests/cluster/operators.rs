@@ -1,11 +1,11 @@
-//! What an operator's script relies on over HTTP: shapes, refusals, and who may ask.
+//! Tests the operator HTTP API as scripts rely on it: response shapes, errors and authorization.
 
 use rookery_tests::harness::{Encoding, TestCluster};
 use serde_json::{Value, json};
 
 use super::wire::others_are_served;
 
-/// One call by hand, with headers. Returns the status and the body.
+/// Sends one HTTP request with these headers to the first node's operator API. Returns the status and the body.
 async fn call(cluster: &TestCluster, method: &'static str, path: &str, headers: &[(&str, &str)]) -> (u16, String) {
     let url = format!("http://{}{path}", cluster.node(0).ops_address());
     let headers: Vec<(String, String)> = headers
@@ -29,7 +29,7 @@ async fn call(cluster: &TestCluster, method: &'static str, path: &str, headers: 
     called.await.expect("the call does not panic")
 }
 
-/// The body is `{code, message, details}`, with this code.
+/// Asserts that the body is an error of the form `{code, message, details}` with this code.
 fn assert_refusal(body: &str, code: &str) {
     let body: Value = serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"));
     assert_eq!(body["code"], code, "{body}");

@@ -1,4 +1,5 @@
-//! What commands and lists say when a node stands still, or a match cannot run: nothing that is undone or missing is called well.
+//! Tests what commands and listings report when a node is frozen or a match cannot run. They must never report unfinished or missing work
+//! as success.
 
 use std::process::Stdio;
 
@@ -12,7 +13,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
-/// A command at the first node.
+/// Builds a `rookery` command from `line`, directed at the first node.
 fn rookery(cluster: &TestCluster, line: &str) -> Command {
     let mut command = Command::new(rookery_binary());
     command

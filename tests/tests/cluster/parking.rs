@@ -1,4 +1,5 @@
-//! Matches through a stop of their node: what is parked, who resumes it, and what becomes of the rest.
+//! Tests what happens to matches when their node stops: which are parked (saved to the database), which node resumes them, and what happens
+//! to the rest.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::ending::{scribe, stored};
 
-/// Takes five inputs a second, and gives nobody time to come back. Its bell rings after the last of ten.
+/// A match script that applies five inputs a second and has no grace period for reconnecting. Its timer fires after the last of ten inputs.
 const PARLOUR: &str = r#"
 export default class {
   static manifest = { name: "parlour", durability: "memory", tickHz: 5, pace: true, graceMs: 0 };
@@ -85,13 +86,13 @@ async fn ends(cluster: &TestCluster, id: &str, status: &str, reason: &str) {
     assert_eq!([&record["status"], &record["reason"]], [status, reason]);
 }
 
-/// Plays one digit of a `tape`, and returns all so far.
+/// Sends one digit to a match of the test guest `tape`, and returns all digits that the match has received so far.
 async fn taped(player: &Client, id: &str, digit: u64) -> Value {
     player.send_unnumbered(id, json!(digit)).await;
     output(player, id, Value::is_string).await
 }
 
-/// Lets no node claim this match once it is parked. For SQLite.
+/// Adds a trigger that keeps any node from claiming this match once it is parked. Works on SQLite only.
 async fn keep_parked(cluster: &TestCluster, id: &str) -> SqlConnection {
     let mut database = SqlConnection::open(cluster.store_url()).await;
     let keep = format!(
@@ -433,7 +434,7 @@ async fn a_match_continues_after_a_player_was_erased_while_it_was_parked_and_its
     .await;
 }
 
-/// Says at what time of the match a seat was last away, and when one was first given up.
+/// A match script that reports, in match time, when a player was last away and when a seat was first given up.
 const PORCH: &str = r#"
 export default class {
   static manifest = { name: "porch", version: "1.0.0", durability: "DURABILITY", graceMs: 50 };
@@ -450,7 +451,8 @@ async fn publish_porch(cluster: &TestCluster, durability: &str, version: &str) {
     publish_script(cluster, file).await;
 }
 
-/// Waits until the match has run for longer than its grace period, with a seat away. No seat may have lapsed in its first 30 s.
+/// Waits until the match has run for longer than its grace period with a player away. Asserts that no seat was given up in the match's
+/// first 30 s.
 async fn holds_its_seats(cluster: &TestCluster, node: usize, id: &str, after: &str) {
     let watcher = cluster.node(node).guest(Encoding::Json).await;
     until("the match takes players", async || watcher.join(id).await.ok()).await;

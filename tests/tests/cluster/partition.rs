@@ -1,5 +1,5 @@
-//! Two parts of a cluster that do not hear each other and share the store: each plays on, neither takes what the other owns, and when
-//! they hear each other again every input has been applied once. A part of a single node steps back instead (`witness.rs`).
+//! Tests a network partition in which both sides still reach the database. Each side keeps playing and takes over none of the other's
+//! matches. After the partition heals, every input has been applied once. A side with a single node steps back instead (see `witness.rs`).
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Longer than a short lease: an owner that could not renew it would have lost its match by then.
 const PAST_A_LEASE: Duration = Duration::from_secs(8);
 
-/// A ledger on the node with this index.
+/// Creates a match of the test guest `ledger` on the node with this index.
 async fn ledger_on(cluster: &TestCluster, player: &Client, index: usize) -> String {
     let ops = cluster.ops(index);
     until("a ledger is placed there", async || {
@@ -23,7 +23,7 @@ fn tells_sum(push: &Value, game_match: &str, sum: i64) -> bool {
     push["match"] == game_match && (push["data"]["sum"] == sum || push["data"]["view"]["sum"] == sum)
 }
 
-/// Waits until a player has heard these sums of these matches, in any order.
+/// Waits until the player has received each of these sums from its match, in any order.
 async fn hears(player: &Client, sums: &[(&String, i64)]) {
     let mut missing: Vec<_> = sums.to_vec();
     while !missing.is_empty() {

@@ -1,4 +1,4 @@
-//! Where matches, backups and sessions are: by zones, by compiled modules, and evenly.
+//! Tests the placement of matches, backups and sessions on nodes: by zone, by which modules a node has compiled, and evenly.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use rookery_tests::harness::placed::{command, create_on, move_to, output, pair, seated};
 
-/// What each node has of `matches` or `sessions`.
+/// Returns each node's number of `matches` or `sessions`, as `of` selects.
 async fn counts(cluster: &TestCluster, of: &str) -> Vec<u64> {
     let nodes = cluster.ops(0).get("/v1/cluster").await.1["nodes"].clone();
     nodes

@@ -1,5 +1,5 @@
-//! Players behind proxies are counted one by one, and nobody else can pretend to be somebody else. With the real nginx and HAProxy, which
-//! each client reaches from an address of its own: all of 127.0.0.0/8 is this machine.
+//! Tests that players behind a proxy are rate-limited individually, and that nobody can spoof an address. The tests use the real nginx and
+//! HAProxy. Each client connects from its own address in 127.0.0.0/8, all of which is this machine.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -16,12 +16,13 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::deploy::{Balancer, balance, haproxy, nginx, serves};
 
-/// What `limits.accounts` allows an address at once in these tests; so few come back each second that a slow machine changes nothing.
+/// How many sign-ins one address makes at once, within the burst of `limits.accounts`. The limit refills so slowly that a slow machine does
+/// not change the result.
 const SHARE: usize = 10;
 const ALLOWANCE: &str = "1/s burst 12";
 const CLIENTS: u8 = 50;
 
-/// Signs in a guest from this address; the answer's status.
+/// Signs in a guest from the source address `from`, and returns the HTTP status.
 async fn sign_in(from: Ipv4Addr, to: SocketAddr, header: &str) -> u16 {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind((from, 0).into()).unwrap();
@@ -35,7 +36,7 @@ async fn sign_in(from: Ipv4Addr, to: SocketAddr, header: &str) -> u16 {
     status.unwrap_or_else(|| panic!("no answer: {answer:?}"))
 }
 
-/// Five hundred sign-ins of fifty clients, each within its share; how many were answered otherwise than by 200.
+/// Makes 500 sign-ins from 50 clients, each within its rate limit. Returns how many got a status other than 200.
 async fn refused_of_500(to: SocketAddr) -> usize {
     let clients = (1..=CLIENTS).map(|client| async move {
         let mut refused = 0;
@@ -47,7 +48,7 @@ async fn refused_of_500(to: SocketAddr) -> usize {
     futures_util::future::join_all(clients).await.into_iter().sum()
 }
 
-/// All within the clients' shares are served, and one client beyond its own is not.
+/// Checks that clients within their rate limits are all served, and that a client which exceeds its own is refused.
 async fn counts_each_client(to: SocketAddr) {
     assert_eq!(refused_of_500(to).await, 0);
     let greedy = Ipv4Addr::new(127, 2, 0, 1);

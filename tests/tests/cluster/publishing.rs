@@ -1,5 +1,5 @@
-//! Publishing: nobody waits for a compiler, and on a cluster with keys only what was signed by one of them runs, on every node,
-//! whatever the store says.
+//! Tests publishing modules. Nobody waits for compilation. On a cluster with signing keys, every node runs only modules signed by one of
+//! those keys, whatever the database contains.
 
 use std::path::Path;
 use std::process::Command;
@@ -18,14 +18,14 @@ async fn module(arguments: &[&str]) -> (bool, String) {
     (output.status.success(), String::from_utf8(said).expect("it is text"))
 }
 
-/// Writes a new private key there, and returns the public one.
+/// Generates a private key into the file `path`, and returns the public key.
 async fn keygen(path: &Path) -> String {
     let (made, public) = module(&["keygen", "--out", path.to_str().unwrap()]).await;
     assert!(made, "{public}");
     public.trim().to_owned()
 }
 
-/// Runs statements on the cluster's database that no node would.
+/// Runs SQL directly on the cluster's database, to make changes that no node would make.
 async fn tamper(cluster: &TestCluster, sql: &str) {
     let mut connection = sqlx::SqliteConnection::connect(cluster.store_url()).await.unwrap();
     let sql = sqlx::AssertSqlSafe(format!("pragma busy_timeout = 30000; {sql}"));

@@ -1,4 +1,4 @@
-//! A quiet node is cheap for the database, and misses nothing for it.
+//! Tests that an idle node puts little load on the database, and still misses no change.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use rookery_tests::harness::placed::{create_on, metric_becomes};
 use rookery_tests::harness::{Database, Encoding, TestCluster, eventually, ledger};
 use serde_json::json;
 
-/// Two rounds of what is done every 5 s.
+/// The length of the measurement: two rounds of the work that nodes do every 5 s.
 const WINDOW: Duration = Duration::from_secs(10);
 
 async fn rolls_read(cluster: &TestCluster) -> f64 {

@@ -1,5 +1,5 @@
-//! Worlds in which everything exists once: one seat, the gate `enter`, zones on demand, and what `consistent` adds. `scripts/chaos realm` has the
-//! crowd, and the executor's simulation the crashes at every step.
+//! Tests worlds in which nothing may be duplicated: one seat per player, the `enter` gate, on-demand zones, and what `consistent` adds.
+//! `scripts/chaos realm` tests them with many players, and the executor's simulation with a crash at every step.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ async fn enter(client: &Client) -> String {
     joined.await["match"].as_str().unwrap().to_owned()
 }
 
-/// The next data of a zone that has this field.
+/// Waits for the next output of a zone that has this field, and returns its data.
 async fn told(client: &Client, field: &str) -> Value {
     let push = client.push_where(field, |push| !push["data"][field].is_null());
     push.await["data"].clone()
@@ -72,7 +72,7 @@ async fn act(client: &Client, zone: &str, what: &str) -> Value {
     told(client, what).await[what].clone()
 }
 
-/// An input without a number may be lost while its zone moves, so it is sent until it is applied.
+/// Resends an unnumbered input until it is applied. Such an input may be lost while its zone moves.
 async fn insist(client: &Client, zone: &str, data: Value) {
     until("the input is applied", async || {
         client

@@ -1,4 +1,4 @@
-//! What happened in a match can be played again elsewhere, and comes to the same.
+//! Tests that a match's recording can be replayed elsewhere with the same result.
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -1,9 +1,9 @@
-//! Matches that are over stay findable: by id, by player, by module, with what came of them.
+//! Tests that ended matches can be found by id, by player and by module, with their outcome.
 
 use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, eventually, hostile, ledger};
 use serde_json::{Value, json};
 
-/// All records that fit, over pages of two.
+/// Returns all match records that match `filter`, fetched in pages of two.
 async fn records(cluster: &TestCluster, node: usize, filter: &str) -> Vec<Value> {
     let (mut all, mut cursor) = (Vec::new(), String::new());
     loop {
@@ -22,7 +22,7 @@ fn of<'a>(records: &'a [Value], target: &str) -> Option<&'a Value> {
     records.iter().find(|record| record["match"] == target)
 }
 
-/// Waits until a match is a record that names these players, and returns it.
+/// Waits until the match has a record that lists these players, and returns the record.
 async fn recorded(cluster: &TestCluster, node: usize, target: &str, players: &[&Client]) -> Value {
     let mut players: Vec<&str> = players.iter().map(|client| client.player()).collect();
     players.sort_unstable();

@@ -1,4 +1,4 @@
-//! Nodes in several regions: what stays near the database or the player, and what a region keeps while it is cut off.
+//! Tests nodes in several regions: what is placed near the database or near the player, and what keeps working in a region that is cut off.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +11,16 @@ use rookery_tests::harness::{
 };
 use serde_json::json;
 
-/// The ways of a cluster whose database is in `eu`.
+/// The simulated network of a multi-region cluster whose database is in `eu`.
 struct World {
     relays: Relays,
-    /// The other regions' way to the database.
+    /// The proxy through which the regions other than `eu` reach the database.
     ocean: Proxy,
     database: Database,
 }
 
-/// A node in each of these regions. The others are `trip` away from `eu`, and twice as far from each other.
+/// Configures a node in each of these regions. The latency is `trip` between `eu` and any other region, and twice that between two other
+/// regions.
 async fn world(regions: &[&str], trip: Duration) -> (World, Builder) {
     let (relays, database) = (Relays::start(regions.len()).await, Database::empty().await);
     let mut sql = SqlConnection::open(database.url()).await;
@@ -66,7 +67,7 @@ async fn world(regions: &[&str], trip: Duration) -> (World, Builder) {
     )
 }
 
-/// Publishes the bank under the name of this durability.
+/// Publishes the `BANK` script with this durability, which is also used as the module's name.
 async fn publish_bank(cluster: &TestCluster, durability: &str) {
     let manifest = format!(r#"name: "{durability}", durability: "{durability}", maxPlayers: 2"#);
     let script = std::fs::read_to_string(BANK)

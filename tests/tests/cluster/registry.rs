@@ -1,4 +1,4 @@
-//! Names are found from every node, and however many look for the same match at once, on whichever nodes, they find one.
+//! Tests finding matches by name from every node. Concurrent requests for the same name, on any nodes, must all find the same match.
 
 mod crowd;
 
@@ -15,7 +15,7 @@ const NODES: usize = 3;
 const NAMES: usize = 50;
 const CALLS: usize = 2_000;
 const ASKED_AGAIN_MAX: usize = 20;
-/// A database that is busy with these calls is not asked faster for their sake.
+/// The delay before a call is retried, so that retries do not add load to a busy database.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 fn builder() -> Builder {
@@ -91,7 +91,7 @@ where
     found
 }
 
-/// Every name led to one match, and there are no others.
+/// Asserts that every name led to exactly one match, and that no other matches exist.
 async fn check(cluster: &TestCluster, found: &BTreeMap<String, BTreeSet<String>>) {
     assert_eq!(found.len(), NAMES);
     assert!(found.values().all(|matches| matches.len() == 1), "{found:?}");
@@ -111,7 +111,7 @@ async fn check(cluster: &TestCluster, found: &BTreeMap<String, BTreeSet<String>>
     assert_eq!(listed, expected);
 }
 
-/// Creates the name's match, or joins the one that has it.
+/// Creates a match with this name and joins it, or joins the match that already has the name.
 async fn create_or_join(client: Arc<Client>, name: String) -> Result<Value, Refused> {
     match client.create_with(json!({"module": "lobby", "name": name})).await {
         Ok(game_match) => client.join(&game_match).await,
@@ -161,7 +161,8 @@ async fn two_thousand_quick_calls_make_fifty_matches_on_postgres() {
     two_thousand_quick_calls_for_fifty_labels_make_fifty_matches(builder().postgres()).await;
 }
 
-/// On which the store says `running` of a match after its deadline of 3 s, but does: each statement stays below the server's own 2 s.
+/// SQL for triggers that delay a match's change to `running` beyond its 3 s deadline. The change still succeeds, because each statement
+/// stays below the server's 2 s timeout.
 const SLOW: &str = "
     create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(1.7); return new; end $$;
     create trigger slow before update on matches for each row

@@ -7,7 +7,8 @@ use rookery_tests::harness::{Client, Encoding, Refused, TestCluster, eventually,
 use serde_json::{Value, json};
 use sqlx::Connection;
 
-/// Publishes a version through the first node. Each has a function of its own besides `version`.
+/// Publishes a version of the module through the first node. Besides the function `version`, each version exports one function that no
+/// other has.
 async fn publish(cluster: &TestCluster, version: u32) -> Value {
     let script = format!(
         "export const functions = {{ version: () => {version}, only{version}: () => true }};

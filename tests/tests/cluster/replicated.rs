@@ -1,4 +1,4 @@
-//! Matches with a backup, one case at a time: what operators see, and what happens at the edges. `tests/chaos` has them under load.
+//! Tests matches with a backup, one case at a time: what operators see, and the edge cases. `tests/chaos` tests them under load.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use rookery_tests::harness::placed::{metric_becomes, pair};
 
-/// A new match of three nodes, its owner and backup, and a player on the third node.
+/// Creates a match on a three-node cluster. Returns its id, the indexes of its owner, its backup and the third node, and a player on that
+/// third node.
 async fn played(cluster: &TestCluster, module: &str) -> (String, [usize; 3], Client) {
     let id = cluster.node(0).guest(Encoding::Json).await.create(module).await;
     let (owner, backup) = pair(cluster, 0, &id).await;
@@ -17,7 +18,7 @@ async fn played(cluster: &TestCluster, module: &str) -> (String, [usize; 3], Cli
     (id, [owner, backup, third], ana)
 }
 
-/// The next output that fits, with no reset before it.
+/// Waits for the next output that satisfies `fits`. Fails if a reset comes first.
 async fn output(player: &Client, fits: impl Fn(&Value) -> bool) -> Value {
     let push = player
         .push_where("an output", |push| push["type"] == "match.reset" || fits(&push["data"]))

@@ -12,7 +12,7 @@ use rookery_tests::harness::{
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-/// So fast that a stop finds inputs under way.
+/// A small workload, with turns so fast that inputs are in flight when the nodes stop.
 const SMALL: Size = Size {
     matches: 12,
     players_per_match: 4,
@@ -25,7 +25,7 @@ const TALLY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/tally/memory.ts
 /// The most matches that one transaction parks.
 const BATCH: usize = 64;
 
-/// Waits until the nodes together own so many matches: more would mean that one runs twice.
+/// Waits until the nodes together own exactly `matches` matches. More would mean that a match runs twice.
 async fn own(cluster: &TestCluster, matches: usize) {
     eventually("each match runs on one node", async || {
         let mut owned = 0;

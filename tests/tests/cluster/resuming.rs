@@ -1,4 +1,4 @@
-//! A session goes on over another socket, on whichever node: no line is missed or heard twice, no input is lost or applied twice, and
+//! Tests resuming a session on a new socket, on any node. No output is missed or received twice, no input is lost or applied twice, and
 //! nobody loses their seat.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -15,7 +15,7 @@ fn resume(client: &Client, matches: Value) -> Value {
     json!({"resume": {"token": client.opened()["resume_token"], "matches": matches}})
 }
 
-/// The lines that a client hears next, as the numbers in them.
+/// Receives the client's next `count` outputs, and returns the number in each.
 async fn lines(client: &Client, count: usize) -> Vec<u64> {
     let mut heard = Vec::new();
     while heard.len() < count {
@@ -131,7 +131,7 @@ async fn a_join_that_names_what_the_client_has_gets_the_rest() {
     assert_eq!(lines(&second, 5).await, [1, 2, 3, 4, 5]);
 }
 
-/// A player of the storm, with what a client keeps from one socket to the next.
+/// A player in the reconnect storm test, with the state that a client keeps from one socket to the next.
 struct Player {
     number: u64,
     account: Account,
@@ -144,7 +144,7 @@ struct Player {
     heard: BTreeMap<u64, u64>,
     resets: usize,
     sockets: usize,
-    /// When the last socket was opened, and the longest time from there to the first message of the match.
+    /// When the latest socket was opened. `slowest` is the longest time from opening a socket to the match's first message on it.
     opened_at: Instant,
     slowest: Duration,
 }
@@ -178,7 +178,7 @@ impl Player {
         Some(client)
     }
 
-    /// Sends again what was not applied.
+    /// Resends the inputs after `n`, which is the last one that the match has applied.
     async fn again_after(&mut self, client: &Client, n: u64) {
         self.unacked.retain(|input| *input > n);
         for input in &self.unacked {
@@ -186,7 +186,7 @@ impl Player {
         }
     }
 
-    /// Speaks ten times a second until the time, and hears everybody.
+    /// Receives everybody's lines until `until`. If `speaks`, also sends ten lines a second.
     async fn play(&mut self, client: &Client, until: Instant, speaks: bool) {
         let mut is_first = true;
         let mut speak_at = Instant::now();
@@ -236,7 +236,7 @@ impl Player {
     }
 }
 
-/// `ROOKERY_STORM=300,180` plays with so many clients for so many seconds.
+/// Returns the test's number of clients and its seconds. `ROOKERY_STORM=300,180` sets 300 clients and 180 seconds.
 fn size() -> (usize, u64) {
     let given = std::env::var("ROOKERY_STORM").unwrap_or_else(|_| scaled("10,20", "30,20").into());
     let (players, seconds) = given.split_once(',').expect("players,seconds");

@@ -1,4 +1,5 @@
-//! A bad version of a module does not end matches: it is refused, or they return from it, and a rollout stops at it.
+//! Tests that a bad version of a module does not end matches. The version is refused or the matches roll back from it, and its rollout
+//! stops.
 
 use std::process::Command;
 
@@ -25,7 +26,8 @@ fn replicated(mut guest: Guest) -> Vec<u8> {
     guest.component()
 }
 
-/// Sends inputs without waiting, and returns when the tape shows the last one. Each output is the one before and one more input.
+/// Sends inputs to a match of the test guest `tape` without waiting, then reads outputs until the last input appears. Each output must be
+/// the previous one plus one input.
 async fn play(player: &Client, game_match: &str, inputs: std::ops::RangeInclusive<u64>) {
     for n in inputs.clone() {
         player.send(game_match, n, json!(n % 10)).await;

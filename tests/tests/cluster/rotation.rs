@@ -1,7 +1,7 @@
-//! The cluster's secret is replaced by the procedure of docs/reference/operating.md ("Secrets"), node by node, under a player who goes on playing:
-//! each time its node is restarted it goes on at another one, let in by its resume token alone, in the same seat, and every input is
-//! applied once and in turn. (What was said while it was away is not said again in this version; docs/reference/protocol.md.) Afterwards the old
-//! secret opens nothing.
+//! Tests rotating the cluster secret node by node, as docs/reference/operating.md ("Secrets") describes, while a player keeps playing. Each
+//! time the player's node restarts, the player resumes on another node with only the resume token and keeps the seat. Every input is
+//! applied once and in order. (The test does not ask for the outputs that were sent while the player was away; see
+//! docs/reference/protocol.md.) Afterwards the old secret is accepted nowhere.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,16 +21,16 @@ const NODES: usize = 3;
 /// How long sessions and matches get to leave a node.
 const DEADLINE: Duration = Duration::from_secs(3);
 
-/// A node's deadline, and its last states and its farewell.
+/// The timeout for a draining node to exit. It covers the drain deadline, the final saves and leaving the cluster.
 const GONE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What a node says to who comes while it goes or is not there yet.
+/// The error codes that a node may return while it is starting or shutting down.
 const COMES_AND_GOES: [&str; 3] = ["draining", "unavailable", "not_ready"];
 
 /// How often the player acts: well below `limits.inputs`.
 const PACE: Duration = Duration::from_millis(20);
 
-/// Inputs that are sent and not yet told of.
+/// The most inputs that the player may have sent without having received their results.
 const AHEAD_MAX: u64 = 10;
 
 /// What the test sees of the player while they play.
@@ -41,7 +41,7 @@ struct Watch {
     over: AtomicBool,
 }
 
-/// Input `n` adds `n`, so that one which is lost, doubled or out of turn shows in every sum after it.
+/// A simulated player. Input `n` adds `n` to the match's sum, so a lost, duplicated or reordered input shows in the sums after it.
 struct Player {
     nodes: Vec<SocketAddr>,
     at: usize,
@@ -49,17 +49,17 @@ struct Player {
     game_match: String,
     seat: Value,
     sent: u64,
-    /// How many inputs were applied, as far as it has heard.
+    /// How many inputs the player knows to have been applied.
     heard: u64,
-    /// It has just sat down, and may have missed what was said before.
+    /// Whether the player has just rejoined, and so may have missed earlier outputs.
     is_back: bool,
-    /// How often it was told that outputs are gone.
+    /// How many times the player was told that outputs were lost.
     resets: u64,
     watch: Arc<Watch>,
 }
 
 impl Player {
-    /// Plays until it is told that all is over; panics at the first thing that is lost, doubled or out of turn.
+    /// Plays until the test is over. Panics as soon as anything is lost, duplicated or out of order.
     async fn play(mut self) -> Self {
         let mut next_at = Instant::now();
         while !self.watch.over.load(Ordering::Relaxed) || self.heard < self.sent {
@@ -115,7 +115,7 @@ impl Player {
         self.watch.heard.store(adds, Ordering::Relaxed);
     }
 
-    /// Goes on at the next node that takes it, with nothing but the resume token, and sends again what was not applied.
+    /// Resumes the session on the next node that accepts it, using only the resume token, and resends the inputs that were not applied.
     async fn go_elsewhere(&mut self) {
         let resume = json!({"token": self.client.opened()["resume_token"], "matches": {}});
         let since = Instant::now();
@@ -153,7 +153,8 @@ impl Player {
     }
 }
 
-/// One round of the procedure: each node in turn is drained, started again with these secrets, and seen ready by all.
+/// Runs one round of the secret rotation: drains each node in turn, restarts it with these secrets, and waits until all nodes see it as
+/// ready.
 async fn round(cluster: &mut TestCluster, secret: &str, next: &str, watch: &Watch) {
     for index in 0..NODES {
         let before = watch.heard.load(Ordering::Relaxed);

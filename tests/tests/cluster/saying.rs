@@ -1,5 +1,5 @@
-//! What matches say in chat, over real nodes: in rooms and in their own channel, in their name, each line once, whichever node
-//! runs the match and whichever others it reaches. The courier (tests/guests/courier) says what it is told to.
+//! Tests chat lines that matches post on real nodes, in rooms and in their own channel. Each line is sent once and in the match's name,
+//! whichever nodes are involved. The courier (tests/guests/courier) posts what the test tells it to.
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
 
-/// A courier with a name, so that it is held under a lease, on the node with this index. Those that were placed elsewhere stay, and
-/// leave the next one for the node that has fewer.
+/// Creates courier matches until one is placed on the node with this index, and returns it. They are named, so that they are held under a
+/// lease. Those placed elsewhere keep running, which steers the next one to a node with fewer matches.
 async fn place(cluster: &TestCluster, player: &Client, index: usize, name: &str) -> String {
     let wanted = json!(cluster.node(index).name());
     let mut tries = 0;
@@ -28,14 +28,14 @@ async fn join(client: &Client, channel: &str) {
     client.ask("channel.join", json!({"channel": channel})).await.unwrap();
 }
 
-/// Makes a match say something.
+/// Makes a courier match post `text` in a chat channel.
 async fn say(player: &Client, game_match: &str, channel: &str, text: &str) {
     player
         .send_unnumbered(game_match, json!({"say": [channel, text]}))
         .await;
 }
 
-/// The next line that a client hears, and that it is the match's.
+/// Waits for the client's next chat line, and asserts that this match sent it.
 async fn heard(client: &Client, game_match: &str) -> (u64, Value) {
     let push = client.push_of("channel.message").await;
     assert_eq!(push["from"], json!(format!("match:{game_match}")), "{push}");

@@ -1,4 +1,4 @@
-//! Seats and matches as players and operators see them from any node: found, kept, given up, and taken away.
+//! Tests seats and matches as players and operators see them from any node: finding, keeping, leaving and being kicked.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Whose mail and transfers a match takes, and what it is told of their senders. `keep` (tests/guests/keep) accepts only its namespace,
-//! and the courier is another game.
+//! Tests which senders a match accepts mail and transfers from, and what it learns about them. `keep` (tests/guests/keep) accepts only its
+//! own namespace, and the courier belongs to another game.
 
 use rookery_tests::harness::placed::{create_on, metric_becomes, seated};
 use rookery_tests::harness::{Client, Encoding, TestCluster, courier, publish_script, until};

@@ -1,4 +1,4 @@
-//! Nodes whose settings differ where money or webhooks depend on them say so.
+//! Tests that nodes report differences between their settings where money or webhooks depend on those settings.
 
 use rookery_tests::harness::placed::{command, metric_becomes};
 use rookery_tests::harness::{TestCluster, eventually};

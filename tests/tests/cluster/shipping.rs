@@ -1,4 +1,4 @@
-//! The command `rookery deploy`: what it builds and ships, how it reaches a node, and what it does when the line fails.
+//! Tests `rookery deploy`: what it builds and uploads, how it reaches a node, and how it handles connection failures.
 
 mod balancers;
 mod faults;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-/// An author's folder, and a node.
+/// A test fixture: a game author's project folder, and a node to deploy to.
 struct Desk {
     node: NodeProcess,
     dir: TempDir,
@@ -43,7 +43,7 @@ impl Desk {
         std::fs::write(self.path(file), content).unwrap();
     }
 
-    /// Writes a page into `site`, with so many different files of 1 MiB.
+    /// Writes a web page into the folder `site`, with `files` distinct files of 1 MiB each.
     fn write_site(&self, files: u8) {
         self.write("site/index.html", "");
         (0..files).for_each(|no| self.write(&format!("site/{no}.bin"), vec![no; 1 << 20]));
@@ -70,7 +70,7 @@ impl Desk {
         self.node.ops().get("/v1/releases").await.1["active"].take()
     }
 
-    /// What players get at a path.
+    /// Returns the body that the client listener serves at `path`, or `None` if the status is not 200.
     async fn served(&self, path: &str) -> Option<String> {
         let (status, text) = Ops::new(self.node.client_address()).get_text(path).await.unwrap();
         (status == 200).then_some(text)

@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use rookery_tests::harness::placed::{command, create_on, move_to};
 
 const OFFERED: &str = "rookery_shortcuts_offered_total";
-/// An offer comes two to three seconds after a join.
+/// The timeout for a node's offer to move the socket to the match's owner. An offer comes two to three seconds after a join.
 const OFFERED_WITHIN: Duration = Duration::from_millis(3500);
 
 fn url(cluster: &TestCluster, node: usize) -> String {

@@ -1,4 +1,5 @@
-//! Matches that sleep: what wakes them, what they keep, and what operators do with them. `scripts/chaos realm --sleep` has the crashes.
+//! Tests sleeping matches: what wakes them, what state they keep, and what operators can do with them. `scripts/chaos realm --sleep` tests
+//! them under crashes.
 
 use std::time::Duration;
 
@@ -63,7 +64,7 @@ async fn put_down(cluster: &TestCluster, client: &Client, id: &str) -> Value {
     asleep(cluster, id).await
 }
 
-/// A match that has had these inputs, and sleeps.
+/// Creates a match, sends it these inputs, and lets it fall asleep. Returns its id.
 async fn sleeper(cluster: &TestCluster, client: &Client, inputs: &[Value]) -> String {
     let id = client.create("sleeper").await;
     visit(client, &id).await;
@@ -74,7 +75,7 @@ async fn sleeper(cluster: &TestCluster, client: &Client, inputs: &[Value]) -> St
     id
 }
 
-/// Waits until a match has woken since it had this view, and sleeps again.
+/// Waits until a match has woken and fallen asleep again. `before` is its operator API view from before it woke.
 async fn asleep_again(cluster: &TestCluster, before: &Value) -> Value {
     let id = before["match"].as_str().unwrap();
     until("the match has woken", async || {
@@ -626,7 +627,7 @@ async fn a_version_that_sleepers_are_to_get_stays_and_an_upgrade_fails_for_one_t
     eventually("no sleeper is to get it any more", removed).await;
 }
 
-/// Has a sleeper woken by its alarm, and returns the fields of its view that [`asleep_again`] reads.
+/// Makes a sleeping match's alarm due now, so that it wakes. Returns the fields of its view that [`asleep_again`] reads.
 async fn sleeper_timer_due(database: &mut SqlConnection, id: &str) -> Value {
     database
         .run(&format!("update sleepers set wake_at = 0 where match_id = '{id}'"))

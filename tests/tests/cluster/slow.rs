@@ -1,5 +1,5 @@
-//! Many clients stop reading while their matches talk on: the node gives them up before its memory grows, nobody else waits, and they
-//! come back to their seats.
+//! Tests many clients that stop reading while their matches keep sending. The node disconnects them before its memory grows, no other
+//! client is delayed, and they can return to their seats.
 
 use std::time::{Duration, Instant};
 
@@ -10,18 +10,18 @@ use tokio_util::sync::CancellationToken;
 
 use super::wire::{BOTH, Wire};
 
-/// What a match says at a time, twenty times a second: 1 MB/s.
+/// The size of each message that a match sends, in bytes. At twenty a second that is 1 MB/s.
 const LINE_LEN: usize = 50_000;
 const LINE_EVERY: Duration = Duration::from_millis(50);
 const TABLE: usize = 10;
 
-/// The node's memory may grow by this much, and for each match and for each client that does not read. Frames are shared by all who are to
-/// hear them, so it is what the slowest of a match lacks that counts, once in each encoding.
+/// The node's memory may grow by this much, plus `PER_MATCH` for each match and `PER_CLIENT` for each client that does not read. Frames are
+/// shared by their recipients, so a match costs the backlog of its slowest client, once per encoding.
 const ANYWAY: usize = 64 << 20;
 const PER_MATCH: usize = 6 << 20;
 const PER_CLIENT: usize = 64 << 10;
 
-/// `ROOKERY_SLOW=1000,10` has so many clients stop for so many seconds.
+/// Returns how many clients stop reading, and for how many seconds. `ROOKERY_SLOW=1000,10` sets 1,000 clients and 10 seconds.
 fn size() -> (usize, u64) {
     let given = std::env::var("ROOKERY_SLOW").unwrap_or_else(|_| "60,6".into());
     let (clients, seconds) = given.split_once(',').expect("clients,seconds");
@@ -36,7 +36,8 @@ fn resident(node: &NodeProcess) -> usize {
     kib.parse::<usize>().expect("a number") << 10
 }
 
-/// Says so many lines in a match. It hears each before the next: the node refuses more than 64 KiB of inputs that are not applied yet.
+/// Sends `lines` messages to a match. Waits for each echo before sending the next, because the node refuses more than 64 KiB of unapplied
+/// inputs.
 async fn talk(speaker: &Client, game: &str, lines: u64) {
     let line = "x".repeat(LINE_LEN);
     tokio::time::sleep(LINE_EVERY.mul_f64(rand::random())).await;
@@ -48,7 +49,7 @@ async fn talk(speaker: &Client, game: &str, lines: u64) {
     }
 }
 
-/// How long a message to a match and back took, again and again until the talk is over.
+/// Measures round trips to a match repeatedly until `over` is cancelled, and returns their durations.
 async fn measure(player: &Client, game: &str, over: &CancellationToken) -> Vec<Duration> {
     let mut took = Vec::new();
     while !over.is_cancelled() {

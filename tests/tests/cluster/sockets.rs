@@ -1,5 +1,5 @@
-//! The client listener's promises about sockets: who may open one, in which encoding, what a session is told, and what happens to
-//! a client that does not read.
+//! Tests the client listener's WebSockets: who may open one, in which encoding, what a session is told, and what happens to a client that
+//! does not read.
 
 use rookery_tests::harness::{Account, Closing, Encoding, Ops, Socket, TestCluster, eventually};
 use serde_json::json;
@@ -7,7 +7,7 @@ use tokio_tungstenite::tungstenite::Error;
 
 use super::wire::{BOTH, Wire, others_are_served};
 
-/// What a refused handshake was answered: the status and the code.
+/// Attempts a WebSocket handshake that must be refused, and returns the HTTP status and the error code.
 async fn refusal(cluster: &TestCluster, protocol: Option<&str>, headers: &[(&'static str, &str)]) -> (u16, String) {
     let dialled = Socket::try_connect(cluster.node(0).client_address(), Encoding::Json, protocol, headers).await;
     match *dialled.expect_err("the handshake is refused") {

@@ -1,4 +1,4 @@
-//! The backend through the Rust SDK: the example `sprint` on a node.
+//! Tests the backend through the Rust SDK, by running the example `sprint` on a node.
 
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually};
 use serde_json::{Value, json};

@@ -1,4 +1,5 @@
-//! What a node says when it cannot start, and what must not keep it from starting. Whoever runs a node reads these lines first.
+//! Tests the errors that a node prints when it cannot start, and the conditions that must not keep it from starting. These messages are the
+//! first that an operator reads.
 
 use std::path::Path;
 use std::time::Duration;
@@ -6,10 +7,10 @@ use std::time::Duration;
 use rookery_tests::harness::{NodeProcess, NodeSpec, eventually, free_ports, rookery_binary};
 use sqlx::Connection as _;
 
-/// The promise for a database that cannot be reached.
+/// The guaranteed time within which a starting node gives up on an unreachable database.
 const GIVES_UP_WITHIN: Duration = Duration::from_secs(10);
 
-/// Wrong configuration is found before anything is opened.
+/// The time within which a node must reject a wrong configuration, which it checks before it opens anything.
 const CHECKED_WITHIN: Duration = Duration::from_secs(10);
 
 const EXIT_USAGE: i32 = 64;
@@ -160,7 +161,7 @@ async fn set_meta(database: &Path, change: &str) {
     connection.close().await.unwrap();
 }
 
-/// Waits for one line that contains all these words: what a process wrote last is read after it ended.
+/// Waits for a log line that contains all of `words`. Waiting is needed because a process's last output is read after it has exited.
 async fn said_eventually(node: &NodeProcess, words: &[&str]) {
     let what = format!("{} says {words:?} in one line", node.name());
     eventually(&what, async || {

@@ -1,4 +1,4 @@
-//! The database's clock steps, as when its machine is resumed or its time is set: nobody loses what they hold under a lease.
+//! Tests a jump of the database's clock, as when its machine is resumed or its time is set. Nothing that is held under a lease may be lost.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use rookery_tests::harness::{Client, Encoding, TestCluster, counter, eventually,
 use serde_json::{Value, json};
 use sqlx::Connection;
 
-/// Longer than a node's lease and two looks for matches whose owner has lost it.
+/// A wait that is longer than a node's lease plus two scans for matches whose owner's lease has expired.
 const A_LEASE_AND_MORE: Duration = Duration::from_secs(13);
 const A_SHORT_LEASE_AND_MORE: Duration = Duration::from_secs(8);
 
@@ -28,7 +28,7 @@ async fn step_forward(cluster: &TestCluster) {
     set.unwrap();
 }
 
-/// Who has each match and each zone, and under which epoch.
+/// Returns the owner and epoch of each of these matches and of each zone.
 async fn owners(cluster: &TestCluster, matches: &[String]) -> Vec<Value> {
     let ops = cluster.ops(0);
     let mut owners = Vec::new();

@@ -1,4 +1,4 @@
-//! Signals that arrive twice, and what the exit codes of a node and of `rookery drain` say about its matches.
+//! Tests repeated stop signals, and what the exit codes of a node and of `rookery drain` say about the node's matches.
 
 use std::process::Output;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 const LOST: i32 = 74;
 const SAME_STOP: &str = "part of the same stop";
 
-/// Keeps the writers of a SQLite file waiting.
+/// A statement that takes SQLite's write lock, which blocks all other writers.
 const LOCK: &str = "begin immediate";
 
 const REFUSE_PARKING: &str = "create trigger no_room before insert on parked begin select raise(abort, 'no'); end";
@@ -33,7 +33,7 @@ async fn logs(cluster: &TestCluster, node: usize, words: &str) {
     eventually(words, async || !cluster.node(node).log_lines(words).is_empty()).await;
 }
 
-/// Waits for the node's end, and returns its line about lost matches.
+/// Waits for the node to exit with `code`, and returns its log line about lost matches.
 async fn exits(cluster: &mut TestCluster, node: usize, code: i32) -> String {
     let status = cluster.node_mut(node).exited(PATIENCE).await;
     assert_eq!(status.code(), Some(code), "{}", cluster.node(node).log());
@@ -43,7 +43,7 @@ async fn exits(cluster: &mut TestCluster, node: usize, code: i32) -> String {
     cluster.node(node).log_lines("rookery: the stop has lost").concat()
 }
 
-/// Repeats a signal until the node takes it for a second one.
+/// Sends SIGTERM repeatedly until the node treats it as a second signal and exits.
 async fn insist(cluster: &mut TestCluster, node: usize) {
     eventually("the node ends", async || {
         send(cluster.node(node).pid(), Signal::TERM);

@@ -1,4 +1,4 @@
-//! A database that answers and is not well: it takes no writes, has gone back in time, or disagrees with the nodes.
+//! Tests a database that is reachable but unhealthy: it is read-only, has lost recent writes, or disagrees with the nodes.
 
 use std::process::Command;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Matches of durability `stored`: they come back with what was saved when their nodes are gone, each once, and their players are
-//! told from where they go on. The ledger (tests/guests/ledger) counts what happens to it.
+//! Tests matches of durability `stored`. When its nodes are gone, each is restored once from its last save, and its players are told where
+//! it continues from. The tests use tests/guests/ledger, which counts what happens to it.
 
 mod arriving;
 mod images;
@@ -13,7 +13,8 @@ use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, ledger, 
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// The lease of a dead owner (10 s), a look for matches without an owner, the restore, and slow test machines.
+/// The timeout for a dead owner's match to run again. It covers the lease (10 s), a scan for matches without an owner, the restore, and
+/// slow test machines.
 const BACK_WITHIN: Duration = Duration::from_secs(20);
 
 async fn ledger_cluster(nodes: usize) -> TestCluster {
@@ -22,7 +23,7 @@ async fn ledger_cluster(nodes: usize) -> TestCluster {
     cluster
 }
 
-/// A ledger on the node with this index.
+/// Creates a match of the test guest `ledger` on the node with this index.
 async fn ledger_on(cluster: &TestCluster, player: &Client, index: usize) -> String {
     let ops = cluster.ops(0);
     until("a ledger is placed there", async || {
@@ -32,7 +33,7 @@ async fn ledger_on(cluster: &TestCluster, player: &Client, index: usize) -> Stri
     .await
 }
 
-/// Adds to the sum by input `n`, and waits until everyone was told.
+/// Sends input `n`, which adds `amount` to the match's sum, and waits until the new sum is broadcast.
 async fn add(player: &Client, game_match: &str, n: u64, amount: i64) -> Value {
     player.send(game_match, n, json!({"add": amount})).await;
     let told = player
@@ -43,7 +44,7 @@ async fn add(player: &Client, game_match: &str, n: u64, amount: i64) -> Value {
     told["data"].clone()
 }
 
-/// The next view that a seat is sent when it missed something.
+/// Waits for the next full view of the match, which a player is sent after missing outputs.
 async fn view(player: &Client, game_match: &str) -> Value {
     let push = player
         .push_where("the full view", |push| {
@@ -53,7 +54,7 @@ async fn view(player: &Client, game_match: &str) -> Value {
     push["data"]["view"].clone()
 }
 
-/// Waits until the state that is in the store is this young: what is older than one interval is in it.
+/// Waits until the node has written at least `saves` saves. Whatever is older than one save interval is then in the database.
 async fn saved_after(cluster: &TestCluster, index: usize, saves: f64) {
     let ops = cluster.ops(index);
     eventually("the match is saved", async || {
@@ -153,7 +154,7 @@ async fn all_nodes_may_stop_and_start_and_stored_matches_are_there_again() {
     }
 }
 
-/// Moves a match to the node with this index by the operators' HTTP of another, and returns the status and the answer.
+/// Moves a match to the node named `to`, through the operator API of the node `asked`. Returns the status and the response.
 async fn move_to(cluster: &TestCluster, asked: usize, game_match: &str, to: &str) -> (u16, Value) {
     let path = format!("/v1/matches/{game_match}/move");
     cluster.ops(asked).post(&path, json!({ "to": to })).await
@@ -308,7 +309,7 @@ async fn a_player_who_came_after_the_last_save_is_told_to_come_again() {
     add(&ben, &game_match, 1, 1).await;
 }
 
-/// All pushes of a match until one that fits, in order.
+/// Returns the match's pushes in order, up to the first that satisfies `fits`.
 async fn pushes_until(player: &Client, game_match: &str, fits: impl Fn(&Value) -> bool) -> Vec<Value> {
     let mut heard = Vec::new();
     loop {
@@ -323,7 +324,7 @@ async fn pushes_until(player: &Client, game_match: &str, fits: impl Fn(&Value) -
     }
 }
 
-/// PostgreSQL: a process that stands still can hold SQLite's file, and with it everybody else.
+/// Runs on PostgreSQL, because a frozen process can hold SQLite's file lock and block all other nodes.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn an_owner_that_stood_still_past_its_lease_is_not_heard_again() {

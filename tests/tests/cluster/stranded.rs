@@ -1,4 +1,5 @@
-//! Matches whose version the database has lost: nodes write it again, or else a command frees them.
+//! Tests matches whose module version the database has lost. Either the nodes write the module back, or an operator's command unblocks the
+//! matches.
 
 use rookery_tests::harness::placed::{command, metric_becomes};
 use rookery_tests::harness::{
@@ -8,7 +9,7 @@ use serde_json::{Value, json};
 
 const SLEEPER: &str = include_str!("../../guests/sleeper/match.js");
 
-/// Publishes a build of the sleeper, and returns its digest. Builds of one edition have the same version number.
+/// Publishes a build of the `SLEEPER` script, and returns its digest. Builds of one edition have the same version number.
 async fn publish(cluster: &TestCluster, edition: u32, build: &str) -> String {
     let file = cluster.dir().join("match.js");
     let source = SLEEPER.replace("EDITION = 1", &format!("EDITION = {edition}"));
@@ -52,7 +53,8 @@ async fn has_status(cluster: &TestCluster, id: &str, status: &str) {
     eventually(status, async || cluster.ops(0).match_view(id).await["status"] == status).await;
 }
 
-/// Checks that a match plays under this version, and still has its note. It stays awake while the returned player does.
+/// Checks that a match runs the module version `digest`, and still has its saved note. The match stays awake while the returned client is
+/// connected.
 async fn plays(cluster: &TestCluster, account: &Account, id: &str, digest: &str) -> Client {
     let player = Client::open(cluster.node(0).client_address(), Encoding::Json, account).await;
     until("the match is joined", async || player.join(id).await.ok()).await;
@@ -136,7 +138,8 @@ async fn a_node_that_starts_writes_a_version_again_whose_loss_nobody_has_noticed
     plays(&cluster, &ana, &id, &lost).await;
 }
 
-/// Strands three matches that were awake and three that sleep, and frees each pair in another way.
+/// Removes the module version of three awake and three sleeping matches from the database, then recovers each awake and sleeping pair in a
+/// different way.
 async fn commands_free_them(is_killed: bool) {
     let builder = TestCluster::builder(1)
         .short_timing()

@@ -1,5 +1,5 @@
-//! Synced state on real nodes, at the socket: what its bytes hold, and what becomes of it when a match moves, its node dies, its schema
-//! changes, a player is transferred, a client stops reading, or the match logic writes nonsense.
+//! Tests synced state on real nodes at the socket level: what its bytes contain, and what happens when a match moves, its node dies, its
+//! schema changes, a player is transferred, a client stops reading, or the match logic writes invalid data.
 
 mod ending;
 
@@ -36,12 +36,12 @@ export default class {
   }
 }"#;
 
-/// A client that knows nothing but the protocol's reference.
+/// A minimal client that is written from the protocol reference alone.
 struct Player {
     socket: Socket,
     account: Account,
     opened: Value,
-    /// The match of the last schema, and its channel.
+    /// The match id and the channel that came with the latest schema.
     playing: (String, u64),
     seat: u64,
     mirror: Option<Mirror>,
@@ -49,7 +49,7 @@ struct Player {
     sent: u64,
     kinds: Vec<Kind>,
     pushes: Vec<Value>,
-    /// All bytes of all frames, at every shift of bits: text in a frame need not begin at a byte.
+    /// The bytes of all received frames, repeated at every bit offset, because text in a frame need not be byte-aligned.
     shifted: Vec<u8>,
 }
 

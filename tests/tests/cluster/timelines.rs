@@ -1,4 +1,4 @@
-//! What the console shows of the past: the recording of a match event by event, and the figures of nodes.
+//! Tests the console's history views: a match's recording event by event, and the nodes' past metrics.
 
 use rookery_tests::harness::{TestCluster, eventually, until};
 use serde_json::{Value, json};
@@ -24,8 +24,8 @@ async fn timeline(cluster: &TestCluster, id: &str, rest: &str) -> (u16, Value) {
     cluster.ops(1).get(&format!("/v1/timelines/{id}{rest}")).await
 }
 
-/// Plays a match up to its failure, and returns its id. A recording begins at the last snapshot, and slow calls bring the next one sooner:
-/// there is no id if the first card, which is event 4, has dropped out.
+/// Plays a match until it fails, and returns its id. Returns `None` if the first card (event 4) is missing from the recording. That can
+/// happen because a recording begins at the last snapshot, and slow calls cause earlier snapshots.
 async fn deal_until_it_fails(cluster: &TestCluster) -> Option<String> {
     let id = create_on(cluster, "dealer", 0).await;
     let (ana, _ben) = (seated(cluster, 1, &id).await, seated(cluster, 1, &id).await);

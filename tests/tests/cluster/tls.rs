@@ -1,5 +1,5 @@
-//! The certificate that players are shown is renewed under a running node, by the files alone or by SIGHUP, which ends no node.
-//! `rookery load` plays over TLS.
+//! Tests replacing a running node's TLS certificate for players, by changing the files alone or with SIGHUP, which must not stop the node.
+//! Also tests `rookery load` over TLS.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -11,7 +11,7 @@ use rookery_tests::harness::{NodeProcess, NodeSpec, bundled, eventually, rookery
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
-/// A certificate for `localhost` and 127.0.0.1 that ends in this year, with its key.
+/// Generates a certificate and key for `localhost` and 127.0.0.1 that expires in the year `ends`.
 fn certificate(ends: i32) -> (rcgen::Certificate, KeyPair) {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(["localhost", "127.0.0.1"].map(String::from)).unwrap();
@@ -25,7 +25,7 @@ fn write(dir: &Path, certificate: &str, key: &KeyPair) {
     std::fs::write(dir.join("tls.key"), key.serialize_pem()).unwrap();
 }
 
-/// Whether a client that believes this certificate alone is served.
+/// Whether a client that trusts only this certificate can connect to the node.
 async fn shows(node: SocketAddr, certificate: &CertificateDer<'static>) -> bool {
     let mut roots = RootCertStore::empty();
     roots.add(certificate.clone()).unwrap();

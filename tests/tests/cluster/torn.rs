@@ -1,5 +1,5 @@
-//! What real clients make of a bad network and of dead nodes: connections end within a frame or fall silent, a node is killed, and the
-//! application hears nothing of it.
+//! Tests real clients on a bad network and with dying nodes. Connections break in mid-frame or go silent, and a node is killed. The
+//! application must notice none of it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 
 const TABLE: usize = 10;
 
-/// Passes bytes on until the time. What comes then is passed on by half.
+/// Forwards bytes until `until`. Forwards only half of the first read after that, and then stops.
 async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, until: Instant) {
     let mut chunk = vec![0; 16 << 10];
     while let Ok(len @ 1..) = from.read(&mut chunk).await {
@@ -28,7 +28,7 @@ async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, until: Instant) {
     }
 }
 
-/// A bad network before a node: each connection is torn after 3 to 10 seconds.
+/// Runs a proxy in front of a node that breaks each connection after 3 to 10 seconds.
 async fn tear(listener: TcpListener, node: SocketAddr) {
     let mut connections = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
@@ -47,7 +47,8 @@ async fn tear(listener: TcpListener, node: SocketAddr) {
     }
 }
 
-/// How long it took from each new socket to the first line of the match, which is one that was missed when somebody always talks.
+/// Measures the time from each new socket to the match's first output on it. While somebody is always sending, that output is one that the
+/// client missed.
 #[derive(Clone, Default)]
 struct Pauses(Arc<Mutex<(Option<Instant>, Vec<Duration>)>>);
 
@@ -68,7 +69,7 @@ impl Pauses {
         })
     }
 
-    /// Those of all sockets but the first, when there was nothing to miss yet.
+    /// Returns the pauses of all sockets except the first, on which nothing could have been missed yet.
     fn take(&self) -> Vec<Duration> {
         self.0.lock().unwrap().1.split_off(1)
     }
@@ -96,7 +97,7 @@ impl Player {
         }
     }
 
-    /// Says so many lines. Each is to be applied.
+    /// Sends `lines` lines, and expects each to be applied.
     async fn talk(&self, lines: usize, every: Duration) {
         let mut every = tokio::time::interval(every);
         let mut applied = Vec::new();
@@ -110,7 +111,7 @@ impl Player {
         }
     }
 
-    /// Hears so many lines of everybody at the table, each once and in order.
+    /// Receives `lines` lines from every player of the match, and checks that each arrives once and in order.
     async fn listen(&self, lines: usize) {
         let seat = self.seat.seat();
         let mut heard: BTreeMap<u64, u64> = BTreeMap::new();
@@ -131,14 +132,14 @@ impl Player {
     }
 }
 
-/// Longest last.
+/// Sorts the pauses, shortest first.
 fn sorted(pauses: impl Iterator<Item = Duration>) -> Vec<Duration> {
     let mut pauses: Vec<Duration> = pauses.collect();
     pauses.sort();
     pauses
 }
 
-/// `ROOKERY_STORM=300,180` plays with so many clients for so many seconds.
+/// Returns the test's number of clients and its seconds. `ROOKERY_STORM=300,180` sets 300 clients and 180 seconds.
 fn size() -> (usize, usize) {
     let given = std::env::var("ROOKERY_STORM").unwrap_or_else(|_| "30,15".into());
     let (players, seconds) = given.split_once(',').expect("players,seconds");

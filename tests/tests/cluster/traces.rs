@@ -1,4 +1,4 @@
-//! What a collector hears of a node: spans of requests and of the store, over OTLP; and what is said when there is no collector.
+//! Tests a node's OTLP export of spans for requests and database operations, and what the node reports when there is no collector.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
-/// A collector: takes every post, and passes on its path and its body.
+/// Starts a mock OTLP collector that accepts every POST. Returns its address, and a channel with each request's path and body.
 async fn collector() -> (std::net::SocketAddr, mpsc::UnboundedReceiver<(String, Vec<u8>)>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -1,5 +1,5 @@
-//! Mail between matches on different nodes, and players who are transferred from one to another: in order, once, and nobody is in
-//! two places or lost, though connections between the nodes are cut. The courier (tests/guests/courier) writes and carries.
+//! Tests mail and player transfers between matches on different nodes, while connections between the nodes are cut. Both must happen once
+//! and in order, and no player may be lost or in two matches. The courier (tests/guests/courier) sends the mail and transfers the players.
 
 mod corners;
 
@@ -135,20 +135,20 @@ async fn a_transfer_moves_a_player_and_a_refused_one_brings_them_back_with_what_
     }
 }
 
-/// A player who has crossed so many borders.
+/// A player's id, and the number of transfers that the player has made.
 type TransferredPlayer = (String, u64);
 
-/// How often each was seen.
+/// How often each pair of player and transfer count was seen.
 type Counted = BTreeMap<TransferredPlayer, usize>;
 
-/// What a spectator of a match has heard.
+/// The arrivals and departures that a spectator of a match has seen.
 #[derive(Default)]
 struct Sightings {
     came: Vec<TransferredPlayer>,
     left: Vec<TransferredPlayer>,
 }
 
-/// Notes who comes and goes until nothing was heard for a while.
+/// Records arriving and departing players until nothing has been received for a while.
 async fn watch(spectator: Client) -> Sightings {
     let mut seen = Sightings::default();
     while let Ok(push) = spectator.next_push_within(Duration::from_secs(8)).await {

@@ -1,4 +1,4 @@
-//! A match's trouble reaches its author through any node, and in the terminal of `rookery dev`.
+//! Tests that a match's errors and warnings reach its author through any node, and in the terminal of `rookery dev`.
 
 use std::path::Path;
 use std::process::Stdio;

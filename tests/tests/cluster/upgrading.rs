@@ -1,10 +1,10 @@
-//! Matches that go on under another version of their module while they are played: players lose nothing, and a version that does not
-//! go on from what was saved changes nothing.
+//! Tests upgrading running matches to another version of their module. Players lose nothing, and a version that cannot load the saved state
+//! changes nothing.
 
 use rookery_tests::harness::{Encoding, TestCluster, eventually, ledger, until};
 use serde_json::{Value, json};
 
-/// The ledger as another version: the same rules under another digest.
+/// Returns the `ledger` test module with a custom section appended, so that it behaves the same but has another digest.
 fn another(note: u8) -> Vec<u8> {
     // A custom section of the component: its kind, its length, and a name of one byte.
     [ledger(), &[0, 3, 1, b'v', note]].concat()

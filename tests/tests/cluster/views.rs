@@ -1,5 +1,5 @@
-//! What an operator sees when something is wrong: `GET /v1/cluster` and `rookery status` say why a seed or a name does not answer, and
-//! what became of a node that is silent, and they do not wait for it.
+//! Tests what operators see when something is wrong. `GET /v1/cluster` and `rookery status` explain why a seed or a name does not answer,
+//! and show the state of an unresponsive node without waiting for it.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};

@@ -1,16 +1,16 @@
-//! The example village on real nodes: what its players carry goes with them from zone to zone, and nobody makes things up.
+//! Tests the example `village` on real nodes: players' belongings follow them from zone to zone, and cannot be forged.
 
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually};
 use serde_json::{Value, json};
 
-/// Enters the village; the answer, and the player's own row.
+/// Enters the village. Returns the response, and the player's own row of the synced state.
 async fn enter(client: &Client, fields: Value) -> (Value, Value) {
     let joined = client.ask("world.enter", fields).await.expect("the village is online");
     let own = row(client, &joined["match"], &format!("people/{}", joined["seat"])).await;
     (joined, own)
 }
 
-/// Waits for a row of a zone's state, which a client without frames gets as a published value.
+/// Waits for a row of a zone's synced state. A client that does not ask for binary frames receives it as a published value.
 async fn row(client: &Client, zone: &Value, key: &str) -> Value {
     let is_row = |push: &Value| push["type"] == "match.data" && push["match"] == *zone && push["key"] == key;
     client.push_where(key, is_row).await["data"].clone()

@@ -1,11 +1,12 @@
-//! Operators and authors are told of old data after an upgrade, of the zone that holds a player, and of what a failed `start` has thrown.
+//! Tests the diagnostics for operators and authors: old data after an upgrade, the zone that holds a player, and the error that a failed
+//! `start` threw.
 
 use rookery_tests::harness::{Encoding, TestCluster, until};
 use serde_json::json;
 
 use crate::cluster::rolling_back::rookery;
 
-/// A match whose field refers to a row of a table. Any input is a door to the cave.
+/// A match script whose state refers to an entry of a constant table. Any input transfers its sender to the zone `w/cave`.
 const LAND: &str = r#"
 const MONSTERS = [{ name: "rat", hp: HP }];
 export const functions = {

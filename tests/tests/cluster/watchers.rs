@@ -1,4 +1,5 @@
-//! What a lobby needs of real nodes: a list of matches that a crowd may watch, the nodes' time, and the paths of a single-page app.
+//! Tests what a lobby needs from real nodes: a match list that many clients can watch, the server's time, and the paths of a single-page
+//! app.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -12,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 const NODES: usize = 3;
-/// For how long a node shares an answer, and how often a client polls.
+/// How long a node reuses one match list for all clients. `POLL` is how often a client polls.
 const PERIOD: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(1500);
 
@@ -28,7 +29,8 @@ async fn total(cluster: &TestCluster, sample: &str) -> u64 {
     sum as u64
 }
 
-/// Watchers with sessions of their own on all nodes, whose polls are spread evenly in time. Each has its first list.
+/// Starts `count` match list watchers across all nodes, each with its own session and with the polls spread evenly in time. Returns when
+/// each has its first list.
 async fn watchers(cluster: &TestCluster, count: usize) -> Vec<MatchList> {
     let mut games = Vec::new();
     for index in 0..count {
@@ -44,7 +46,7 @@ async fn watchers(cluster: &TestCluster, count: usize) -> Vec<MatchList> {
     join_all(watching).await
 }
 
-/// The requests between nodes for lists during some periods. It is checked that each node has asked the others once a period at most.
+/// Counts the list requests between nodes during `periods` periods. Asserts that each node asks the others at most once per period.
 async fn requests_during(cluster: &TestCluster, periods: u32) -> u64 {
     const REQUESTS: &str = "rookery_match_list_peer_requests_total";
     let began = Instant::now();

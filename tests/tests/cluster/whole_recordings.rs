@@ -24,7 +24,7 @@ async fn publish(cluster: &TestCluster, node: usize, source: &str) {
     command(cluster, node, &format!("module publish {}", file.display())).await;
 }
 
-/// Plays these cards, each as the input of its number and with so many bytes beside it.
+/// Sends each card as the input with the same number, padded with `bytes` extra bytes.
 async fn deal(player: &Client, id: &str, cards: std::ops::RangeInclusive<u64>, bytes: usize) {
     for card in cards {
         let padding = "x".repeat(bytes);

@@ -1,5 +1,5 @@
-//! A socket on which a test says whatever it likes, and hears every message in the order in which it came: what `Client` of the
-//! harness is too well-mannered for.
+//! A low-level test client that can send any message and receives every message in order. It is for what the harness's well-behaved
+//! `Client` cannot do.
 
 use bytes::Bytes;
 use rookery_protocol::client::Tree;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 pub(super) const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
 
-/// Fields that are `bin` in MessagePack: the JSON text, for modules whose codec is JSON.
+/// The message fields that are `bin` in MessagePack. For a module whose codec is JSON, they hold JSON text.
 const PAYLOADS: [&str; 3] = ["data", "ctx", "params"];
 
 pub(super) struct Wire {
@@ -60,7 +60,7 @@ impl Wire {
         }
     }
 
-    /// The next message that fits; those before it are dropped.
+    /// Returns the next message that satisfies `fits`, and discards those before it.
     pub(super) async fn hear_where(&mut self, fits: impl Fn(&Value) -> bool) -> Value {
         loop {
             let message = self.hear().await;
@@ -70,14 +70,14 @@ impl Wire {
         }
     }
 
-    /// Says something that has an `id`, and waits for the answer to it.
+    /// Sends a message that has an `id`, and waits for its response.
     pub(super) async fn ask(&mut self, message: Value) -> Value {
         let id = message["id"].clone();
         self.say(message).await;
         self.hear_where(|answer| answer["id"] == id).await
     }
 
-    /// Reads until the node closes the socket. Returns how, and the last message before.
+    /// Reads until the node closes the socket. Returns how it was closed, and the last message before that.
     pub(super) async fn closed(&mut self) -> (Closing, Option<Value>) {
         let mut last = None;
         loop {
@@ -91,7 +91,7 @@ impl Wire {
         }
     }
 
-    /// The connection is served: a ping is answered.
+    /// Asserts that the node still answers a ping on this connection.
     pub(super) async fn is_served(&mut self, what: &str) {
         let pong = self.ask(json!({"type": "session.ping", "id": 9_999, "t": 4.5})).await;
         assert_eq!(
@@ -115,7 +115,7 @@ pub(super) fn value_of(tree: Tree) -> Value {
     }
 }
 
-/// Someone else's echo on this node goes there and back: whatever the test did, others do not feel it.
+/// Asserts that a new player can complete an echo on this node, which shows that the test has not affected other players.
 pub(super) async fn others_are_served(node: &NodeProcess) {
     for encoding in BOTH {
         let other = node.guest(encoding).await;

@@ -1,4 +1,5 @@
-//! One node's view is no proof: the store and a majority say who lives, and operators and players are told what waits for the dead.
+//! Tests that one node's view is not enough to declare another dead: the database and a majority decide. Also tests that operators and
+//! players are told which matches wait for dead nodes.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +8,8 @@ use serde_json::{Value, json};
 
 use rookery_tests::harness::placed::{command, create_on, metric_becomes, output, pair, seated};
 
-/// Longer than it takes gossip to give a verdict, a node to trust it, and two renewals to be missed.
+/// The length of a long partition. It is enough for gossip to declare a node dead, for another node to trust that, and for two lease
+/// renewals to be missed.
 const LONG_CUT: Duration = Duration::from_secs(12);
 
 async fn is_ready(cluster: &TestCluster, node: usize) -> bool {

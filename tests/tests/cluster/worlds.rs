@@ -1,4 +1,4 @@
-//! Worlds and the leader: zones that exist once, whatever happens to nodes, and the way into them.
+//! Tests worlds and the cluster's leader: each zone exists once whatever happens to nodes, and players can enter it.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use rookery_tests::harness::{
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// A lease of 6 s, a second in which others look again, and the write.
+/// The timeout for a new leader to take over. It covers the 6 s lease, a second until the other nodes check again, and the write.
 const NEW_LEADER_WITHIN: Duration = Duration::from_secs(10);
 
 fn with_zones(mut builder: Builder, count: usize) -> Builder {
@@ -21,7 +21,7 @@ fn with_zones(mut builder: Builder, count: usize) -> Builder {
     builder
 }
 
-/// The only world, as a node's operators see it.
+/// Returns the cluster's only world, as the node's operator API describes it.
 async fn world(ops: &Ops) -> Value {
     let (status, body) = ops.get("/v1/worlds").await;
     assert_eq!(status, 200, "{body}");
@@ -264,7 +264,7 @@ async fn one_node_leads_and_another_one_soon_after_it_was_killed() {
     assert!(since.elapsed() < Duration::from_secs(5), "{:?}", since.elapsed());
 }
 
-/// The leader, if these nodes agree on it and it is one of the living.
+/// Returns the leader's name, if these nodes agree on it and it is alive.
 async fn agreed(cluster: &TestCluster, nodes: &[usize]) -> Option<String> {
     let mut named = Vec::new();
     for index in nodes {
@@ -277,7 +277,8 @@ async fn agreed(cluster: &TestCluster, nodes: &[usize]) -> Option<String> {
     }
 }
 
-/// Two candidates, of which one or the other stands still for a second or for twenty, while zones end: every gap is filled once.
+/// Freezes one or the other of two leader candidates for a second or for twenty, while zones end. Each ended zone must be replaced exactly
+/// once.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn no_zone_is_placed_twice_while_leaders_stand_still() {
@@ -342,7 +343,7 @@ async fn no_zone_is_placed_twice_while_leaders_stand_still() {
     .await;
 }
 
-/// How many matches of the module are over, once they are at least so many.
+/// Waits until at least `at_least` matches of the module `counter` have ended, and returns their number.
 async fn eventually_records(ops: &Ops, at_least: usize) -> usize {
     until("what ended is on record", async || {
         let (_, page) = ops.get("/v1/records?module=counter&limit=1000").await;

@@ -1,4 +1,5 @@
-//! A node that cannot write: it recovers where it can, names the cause, and is not ready while only it is affected.
+//! Tests a node that cannot write to the database. It recovers where it can, reports the cause, and is not ready while it is the only node
+//! affected.
 
 use std::io::BufRead;
 use std::path::Path;
@@ -36,7 +37,8 @@ fn fault(cause: &str) -> String {
     format!("rookery_store_fault{{cause=\"{cause}\"}}")
 }
 
-/// A PostgreSQL server of this test's own, whose database is read by a stream of logical replication. Both end with the standard input.
+/// A PostgreSQL server for this test alone, with a logical replication stream that reads its database. Both stop when standard input
+/// closes.
 struct Streamed(Child);
 
 impl Streamed {

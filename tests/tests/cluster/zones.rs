@@ -1,5 +1,5 @@
-//! Thirty zones over three nodes, and everything that may happen to a node: each zone runs once, by what it says itself, and with
-//! the state of at most two seconds before. The counter (tests/guests/counter) counts aloud, five times a second.
+//! Tests thirty zones on three nodes under every kind of node failure. Each zone must run only once, judged by its own outputs, and lose at
+//! most two seconds of state. The zones run tests/guests/counter, which broadcasts its count five times a second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,19 +16,19 @@ use tokio::time::Instant;
 
 const ZONES: usize = 30;
 
-/// The lease of a dead owner (10 s), a look for matches without an owner, the restore.
+/// The timeout for a dead owner's zone to run again. It covers the lease (10 s), a scan for matches without an owner, and the restore.
 const BACK_WITHIN: Duration = Duration::from_secs(20);
 
-/// What a zone may have forgotten when it is back.
+/// How many milliseconds of state a zone may have lost when it is restored.
 const FORGOTTEN_MS_MAX: u64 = 2_000;
 
-/// Between two counts.
+/// The time between two counts that a zone broadcasts.
 const BEAT_MS: u64 = 200;
 
-/// Numbers of outputs rise by this much with each incarnation.
+/// The bits of an output's `seq` below its incarnation. Each new incarnation raises `seq` by `1 << INCARNATION_BITS`.
 const INCARNATION_BITS: u32 = 40;
 
-/// What is on its way when an owner falls silent is heard this long after, on a busy machine.
+/// How long outputs that were in flight may still arrive after their owner has gone silent, on a busy machine.
 const ON_ITS_WAY: Duration = Duration::from_secs(3);
 
 fn unix_ms() -> u64 {
@@ -36,19 +36,19 @@ fn unix_ms() -> u64 {
     since.expect("the machine's clock is set").as_millis() as u64
 }
 
-/// One thing that a zone said.
+/// One count that a zone has broadcast.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Beat {
     count: u64,
     at: u64,
 }
 
-/// All that was heard of one zone, by anybody.
+/// Everything that any player has received from one zone.
 #[derive(Debug, Default)]
 struct Heard {
-    /// By the output's number. Two who run the same zone would say different things under one number.
+    /// The zone's counts by `seq`. Two nodes running the same zone would send different counts under one `seq`.
     beats: BTreeMap<u64, Beat>,
-    /// When each incarnation was first heard.
+    /// When the first output of each of the zone's incarnations was received.
     incarnations: BTreeMap<u64, Instant>,
 }
 
@@ -64,7 +64,7 @@ impl Heard {
     }
 }
 
-/// What players on all nodes hear of all zones, put together.
+/// The combined outputs that players on all nodes have received from all zones.
 #[derive(Debug, Clone, Default)]
 struct Chronicle {
     zones: Arc<Mutex<BTreeMap<String, Heard>>>,
@@ -113,7 +113,8 @@ impl Chronicle {
         self.zones.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Nobody heard two of one zone, nothing of an old incarnation after a new one, and each one counts on by one.
+    /// Asserts that no zone ran twice, that no output of an old incarnation came after a new one, and that each incarnation's count keeps
+    /// rising.
     fn check(&self) {
         let faults = self.faults.lock().expect("no thread panics holding it");
         assert!(faults.is_empty(), "{faults:#?}");
@@ -129,7 +130,7 @@ impl Chronicle {
         }
     }
 
-    /// What each zone said last.
+    /// Returns each zone's latest output, with its `seq`.
     fn last(&self) -> BTreeMap<String, (u64, Beat)> {
         let zones = self.zones();
         zones
@@ -146,7 +147,7 @@ impl Chronicle {
             .collect()
     }
 
-    /// All zones have said something new since.
+    /// Waits until every zone has sent a new output.
     async fn beat_on(&self, within: Duration, what: &str) {
         let before = self.last();
         until_within(within, what, async || {
@@ -160,7 +161,8 @@ impl Chronicle {
         .await;
     }
 
-    /// So many zones have been heard in another incarnation since `before`. A new beat does not show that: it may have been on its way.
+    /// Waits until `count` zones have sent outputs of a newer incarnation than in `before`. Just any new output would not prove a restore,
+    /// since it may have been in flight.
     async fn begun_anew(&self, before: &BTreeMap<String, (u64, Beat)>, count: usize, by: Instant) {
         let within = by.saturating_duration_since(Instant::now());
         until_within(within, "the silent node's zones are begun anew", async || {
@@ -173,7 +175,8 @@ impl Chronicle {
         .await;
     }
 
-    /// What went on in another incarnation since `before` did so from a state that was at most two seconds old at `at_ms`.
+    /// Asserts that each zone restored since `before` resumed from a state that was at most two seconds old at `at_ms`. Returns the number
+    /// of restored zones.
     fn assert_remembered(&self, before: &BTreeMap<String, (u64, Beat)>, at_ms: u64) -> usize {
         let zones = self.zones();
         let mut restored = 0;
@@ -206,7 +209,7 @@ impl Chronicle {
     }
 }
 
-/// Players on one node, one in each zone, who write down what the zones say.
+/// A group of players on one node, one in each zone, who record the zones' outputs.
 struct Watcher {
     clients: Vec<Arc<Client>>,
     writing: Vec<JoinHandle<()>>,
@@ -277,7 +280,7 @@ async fn owners(cluster: &TestCluster, index: usize) -> BTreeMap<String, String>
         .collect()
 }
 
-/// The nodes say between them that they own each zone once.
+/// Waits until the nodes' metrics show that together they own each zone exactly once.
 async fn owned_once(cluster: &TestCluster) {
     eventually("the nodes own thirty matches between them", async || {
         let mut owned = 0.0;

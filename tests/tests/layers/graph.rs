@@ -1,4 +1,4 @@
-//! Which file of a crate imports which, by the names that it takes.
+//! Builds the graph of imports between a crate's files, from the names that each file uses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -74,8 +74,7 @@ impl Graph {
         imports.filter(|to| to != file).collect()
     }
 
-    /// The file in which a path ends, as far as modules go. Names that a module hands on are followed to where
-    /// they come from.
+    /// Returns the file of the last module in a path. Re-exported names are followed to their origin.
     fn resolve(&self, file: &str, path: &[String], hops: usize) -> Option<String> {
         let here = module_of(file);
         let mut rest = path;
@@ -128,7 +127,7 @@ impl Graph {
         self.imports.get(from).is_some_and(|imports| imports.contains(to))
     }
 
-    /// The sets of files that reach each other by imports.
+    /// Returns the import cycles: the sets of files that all reach each other through imports.
     pub(crate) fn circles(&self) -> Vec<Vec<String>> {
         let reached: BTreeMap<&str, BTreeSet<&str>> = self
             .imports

@@ -1,4 +1,4 @@
-//! One Rust file as its words, without comments, strings and whatever is compiled for tests only; and the paths that it names.
+//! Extracts the words and the paths of one Rust file, ignoring comments, strings and test-only code.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +10,18 @@ use syn::{Item, UseTree, Visibility};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Named {
     pub path: Vec<String>,
-    /// Under which name the file knows it: the last word, or what stands behind `as`.
+    /// The name by which the file refers to the path: its last segment, or the name after `as`.
     pub alias: String,
-    /// It is handed on (`pub use`).
+    /// Whether the path is re-exported (`pub use`).
     pub is_reexport: bool,
 }
 
 /// What was read of a file.
 #[derive(Debug, Default)]
 pub(crate) struct Source {
-    /// In `use` statements.
+    /// The paths in the file's `use` statements.
     pub uses: Vec<Named>,
-    /// Within expressions and types, whatever they begin with.
+    /// The paths in the file's expressions and types, whatever their first segment is.
     pub inline: Vec<Vec<String>>,
     /// Every word outside of `use` statements.
     pub words: BTreeSet<String>,

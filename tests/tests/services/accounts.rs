@@ -1,4 +1,4 @@
-//! Accounts over their life, on every node: a guest gets a name and keeps everything, and who signs out is out everywhere.
+//! Tests an account's lifecycle across nodes: a guest who claims a name keeps all their data, and signing out takes effect on every node.
 
 use std::time::{Duration, Instant};
 

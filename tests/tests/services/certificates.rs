@@ -15,7 +15,7 @@ use serde_json::Value;
 
 const NAME: &str = "play.test";
 
-/// The keys by which a node uses an authority.
+/// The configuration keys and values that make a node use an ACME certificate authority.
 type Settings = Vec<(&'static str, String)>;
 
 fn settings(directory: String) -> Settings {
@@ -65,7 +65,7 @@ async fn view(node: &NodeProcess) -> Value {
     node.ops().get("/v1/cluster").await.1["certificates"][0].take()
 }
 
-/// Waits until the node names a failure with these words and the time of its next try, which it returns.
+/// Waits until the node reports a certificate failure that contains `words`, and returns the time of its next attempt.
 async fn failure(node: &NodeProcess, words: &str) -> u64 {
     until(words, async || {
         let view = view(node).await;

@@ -1,5 +1,5 @@
-//! Chat over three nodes: lines are heard once and in order by those who are in the channel, wherever they are; and every request
-//! of chat, in both encodings and on both databases.
+//! Tests chat on three nodes: each member of a channel receives its lines once and in order, on any node. Also tests every chat request, in
+//! both encodings and on both databases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
 
-/// A cluster whose players may talk as much as they like.
+/// Configures a cluster whose rate limits are too high for the chat tests to reach.
 fn talkative(nodes: usize) -> Builder {
     TestCluster::builder(nodes)
         .set("limits.chat", "100000/s burst 100000")
@@ -39,7 +39,7 @@ async fn say(client: &Client, channel: &str, text: &str) -> u64 {
     sent["message"].as_u64().expect("a line has a number")
 }
 
-/// The next line that a client hears.
+/// Waits for the client's next chat line, and returns its number and the push.
 async fn heard(client: &Client) -> (u64, Value) {
     let push = client.push_of("channel.message").await;
     (push["message"].as_u64().expect("a line has a number"), push)
@@ -295,13 +295,14 @@ async fn a_conversation_is_heard_by_its_two_players_wherever_they_are() {
     assert_eq!(heard(&eve).await.0, 1);
 }
 
-/// Copies of lines that a node sent to others.
+/// Returns how many copies of chat lines this node has sent to other nodes.
 async fn copies(cluster: &TestCluster, node: usize) -> f64 {
     let copies = cluster.ops(node).metric("rookery_chat_copies_total").await;
     copies.expect("the metric is there from the start")
 }
 
-/// Lines that `writer` says, until one goes to as many other nodes as it should: the directory has heard of everybody then.
+/// Has `writer` send lines until one is forwarded to exactly `nodes` other nodes, which shows that the player directory is up to date.
+/// Returns that line's number.
 async fn say_until_copied(cluster: &TestCluster, writer: &Client, channel: &str, nodes: u32) -> u64 {
     until("a line goes where the players are", async || {
         let before = copies(cluster, 0).await;
@@ -581,7 +582,7 @@ async fn a_line_goes_once_to_each_node_that_wants_to_hear_it() {
     assert_eq!(cluster.ops(1).metric("rookery_chat_healed_total").await, Some(0.0));
 }
 
-/// What one member went through in one channel: the `last` of each of its joins, and all lines it heard, as they came.
+/// One member's history in one channel: the `last` line number returned by each join, and all received lines in order of arrival.
 #[derive(Default)]
 struct Story {
     joins: Vec<u64>,
@@ -643,7 +644,8 @@ impl Member {
         }
     }
 
-    /// Every line above the `last` of each join, once and in order, up to the next join.
+    /// Asserts that after each join the member received the lines above that join's `last` once and in order, up to the next join. Returns
+    /// the number of lines received.
     fn check(&self, lasts: &BTreeMap<String, u64>) -> u64 {
         let mut heard_total = 0;
         for (channel, Story { joins, heard, is_in }) in &self.channels {
@@ -681,8 +683,8 @@ impl Member {
     }
 }
 
-/// 300 members in 30 channels over three nodes join, leave and talk at random. `ROOKERY_CHAT_SECONDS` makes it longer: the promise
-/// is about a minute, which `ROOKERY_CHAT_SECONDS=60` runs.
+/// Has 300 members in 30 channels on three nodes join, leave and talk at random. `ROOKERY_CHAT_SECONDS` sets the duration. The guarantee is
+/// stated for a minute, which `ROOKERY_CHAT_SECONDS=60` tests.
 async fn check_members(cluster: &TestCluster, members: usize, channels: u32, cut: bool) {
     let seconds = std::env::var("ROOKERY_CHAT_SECONDS")
         .ok()

@@ -5,10 +5,10 @@ use std::time::Duration;
 use rookery_tests::harness::{Builder, Encoding, Network, Ops, Relays, TestCluster, eventually, until_within};
 use serde_json::{Value, json};
 
-/// What all copies must be equal within, once every link is whole again.
+/// The time within which all nodes must have the same content, once all connections are restored.
 const HEALED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Everything that a node has: its version, and each value with its own.
+/// Returns a node's whole copy of the shared content: the overall version, and each value with its own version.
 async fn copy(ops: &Ops) -> Value {
     let (status, summary) = ops.get("/v1/content").await;
     assert_eq!(status, 200, "{summary}");
@@ -158,7 +158,7 @@ async fn a_running_match_reads_content_and_hears_when_it_changes() {
     }
 }
 
-/// 200 writes from three nodes.
+/// Makes about 200 concurrent writes of shared content through three nodes.
 async fn write_much(cluster: &TestCluster) {
     let mut tasks = tokio::task::JoinSet::new();
     for node in 0..3 {
@@ -183,7 +183,7 @@ async fn write_much(cluster: &TestCluster) {
     }
 }
 
-/// Cuts data connections, and for a while everything between two nodes, until it is dropped.
+/// Keeps cutting data connections at random, and sometimes all traffic between two nodes for a while, until the future is dropped.
 async fn cut_at_random(cluster: &TestCluster, relays: &Relays) {
     loop {
         let (one, other) = [(0, 1), (0, 2), (1, 2)][rand::random_range(0..3)];

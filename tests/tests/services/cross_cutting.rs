@@ -1,7 +1,8 @@
-//! Holds docs/reference/cross-cutting.md against the server. Every request, push, route and table needs a row there, and the cells are tried.
+//! Checks docs/reference/cross-cutting.md against the server. Every request, push, route and table needs a row there, and the cells are
+//! tested.
 //!
-//! One scene is played without any rule, and once under each. Ana is the player whom the rule is about, and Ben asks about her. A cell
-//! says how an outcome differs from that of the plain scene.
+//! One scenario (a scene) is played without any rule, and then once under each rule, such as a ban or an erasure. The rule applies to the
+//! player Ana, and Ben makes requests about her. A cell says how an outcome differs from that of the scene without rules.
 
 mod lists;
 mod page;
@@ -18,7 +19,7 @@ use sqlx::SqlitePool;
 use self::page::{Page, Rule, Section, Verdict};
 use self::scene::{Outcome, Outcomes, Scene, Shown, Stage, Variant};
 
-/// Cells that claim an effect and that no scene tries, by the beginning of the row's name.
+/// The cells of cross-cutting.md that claim an effect but that no scene tests, each as its rule and a prefix of the row's name.
 const UNTRIED: &[(Rule, &str)] = &[
     // It follows from `party.state`: the tests of matchmaking show that a party's tickets expire when a member is out.
     (Rule::Block, "queue.expired"),
@@ -101,7 +102,7 @@ async fn each_rule_does_what_its_cells_say() {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 
-/// Plays a scene, and returns its outcomes and the faults that show without a comparison.
+/// Plays one variant of the test scenario. Returns its outcomes, and the faults that are evident without comparing it to another variant.
 async fn play(stage: &Stage, page: &Page, variant: Variant) -> (Outcomes, Vec<String>) {
     let scene = Scene::set(stage, variant).await;
     let (mut faults, had_texts) = (Vec::new(), scene.tables_with_her_texts().await);
@@ -144,7 +145,7 @@ async fn play(stage: &Stage, page: &Page, variant: Variant) -> (Outcomes, Vec<St
     (scene.outcomes(), faults)
 }
 
-/// Whether a cell describes how an outcome differs under its rule.
+/// Whether a cell of cross-cutting.md correctly describes how the outcome `with` the rule differs from the one `without` it.
 fn holds(rule: Rule, cell: &Verdict, without: &Outcome, with: &Outcome) -> bool {
     let relevant = |shown: &BTreeSet<Shown>| -> BTreeSet<Shown> {
         let shown = shown.iter().copied();

@@ -1,4 +1,4 @@
-//! Integers in a hook's body that a script's numbers cannot hold.
+//! Tests integers in a hook's body that are too large for JavaScript numbers.
 
 use rookery_tests::harness::{TestCluster, eventually, publish_script};
 use serde_json::{Value, json};

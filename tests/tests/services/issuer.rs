@@ -1,4 +1,5 @@
-//! Players of an external issuer: whom the issuer refuses is out after a bounded time, and the others play on.
+//! Tests players whose tokens come from an external issuer. A player whom the issuer refuses is disconnected within a bounded time, and the
+//! others keep playing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,7 +35,7 @@ impl Issuer {
             .set("auth.key", self.published.path().display())
     }
 
-    /// A token that nodes accept for so many more seconds. They allow a minute for the issuer's clock.
+    /// Returns a token that nodes accept for `accepted_s` more seconds, including the minute of clock skew that they allow.
     fn token(&self, accepted_s: u64) -> String {
         let claims = json!({"iss": "https://id.example", "sub": "ana", "exp": unix_s() + accepted_s - 60});
         jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.key).unwrap()

@@ -40,7 +40,7 @@ export default class {
 }
 "#;
 
-/// The path, `webhook-id` and body of each request. Those of webhooks were verified.
+/// A mock of a studio's HTTP service, which records the path, `webhook-id` and body of each request. It verifies webhooks first.
 #[derive(Clone, Default)]
 struct Studio(Arc<Mutex<Vec<(String, String, Value)>>>);
 

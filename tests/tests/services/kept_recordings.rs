@@ -1,4 +1,5 @@
-//! What a module decides about its recordings: that there are any, their marks, and how long they stay. And the bound on seated spectators.
+//! Tests a module's control over its recordings: whether they exist, their marks, and how long they are kept. Also tests the limit on
+//! seated spectators.
 
 use rookery_tests::harness::placed::{command, move_to, output, pair, seated};
 use rookery_tests::harness::{Client, Encoding, SqlConnection, TestCluster, eventually, until};
@@ -28,7 +29,7 @@ async fn publish(cluster: &TestCluster, gate: &str) {
     command(cluster, 0, &format!("module publish {}", file.display())).await;
 }
 
-/// Returns the mark that the input should leave.
+/// Sends input `n`, and returns the mark that it should leave in the recording.
 async fn play(player: &Client, id: &str, n: u64, input: Value) -> Value {
     player.send(id, n, input.clone()).await;
     json!({"at": output(player, id, |sent| sent["n"] == n).await["at"], "text": input["mark"]})

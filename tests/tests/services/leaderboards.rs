@@ -26,7 +26,7 @@ fn builder(nodes: usize) -> Builder {
     builder.set("modules.shop.namespace", "game")
 }
 
-/// Returns the digest of a script that was published, or the command's error.
+/// Publishes a script, and returns its digest or the command's error.
 async fn publish(cluster: &TestCluster, script: &str) -> Result<String, String> {
     let (file, ops) = (cluster.dir().join("match.ts"), cluster.node(0).ops_address());
     std::fs::write(&file, script).unwrap();

@@ -1,4 +1,5 @@
-//! What nodes know of players and services outlives a database that loses writes. `cluster/failover.rs` has the matches.
+//! Tests that what nodes know about players and services survives a database that loses writes. `cluster/failover.rs` tests the same for
+//! matches.
 
 use rookery_tests::harness::placed::command;
 use rookery_tests::harness::{Account, Client, Encoding, Ops, SqlConnection, TestCluster, eventually, until};

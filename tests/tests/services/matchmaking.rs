@@ -1,5 +1,5 @@
-//! Queues and parties over the whole cluster: whoever queues on whichever node, in whichever encoding, is matched once, is told
-//! once on each connection, and is not forgotten when a node dies.
+//! Tests queues and parties across the cluster. A player who queues on any node, in any encoding, is matched once, is notified once on each
+//! connection, and is not lost when a node dies.
 
 mod backfill;
 mod deaths;
@@ -160,14 +160,14 @@ async fn every_request_of_queues_is_answered_or_refused_in_both_encodings() {
     }
 }
 
-/// A cluster on which thousands may come from one address.
+/// Configures a cluster whose rate limits allow thousands of players from one address.
 fn crowded() -> Builder {
     duels(3)
         .set("limits.accounts", "100000/s burst 100000")
         .set("limits.created_per_player", 100_000)
 }
 
-/// Opens this many sessions, turn by turn on all nodes and in both encodings.
+/// Opens `count` sessions, round-robin over all nodes and both encodings.
 async fn sessions(cluster: &TestCluster, count: usize) -> Vec<Client> {
     let addresses: Vec<_> = cluster.nodes().iter().map(|node| node.client_address()).collect();
     let opened = futures_util::stream::iter(0..count).map(|no| {
@@ -181,7 +181,7 @@ async fn sessions(cluster: &TestCluster, count: usize) -> Vec<Client> {
     opened.buffer_unordered(32).collect().await
 }
 
-/// Everything a player hears of parties and queues until this fits.
+/// Waits for the player's next push of type `kind` that satisfies `fits`, and returns it.
 async fn hears(client: &Client, kind: &str, fits: impl Fn(&Value) -> bool) -> Value {
     client.push_where(kind, |push| push["type"] == kind && fits(push)).await
 }
@@ -303,7 +303,7 @@ async fn a_party_has_sixteen_places_and_one_that_breaks_up_waits_no_more() {
     hears(&leader, "queue.expired", |_| true).await;
 }
 
-/// Another connection of the same player, when the one that there was is gone.
+/// Drops the connection `gone`, and resumes its player's session on `node`.
 async fn again(cluster: &TestCluster, node: usize, gone: Client) -> Client {
     let fields = json!({"resume": {"token": gone.opened()["resume_token"]}});
     let encoding = gone.encoding();

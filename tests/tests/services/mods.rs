@@ -1,4 +1,5 @@
-//! Modders and their mods on real nodes. Most use tests/guests/puppet, whose name is `game` also as a mod.
+//! Tests modders and their mods on real nodes. Most tests use tests/guests/puppet, which is named `game` even when it is published as a
+//! mod.
 
 mod confinement;
 mod lifecycle;
@@ -84,7 +85,7 @@ impl Modder {
     }
 }
 
-/// A player in a match of a puppet.
+/// A player in a match of the test guest `puppet`, which executes the commands that it is sent.
 struct Seated {
     player: Client,
     id: String,
@@ -106,7 +107,7 @@ impl Seated {
         output(&self.player, &self.id, fits).await
     }
 
-    /// The result of an order, or its error.
+    /// Sends a command to the puppet match, and returns its result or its error.
     async fn obey(&self, order: Value) -> Value {
         self.tell(order).await;
         let answer = self
@@ -115,14 +116,14 @@ impl Seated {
         answer.get("ok").unwrap_or(&answer["error"]).clone()
     }
 
-    /// The answer to an order that makes a request with the number 7.
+    /// Sends a command that makes the puppet match issue request number 7, and returns the answer to that request.
     async fn answer(&self, order: Value) -> Value {
         self.tell(order).await;
         self.next(|data| data["request"] == 7).await
     }
 }
 
-/// Has a puppet's function follow an order.
+/// Has the puppet module's function `obey` execute a command, and returns the result.
 async fn call(player: &Client, module: &str, order: Value) -> Result<Value, Refused> {
     let answer = player
         .ask(

@@ -3,7 +3,7 @@
 use rookery_tests::harness::{Encoding, TestCluster, eventually, rookery_binary};
 use serde_json::{Value, json};
 
-/// Runs a command against a node, with a token unless that is empty. Returns its output, or its complaint.
+/// Runs a command against a node, with `token` unless it is empty. Returns the command's output, or its error message.
 async fn run(cluster: &TestCluster, node: usize, token: &str, line: &str) -> Result<String, String> {
     let mut command = tokio::process::Command::new(rookery_binary());
     command.args(line.split(' ')).env("ROOKERY_OPS_TOKEN", token);

@@ -1,4 +1,4 @@
-//! Every node serves the pages of releases: through deploys, rollbacks, kills, a damaged cache and a database that is away.
+//! Tests that every node serves the web pages of game releases, through deploys, rollbacks, kills, a damaged cache and a database outage.
 
 mod site;
 

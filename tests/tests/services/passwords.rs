@@ -1,4 +1,5 @@
-//! A password's life on real nodes: a change, a reset by an operator's code and by the guide's webhook, and a failover that loses both.
+//! Tests passwords on real nodes: a change, a reset with an operator's code or through the guide's webhook, and a database failover that
+//! loses both.
 
 use axum::Json;
 use futures_util::future::join_all;
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 const OLD: &str = "correct horse";
 const NEW: &str = "battery staple";
 
-/// Makes an account call, again while the node has no database or no turn for it.
+/// Calls an account route, and retries while the node has no database or is too busy.
 async fn auth(cluster: &TestCluster, node: usize, call: &str, token: &str, body: Value) -> (u16, Value) {
     let (http, path) = (
         Ops::new(cluster.node(node).client_address()),

@@ -1,4 +1,4 @@
-//! Who is online, heard on every node: changes within a second, nobody missing, and no ghosts of a dead node.
+//! Tests presence across nodes: changes arrive within a second, no online player is missing, and a dead node's players do not stay online.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 use rookery_tests::harness::{Account, Client, Encoding, TestCluster, eventually, until_within};
 use serde_json::{Value, json};
 
-/// CONTRACT, guarantees: `online` falls so long after the last socket closed.
+/// The guaranteed delay from the closing of a player's last socket until `online` becomes false.
 const LINGER: Duration = Duration::from_secs(3);
 
-/// Messages travel, and this machine does other things meanwhile.
+/// Extra time allowed for message latency and a busy test machine.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// How soon a crash is a verdict in the profile `lan`.
+/// The time within which a crashed node is declared dead, with the profile `lan`.
 const FAILURE_BOUND: Duration = Duration::from_secs(4);
 
-/// The presence of these players, as one client is told.
+/// Has the client watch these players, and returns their presence from the response.
 async fn watch(client: &Client, players: &[&str]) -> BTreeMap<String, Value> {
     let state = client.ask("presence.watch", json!({"players": players})).await;
     states(&state.expect("the players are watched"))
@@ -41,7 +41,7 @@ async fn watch_until_online(client: &Client, players: &[&str]) {
     }
 }
 
-/// The next change of a player that a client hears of.
+/// Waits for the client's next `presence.changed` push about `player`.
 async fn change_of(client: &Client, player: &str) -> Value {
     let what = format!("a change of {player}");
     client

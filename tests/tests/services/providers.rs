@@ -16,7 +16,7 @@ use serde_json::json;
 
 const STEAM_KEY: &str = "0123456789ABCDEF-publisher";
 
-/// Serves Apple and Steam on loopback. Returns the URL, an ID token, and the forms of revocations.
+/// Serves mocks of Apple and Steam on loopback. Returns the URL, an ID token, and the form bodies of the revocation requests that arrive.
 async fn mock() -> (String, String, Arc<Mutex<Vec<String>>>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

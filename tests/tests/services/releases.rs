@@ -22,7 +22,7 @@ fn version(number: usize) -> String {
     sha256(&witness("memory", number))
 }
 
-/// Checks, without waiting, that each node has this release with the module and the queue of this game.
+/// Asserts, without waiting, that each node runs this game release, with the module and the queue of version `game` of the test project.
 async fn all_run(cluster: &TestCluster, release: u64, game: usize) {
     for node in cluster.nodes() {
         let id = accepted(node, "/v1/matches", json!({"module": MODULE})).await["match"].take();

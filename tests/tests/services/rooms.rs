@@ -1,4 +1,4 @@
-//! Rooms with codes and passwords, and joins of players who sit already.
+//! Tests rooms with codes and passwords, and joins by players who already have a seat.
 
 use rookery_client::Rookery;
 use rookery_tests::harness::{Encoding, TestCluster, eventually};

@@ -1,5 +1,5 @@
-//! Friends, blocks, groups and notifications between players on different nodes: the pushes, what a block and a removal prevent, what
-//! modules and operators do, and what heals when an announcement is lost or the database is away.
+//! Tests friends, blocks, groups and notifications between players on different nodes: the pushes, what a block or a removal prevents, what
+//! modules and operators can do, and recovery from a lost announcement or a database outage.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -155,7 +155,7 @@ async fn check_values(cluster: &TestCluster) {
     }
 }
 
-/// What a module keeps for its players: read by them, written by its matches.
+/// Checks the values that a module stores for its players, which its matches write and the players read.
 async fn check_modules_values(cluster: &TestCluster) {
     cluster.publish("echo").await;
     for encoding in BOTH {
@@ -177,7 +177,7 @@ async fn check_modules_values(cluster: &TestCluster) {
     }
 }
 
-/// What a client sends without waiting for answers is done in its order.
+/// Checks that pipelined storage requests are executed in the order in which the client sent them.
 async fn check_order(cluster: &TestCluster) {
     for encoding in BOTH {
         let ana = cluster.node(0).guest(encoding).await;
@@ -210,7 +210,7 @@ async fn a_players_values_are_the_same_on_every_node_with_postgres() {
     check_order(&cluster).await;
 }
 
-/// The courier's next answer about what it keeps, or why it does not.
+/// Returns the next storage result that the courier match forwards to the player: the stored entry, or the error.
 async fn kept(player: &Client) -> Value {
     let is_answer = |push: &Value| push["data"]["kept"].is_number() || push["data"]["answer"].is_number();
     let push = player.push_where("an answer to the match", is_answer).await;
@@ -220,7 +220,7 @@ async fn kept(player: &Client) -> Value {
     }
 }
 
-/// What a match wrote for a player is read by that player over the socket, and versions are compared.
+/// Checks that a player can read over the socket what a match wrote for them, and that versions are compared.
 async fn check_what_a_match_wrote(cluster: &TestCluster) {
     cluster.ops(0).publish(courier()).await;
     for encoding in BOTH {
@@ -289,7 +289,8 @@ async fn what_a_match_wrote_for_a_player_is_read_over_the_socket_with_postgres()
     check_what_a_match_wrote(&builder.start().await).await;
 }
 
-/// Without the store, values are `unavailable` and play goes on; with it again all is as it was. `reads`: they are served meanwhile.
+/// Checks that storage requests fail with `unavailable` during a database outage while matches keep running, and that all values are intact
+/// afterwards. `reads` says whether reads still succeed during the outage.
 async fn check_outage(cluster: &TestCluster, reads: bool) {
     cluster.ops(0).publish(courier()).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;

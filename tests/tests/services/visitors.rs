@@ -28,7 +28,7 @@ async fn guest(cluster: &TestCluster, name: &str) -> Client {
     Client::open_with(address, Encoding::Json, json!({"token": account["access_token"]})).await
 }
 
-/// A timeline, followed by each of its events.
+/// Fetches a match's timeline. Returns it, followed by the details of each of its events.
 async fn timeline(ops: &Ops, id: &str) -> Vec<Value> {
     let get = async |path: String| {
         let (status, shown) = ops.get(&path).await;

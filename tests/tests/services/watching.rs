@@ -1,4 +1,4 @@
-//! Holds docs/reference/watching.md against real nodes. All tests play tests/guests/parlour.
+//! Checks docs/reference/watching.md against real nodes. All tests use the game tests/guests/parlour.
 
 mod access;
 mod audience;

@@ -1,7 +1,8 @@
-//! Large databases of the releases are upgraded with default settings while an older node works on them, also when the migration is killed.
+//! Tests migrating large databases of earlier releases with default settings while an older node uses them, also when the migration is
+//! killed.
 //!
 //! `scripts/chaos migrate` runs these tests at full size, where the older node's longest wait must be under a second. In CI they have a
-//! few thousand rows and judge no time.
+//! few thousand rows and check no timings.
 
 mod older;
 mod rows;
@@ -16,13 +17,14 @@ use tempfile::TempDir;
 use self::older::{Older, Waits};
 use super::released::Released;
 
-/// The number of values in a run at size.
+/// The environment variable that sets the number of stored values for a full-size run.
 const ROWS: &str = "ROOKERY_MIGRATE_ROWS";
 const ROWS_IN_CI: u64 = 4_000;
 
 const FILE: &str = "rookery.db";
 
-/// Longer than the period of the older node's sweeps, except those that it makes only at its start.
+/// How long the older node is measured without a migration. It is longer than the interval of that node's cleanup sweeps, except those that
+/// run only at startup.
 const ALONE_FOR: Duration = Duration::from_secs(65);
 
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -35,7 +37,8 @@ struct Release {
 }
 
 impl Release {
-    /// The schema that takes the longest steps. No release that may run beside this one has it, so a prober stands in for the node.
+    /// The oldest schema, whose migration steps take longest. No release that may run beside this one has it, so a prober (which issues SQL
+    /// directly) stands in for the node.
     fn first() -> Self {
         Self {
             commit: "8de8104",
@@ -63,7 +66,7 @@ enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kill {
     Never,
-    /// As soon as it begins a step that may take long.
+    /// Kills the migrating node as soon as it begins a step that may take long.
     Early,
     After(Duration),
 }
@@ -163,7 +166,8 @@ fn sync_disk(place: &Place) {
     println!("the disk was synced in {:.1?}", began.elapsed());
 }
 
-/// The operations of the older binary that are slow on this database without a migration. Their time is work, and no wait.
+/// Returns the older binary's operations that are slow on this database even without a migration. Their time is spent working, not waiting
+/// for the migration.
 async fn slow_alone(release: &Release, place: &Place) -> Vec<String> {
     if release.program.is_none() {
         return Vec::new();

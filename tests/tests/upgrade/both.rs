@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::comparison::Comparison;
 use super::released::{Released, printed};
 
-/// The node of the released version, and that of this one.
+/// The index of the node that runs the released version. `NOW` is the node that runs this version.
 const THEN: usize = 0;
 const NOW: usize = 1;
 
@@ -36,14 +36,14 @@ async fn place(cluster: &TestCluster, player: &Client, module: &str, index: usiz
     .await
 }
 
-/// Which nodes keep copies of matches.
+/// Which nodes act as backups of matches.
 #[derive(Clone, Copy)]
 enum Backups {
-    /// Both: a match moves as a copy, and the node that it left becomes its backup.
+    /// Both nodes are backups: a match moves as a replica, and the node that it left becomes its backup.
     Both,
-    /// Not the released one: a match moves by its saved state, and has no backup.
+    /// The released node is no backup: a match moves by its saved state, and has no backup.
     Ours,
-    /// Not the released one, but a third node, which is of this version.
+    /// The released node is no backup, but a third node, which runs this version, is one.
     OursAndAThird,
 }
 
@@ -315,7 +315,7 @@ async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
     }
 }
 
-/// Moves a match, and waits until its new owner has given a whole copy to the node that it left.
+/// Moves a match, and waits until the node that it left has received a complete replica from the new owner.
 async fn move_and_back_up(cluster: &TestCluster, game_match: &str, to: usize) {
     let (path, body) = (
         format!("/v1/matches/{game_match}/move"),

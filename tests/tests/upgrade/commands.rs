@@ -1,5 +1,5 @@
-//! What operators and scripts wrote on the command line of the released version is taken by this one: every command, argument and option
-//! of its `--help`, and every value that it names.
+//! Tests that this version accepts the released version's command lines: every command, argument and option in its `--help`, and every
+//! value listed there.
 
 use std::path::Path;
 
@@ -11,19 +11,19 @@ use serde_json::{Value, json};
 use super::comparison::Comparison;
 use super::released::{Released, printed, run};
 
-/// Commands that are asked at the same time.
+/// How many commands are run concurrently.
 const AT_ONCE: usize = 4;
 
 /// What `--help` says of a command.
 #[derive(Debug, Default)]
 struct Help {
     commands: Vec<String>,
-    /// How many arguments without a name it takes.
+    /// How many positional arguments the command takes.
     arguments: usize,
     options: Vec<Choice>,
 }
 
-/// An option, and the values that it may have, or one that fits.
+/// A command-line option with its possible values, or with one sample value if they are not listed.
 #[derive(Debug)]
 struct Choice {
     name: String,
@@ -31,7 +31,7 @@ struct Choice {
 }
 
 impl Choice {
-    /// `-o, --out <FILE>  Where it is written [possible values: here, there]`.
+    /// Parses an option from help text such as `-o, --out <FILE>  Where it is written [possible values: here, there]`.
     fn read(text: &str) -> Option<Self> {
         let mut words = text.split([' ', ',']).filter(|word| !word.is_empty());
         let name = words.by_ref().find(|word| word.starts_with("--"))?;
@@ -61,7 +61,7 @@ impl Choice {
     }
 }
 
-/// Something that an option takes, by the name that its value has in the help.
+/// Returns a valid sample value for an option, chosen by its placeholder in the help text.
 fn sample(placeholder: &str) -> &'static str {
     match placeholder.trim_matches(|letter: char| "<>[]=.".contains(letter)) {
         "URL" => "http://127.0.0.1:1",
@@ -101,7 +101,7 @@ impl Help {
         help
     }
 
-    /// Ways to write the command: all options at once, each with its first value, then the others' values one by one.
+    /// Returns the argument lists to try: first all options together, each with its first value, then each remaining value on its own.
     fn ways(&self) -> Vec<Vec<String>> {
         let written = |option: &Choice, value: Option<&String>| {
             let mut words = vec![option.name.clone()];
@@ -122,7 +122,8 @@ impl Help {
     }
 }
 
-/// Whether a command line is understood. `--help` behind it keeps anything from being done; what stands before it is read first.
+/// Returns the error if the program cannot parse this command line. `--help` is appended so that nothing is executed; the arguments before
+/// it are still parsed.
 async fn refusal(program: &Path, command: &[String], words: &[String]) -> Option<String> {
     let mut line: Vec<&str> = command.iter().chain(words).map(String::as_str).collect();
     line.push("--help");
@@ -175,8 +176,8 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
     assert!(refusals.is_empty(), "not understood any more:\n{}", refusals.join("\n"));
 }
 
-/// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `DIR` a new data directory, `PLAYER`
-/// who sits in the match `hall`.
+/// The commands that an operator's script might run, in order. `FILE` is a component, `OUT` an output file, `DIR` a new data directory, and
+/// `PLAYER` a player in the match `hall`.
 const ORDERS: [&str; 49] = [
     "module check FILE",
     "module publish FILE",

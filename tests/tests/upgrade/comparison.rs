@@ -1,5 +1,5 @@
-//! What was said then against what is said now: each field of then is there, of the same type and, unless it tells of the moment, with
-//! the same value. What is new is fine.
+//! Compares the released version's JSON responses with this version's. Every old field must still exist with the same type, and with the
+//! same value unless it is volatile (such as a time). New fields are allowed.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use serde_json::Value;
 /// The length of an id as text.
 const ID_LEN: usize = 26;
 
-/// What differs between two clusters in which the same was done: what tells of the moment or of the machine, and words for people.
+/// The fields whose values may differ between two clusters that ran the same script: those that depend on the time or the machine, and
+/// human-readable messages.
 const OF_TWO: &[&str] = &[
     // Requests are numbered, and some are said again.
     "id",
@@ -63,15 +64,16 @@ const OF_TWO: &[&str] = &[
 
 #[derive(Debug)]
 pub(super) struct Comparison {
-    /// Fields whose type must stay and whose value is the moment's, or words for people.
+    /// The fields whose type must match but whose value may differ: volatile values and human-readable messages.
     of_the_moment: Vec<&'static str>,
-    /// The ids of now by those of then, when the two are of two clusters.
+    /// Maps each id in the released version's responses to its counterpart in this version's. `None` unless the responses come from two
+    /// different clusters.
     ids: Option<BTreeMap<String, String>>,
     lost: Vec<String>,
 }
 
 impl Comparison {
-    /// Of two looks at the same things: ids are the same too.
+    /// Creates a comparison of two reads of the same data, in which ids must be equal too.
     pub(super) fn of_the_same(of_the_moment: &[&'static str]) -> Self {
         Self {
             of_the_moment: of_the_moment.to_vec(),
@@ -80,7 +82,8 @@ impl Comparison {
         }
     }
 
-    /// Of two clusters in which the same was done: each id of then is one id of now.
+    /// Creates a comparison of two clusters that ran the same script. Each id of the released version must always map to the same id of
+    /// this version.
     pub(super) fn of_two() -> Self {
         Self {
             ids: Some(BTreeMap::new()),
@@ -88,7 +91,7 @@ impl Comparison {
         }
     }
 
-    /// Compares one thing; `what` says which, when something of it is lost.
+    /// Compares an old value with a new one, and records any incompatibility under the label `what`.
     pub(super) fn compare(&mut self, what: &str, then: &Value, now: &Value) {
         let lost = self.lost.len();
         self.value(what, then, now, false);
@@ -97,8 +100,10 @@ impl Comparison {
         }
     }
 
+    /// Asserts that no comparison has found an incompatibility.
+    ///
     /// # Panics
-    /// With all that was lost.
+    /// If one has. The message lists all of them.
     pub(super) fn assert_nothing_is_lost(self) {
         assert!(self.lost.is_empty(), "not as released:\n{}", self.lost.join("\n"));
     }
@@ -142,7 +147,8 @@ impl Comparison {
         }
     }
 
-    /// Whether these are ids that were met before, which are listed in their own order: another one in another cluster.
+    /// Whether `now` holds the counterparts of the already mapped ids in `then`. Such lists are sorted by id, so their order differs
+    /// between clusters.
     fn are_same_ids(&self, then: &[Value], now: &[Value]) -> bool {
         let renamed = then
             .iter()
@@ -161,8 +167,8 @@ impl Comparison {
             .unwrap_or_else(|| text.into())
     }
 
-    /// Whether two texts are the same but for ids in them, each of which is always the same other one, and for the folders of the pages
-    /// that they refer to.
+    /// Whether two strings are equal apart from their ids, which must map consistently, and the folders of the manual pages that they
+    /// mention.
     fn is_same_text(&mut self, then: &str, now: &str) -> bool {
         let Some(ids) = &mut self.ids else {
             return then == now;
@@ -189,12 +195,12 @@ impl Comparison {
     }
 }
 
-/// A link to watch a match begins with 4.
+/// Whether a word looks like an id, which begins with 0, or like a link to watch a match, which begins with 4.
 fn is_id(word: &str) -> bool {
     word.len() == ID_LEN && word.starts_with(['0', '4'])
 }
 
-/// Each release refers to a page of the manual by the place that it has in that release.
+/// Strips the folders from paths of manual pages in `text`, since a page's location differs between releases.
 fn without_folders_of_pages(text: &str) -> String {
     let words = text.split(' ').map(|word| match word.rsplit_once('/') {
         Some((_, page)) if word.starts_with("docs/") && page.contains(".md") => page,

@@ -10,10 +10,11 @@ use serde_json::Value;
 use super::comparison::Comparison;
 use super::released::{Released, beside, printed, run};
 
-/// Every key of the released version with a value that is not its default. Some exclude each other, so there are two files.
+/// The configuration files that together set every key of the released version to a non-default value. Some keys exclude each other, so
+/// there are two files.
 const FILES: [&str; 2] = ["one.toml", "another.toml"];
 
-/// The files that the two name, in this directory.
+/// Writes the two configuration files, and the files that they refer to, into `dir`.
 fn write_files(dir: &Path) {
     let write = |name: &str, text: &str| std::fs::write(dir.join(name), text).expect("there is room");
     for name in FILES {
@@ -47,7 +48,7 @@ fn write_files(dir: &Path) {
     write("issuer.pem", &key().public_key_pem());
 }
 
-/// Each key of a configuration with its value, by its path.
+/// Flattens a configuration into `all`, as a map from each key's dotted path to its value.
 fn keys(value: &Value, path: &str, all: &mut BTreeMap<String, Value>) {
     match value {
         Value::Object(fields) => {
@@ -67,7 +68,7 @@ fn of_toml(text: &str) -> BTreeMap<String, Value> {
     all
 }
 
-/// What a version would start with.
+/// Returns the effective configuration with which `program` would start, from `config print`.
 async fn effective(program: &Path, file: Option<&str>, variables: &[(String, String)]) -> BTreeMap<String, Value> {
     let mut arguments = vec!["config", "print"];
     arguments.extend(file.iter().flat_map(|file| ["--config", file]));
@@ -81,7 +82,7 @@ async fn effective(program: &Path, file: Option<&str>, variables: &[(String, Str
     of_toml(&String::from_utf8_lossy(&output.stdout))
 }
 
-/// Whether a key of the reference, such as `queues.<name>.module`, is this one.
+/// Whether `key` matches a key pattern from the configuration reference, such as `queues.<name>.module`.
 fn is_named(reference: &str, key: &str) -> bool {
     let (reference, key): (Vec<_>, Vec<_>) = (reference.split('.').collect(), key.split('.').collect());
     let mut pairs = reference.iter().zip(&key);
@@ -141,7 +142,7 @@ async fn every_key_of_the_released_version_is_taken_and_has_its_effect() {
     );
 }
 
-/// A key as a variable; none for what only a file can say.
+/// Returns the environment variable and value that set a key. Returns `None` if only a file can express the value.
 fn variable(key: &str, value: &Value) -> Option<(String, String)> {
     let text = match value {
         Value::String(text) => text.clone(),

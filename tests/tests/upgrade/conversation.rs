@@ -1,4 +1,5 @@
-//! Plays a script of what clients and operators say (conversation.txt says how it is written) to one node, and keeps what is answered.
+//! Runs a script of client and operator requests against one node, and records the responses. conversation.txt describes the script's
+//! format.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,24 +16,24 @@ use super::released::Released;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
-/// What ticks talks on while something is missing.
+/// The most other pushes to read while waiting for an expected one. A ticking match keeps sending, so the wait would otherwise never end.
 const PUSHES_MAX: usize = 1_000;
 
-/// A line of the script, and what was heard.
+/// A line of the conversation script, and the response that it got.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Said {
     pub(super) line: String,
     pub(super) heard: Value,
 }
 
-/// A line taken apart.
+/// A parsed line of the conversation script.
 pub(super) struct Line {
     pub(super) text: &'static str,
     pub(super) who: &'static str,
     pub(super) what: &'static str,
     pub(super) rest: &'static str,
     until: Option<&'static str>,
-    /// The names of the answer's fields whose values are of the moment, with spaces between them.
+    /// The space-separated names of the response's fields whose values are volatile.
     momentary: &'static str,
 }
 
@@ -57,17 +58,17 @@ pub(super) fn lines(script: &'static str) -> impl Iterator<Item = Line> {
     })
 }
 
-/// What speakers know of a cluster: scripts that are played one after the other go on from it.
+/// The state that the script's clients have learned from a cluster, such as ids and tokens. It carries over from one script to the next.
 #[derive(Default)]
 pub(super) struct Conversation {
-    /// What each was told last, by `who.key`.
+    /// The latest response values that each client of the script has received, keyed by `who.key`.
     pub(super) told: BTreeMap<String, Value>,
-    /// Whose components `@name` means.
+    /// The release whose components a script's `@name` refers to.
     released: Option<Released>,
 }
 
 impl Conversation {
-    /// One in which the components of the released version can be published.
+    /// Creates a conversation whose scripts can publish the released version's components.
     pub(super) fn with(released: &Released) -> Self {
         Self {
             told: BTreeMap::new(),
@@ -75,7 +76,7 @@ impl Conversation {
         }
     }
 
-    /// Says all lines to a node, one after the other, over sockets of its own.
+    /// Sends all lines of the script to a node in order, over new sockets, and returns the responses.
     pub(super) async fn play(&mut self, script: &'static str, node: &NodeProcess, encoding: Encoding) -> Vec<Said> {
         let mut speakers = Speakers {
             node,
@@ -108,7 +109,7 @@ struct Speakers<'a> {
 }
 
 impl Speakers<'_> {
-    /// Says a line, again and again where it waits for something in the answer.
+    /// Sends a script line's request. If the line waits for some text in the response, repeats the request until that text appears.
     async fn say_until(&mut self, line: &Line) -> Value {
         let since = Instant::now();
         loop {
@@ -226,7 +227,7 @@ impl Speakers<'_> {
         [digest.as_ref(), &(content.len() as u32).to_be_bytes(), content].concat()
     }
 
-    /// Puts what was told in place of `$who.key`.
+    /// Replaces each `$who.key` in `text` with the value that this client has last received.
     fn fill_in(&self, text: &str) -> String {
         let mut pieces = text.split('$');
         let mut filled = pieces.next().unwrap_or_default().to_owned();
@@ -275,7 +276,7 @@ fn refusal(line: &Line, trouble: Trouble) -> Value {
     }
 }
 
-/// One call, and its answer as JSON, as text, or only as bytes.
+/// Makes one HTTP request. Returns the status, and the body as JSON, as text or as bytes.
 pub(super) async fn http(
     method: &str,
     address: SocketAddr,

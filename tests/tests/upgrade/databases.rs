@@ -1,5 +1,5 @@
-//! A database that the released version filled is all there for this one, and still for the released one after that: a new version that
-//! disappoints can be taken back. The databases that are kept of earlier releases are all there too.
+//! Tests that this version reads everything in a database that the released version filled, and that the released version still does
+//! afterwards, so that an upgrade can be rolled back. Also tests the stored database dumps of earlier releases.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,8 @@ const FILLED: &str = "filled.txt";
 const SEEN: &str = "seen.txt";
 const PLAYED_ON: &str = "played_on.txt";
 
-/// How the node is configured that fills a database. It has its own secret: that of kept tokens must not change with the harness.
+/// The settings of the node that fills a database. It has its own cluster secret, so that the stored tokens do not depend on the harness's
+/// secret.
 const SETTINGS: [(&str, &str); 20] = [
     ("cluster.secret", "the secret of a cluster whose database is kept"),
     ("cluster.profile", "lan"),
@@ -42,7 +43,8 @@ const SETTINGS: [(&str, &str); 20] = [
     ("matches.empty_after", "36500d"),
 ];
 
-/// What may be another each time that somebody looks: sessions and their tokens, what goes on by itself, and words for people.
+/// The response fields whose values may differ on each read: sessions and their tokens, values that change on their own, and human-readable
+/// messages.
 const OF_THE_MOMENT: &[&str] = &[
     "id",
     "session",
@@ -76,7 +78,7 @@ const GONE_WITHIN: Duration = Duration::from_secs(40);
 /// The settings, tokens and answers that are kept beside the dump of a database.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Beside {
-    /// When the node had stopped.
+    /// When the node that filled the database had stopped.
     kept_at_ms: u64,
     node: String,
     settings: BTreeMap<String, String>,
@@ -157,7 +159,7 @@ async fn restart(cluster: &mut TestCluster, program: &std::path::Path) {
     cluster.restart(0).await;
 }
 
-/// How far the zone had counted that was looked at last.
+/// Returns the last count that a zone reported in these responses.
 fn count(seen: &[Said]) -> u64 {
     let mut counts = seen.iter().filter_map(|said| said.heard["data"]["count"].as_u64());
     counts.next_back().expect("a zone said how far it is")
@@ -178,8 +180,8 @@ fn assert_all_is_there(whose: &str, then: &[Said], now: &[Said]) {
     );
 }
 
-/// Without a match's clock, which goes on (when a line was written and a match ended does not), and without how many were in a zone up to
-/// a second ago.
+/// Returns a response with its changing values zeroed: a match's clock, and the zones' player counts, which lag by up to a second. Fixed
+/// times, such as when a line was written or a match ended, are kept.
 fn timeless(said: &Said) -> Value {
     let mut heard = said.heard.clone();
     match heard["type"].as_str() {
@@ -207,7 +209,8 @@ pub(super) fn assert_nothing_is_refused(all: &[Said]) {
     }
 }
 
-/// Has a node of the released version fill its database, keeps that in `folder`, and starts the versions on it in turn.
+/// Has a node of the released version fill its database, and saves a dump in `folder`. Then starts the two versions on that database in
+/// turn.
 async fn check(builder: Builder, folder: &str) {
     let released = Released::find();
     let builder = SETTINGS
@@ -260,7 +263,8 @@ async fn keep(cluster: &TestCluster, told: BTreeMap<String, Value>, seen: Vec<Sa
     }
 }
 
-/// Starts this version on the kept database of this folder. `empty` is of a cluster without nodes: it gives the database.
+/// Starts this version on the database dump that is kept in `folder`. `empty` builds a cluster without nodes, which only provides the empty
+/// database.
 async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
     let place = empty.start().await;
     let (seen, node, mut conversation) = Beside::open(&place, kept, folder).await;

@@ -21,7 +21,7 @@ const GONE_WITHIN: Duration = Duration::from_secs(40);
 /// The facts that are kept with a data directory.
 #[derive(Serialize, Deserialize)]
 struct Beside {
-    /// When the node had stopped.
+    /// When the node that wrote the data directory had stopped.
     kept_at_ms: u64,
     player: String,
     access_token: String,
@@ -70,7 +70,7 @@ async fn leave(released: &Released, dir: &Path) -> Beside {
     }
 }
 
-/// Starts this version below `dir`.
+/// Starts this version on the data directory below `dir`, and asserts that it finds everything that the release left there.
 async fn assert_all_is_found(dir: &Path, beside: &Beside) {
     let mut node = NodeSpec::new(NODE, dir).spawn();
     node.ready().await;
@@ -85,7 +85,7 @@ fn database_url(data: &Path) -> String {
     format!("sqlite://{}", data.join("rookery.db").display())
 }
 
-/// Copies the key, and the recordings that are not in the database.
+/// Copies the token signing key, and the recordings that are not in the database, between data directories.
 fn copy_files(from: &Path, to: &Path) {
     let recordings = names_in(&from.join("recordings")).into_iter();
     for file in recordings

@@ -1,5 +1,5 @@
-//! The frames and calls of clients and operators of the released version are answered as it answered them: it is asked too, in the same
-//! run.
+//! Tests that this version answers the requests of the released version's clients and operators as the released version does. Both versions
+//! get the same requests in the same run.
 
 use std::collections::BTreeMap;
 
@@ -21,10 +21,10 @@ const FURTHER_ROUTES: [(&str, &str); 4] = [
     ("GET", "/v1/reads/{name}"),
 ];
 
-/// How the path of a call ends that is meant to find nothing. Such a call does not show that its route is there.
+/// The path suffix of script requests that are meant to find nothing. Such a request does not prove that its route exists.
 const NOTHING: &str = "/nothing";
 
-/// A node alone that has what the script asks for.
+/// Starts a standalone node of either version, with the settings that the conversation script needs.
 async fn node(name: &str, released: &Released, is_released: bool, dir: &std::path::Path) -> NodeProcess {
     let mut spec = NodeSpec::new(name, dir);
     share_compiled(&mut spec, dir);
@@ -92,8 +92,8 @@ async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_i
     }
 }
 
-/// Without what is drawn by lot: a party's code (a refusal's has the same name, and is compared), the texts of an offer of datagrams,
-/// and the world of the arena, which is the only one that speaks in bytes.
+/// Returns a response with its random values blanked: a party's `code` (an error's `code` is still compared), the strings of a datagram
+/// offer, and the world of the arena, which is the only module with binary outputs.
 fn settled(heard: &Value) -> Value {
     let mut heard = heard.clone();
     for path in [
@@ -115,7 +115,7 @@ fn settled(heard: &Value) -> Value {
     heard
 }
 
-/// The frames that the released version kept as golden ones: each request with all of its fields, in bytes.
+/// Uses the released version's golden frames, which hold the bytes of each request with all of its fields.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn each_field_of_a_request_of_the_released_version_is_read_as_it_was() {
@@ -179,7 +179,7 @@ async fn ask(socket: &mut Socket, id: i64, mut frame: BTreeMap<String, Tree>) ->
     }
 }
 
-/// Says what to add to the conversation after a release.
+/// After a release, this test's failure lists what must be added to the conversation script.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn the_conversation_has_every_request_and_route_of_the_released_version() {
@@ -213,7 +213,8 @@ async fn the_conversation_has_every_request_and_route_of_the_released_version() 
     assert!(missing.is_empty(), "add these to conversation.txt: {missing:?}");
 }
 
-/// The conversation alone can miss this: without `/v1/matches/{target}/profile`, that path is taken for a zone, and not found either.
+/// The conversation script alone can miss a removed route. For example, without `/v1/matches/{target}/profile` that path is read as a
+/// zone's name, and is also answered as not found.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn every_route_that_the_released_version_has_for_operators_is_there() {
@@ -229,7 +230,7 @@ async fn every_route_that_the_released_version_has_for_operators_is_there() {
 /// A method and a path.
 type Route = (String, String);
 
-/// The routes in a node's OpenAPI document, which is made of the same table as its router.
+/// Returns the operator routes in a node's OpenAPI document, which is generated from the same table as its router.
 async fn routes_of_operators(released: &Released, is_released: bool) -> Vec<Route> {
     let dir = tempfile::tempdir().expect("a directory");
     let node = node("rook", released, is_released, dir.path()).await;

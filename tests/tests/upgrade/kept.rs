@@ -17,10 +17,11 @@ use tempfile::TempDir;
 
 const ALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kept");
 
-/// The formats of all releases.
+/// The format numbers of all releases whose files are kept in `tests/kept`.
 const FORMATS: [u32; 6] = [1, 2, 6, 8, 14, 19];
 
-/// The directory in which the files of the released version stay after the tests, to become the next kept format.
+/// The environment variable that names a directory in which to leave the released version's files after the tests, so that they can become
+/// the next kept format.
 const VARIABLE: &str = "ROOKERY_KEEP";
 
 /// The folder of components. A dump has `<components/name.wasm>` in place of their bytes, so that each is kept once.
@@ -127,7 +128,7 @@ impl Kept {
         self.write_packed(name, dump.as_bytes());
     }
 
-    /// Fills an empty database from a dump, and sets its clock back to `kept_at_ms`, from where it runs on.
+    /// Fills an empty database from a dump, and sets its clock back to `kept_at_ms`, from which it keeps running.
     pub(super) async fn load_database(&self, name: &str, url: &str, kept_at_ms: u64) {
         let mut dump = String::from_utf8(self.unpacked(name)).expect("a dump is text");
         for file in self.files(COMPONENTS) {
@@ -178,7 +179,7 @@ pub(super) fn now_ms() -> u64 {
     now.as_millis() as u64
 }
 
-/// Negative on a machine whose clock is before that time.
+/// Returns the milliseconds since `kept_at_ms`. The result is negative on a machine whose clock is before that time.
 fn age_ms(kept_at_ms: u64) -> i64 {
     now_ms() as i64 - kept_at_ms as i64
 }
@@ -242,7 +243,7 @@ async fn dump_postgres(url: &str) -> (String, Vec<Published>) {
     (lines.join("\n") + "\n", published.expect("modules can be read"))
 }
 
-/// Returns a kept token with the same header and claims, but as young as it was at `kept_at_ms`.
+/// Re-signs a kept token with the same header and claims, but with its times shifted so that it has the age that it had at `kept_at_ms`.
 ///
 /// `secret` is the cluster's secret or a single node's `auth.key`; `purpose` is `access` or `resume`.
 ///

@@ -1,4 +1,4 @@
-//! The short form of `scripts/chaos launch`, whose code is in `tests/launch`. It checks the books, and no times.
+//! Runs the short form of `scripts/chaos launch`, whose code is in `tests/launch`. It checks the data in the database, but no timings.
 
 use std::process::Command;
 

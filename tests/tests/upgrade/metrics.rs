@@ -1,4 +1,5 @@
-//! Dashboards and alerts that were written for the released version find every family with its labels.
+//! Tests that every metric family of the released version still exists with its labels, so that existing dashboards and alerts keep
+//! working.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +7,11 @@ use rookery_tests::harness::{Encoding, NodeSpec};
 
 use super::released::Released;
 
-/// Labels whose values are the machine's or the version's, and the bounds of histograms: what asks for a quantile asks for none of them.
+/// The labels whose values are not compared: those that depend on the machine or the version, and histogram bounds, which a quantile query
+/// does not name.
 const FREE_LABELS: [&str; 2] = ["version", "le"];
 
-/// What a query can name: families with their kind, and samples with their labels.
+/// Returns everything in a metrics page that a query can name: families with their type, and samples with their labels.
 fn names(text: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for line in text.lines() {

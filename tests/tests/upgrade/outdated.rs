@@ -37,7 +37,7 @@ async fn assert_start_fails(spec: &NodeSpec, words: &str) {
     eventually(words, async || node.log().contains(words)).await;
 }
 
-/// Checks that the command and a node refuse, name exactly these nodes, and change nothing.
+/// Checks that both `rookery store migrate` and a starting node refuse to migrate, name exactly these outdated nodes, and change nothing.
 async fn assert_both_refuse(url: &str, dir: &Path, nodes: &str) {
     const STATE: &str = "select schema_version * 100 + min_build from meta";
     let mut sql = SqlConnection::open(url).await;
@@ -50,7 +50,7 @@ async fn assert_both_refuse(url: &str, dir: &Path, nodes: &str) {
     assert_eq!((sql.number(STATE).await, sql.number(tables).await), before);
 }
 
-/// Takes an empty database through the refusal, and then through a migration after its outdated node has crashed.
+/// Checks on an empty database that migration is refused while an outdated node runs, and succeeds after that node has crashed.
 async fn refuse_and_migrate(url: &str, (migrations, version): (usize, &str)) {
     let dir = tempfile::tempdir().expect("a directory");
     let mut sql = SqlConnection::open(url).await;

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::released::{Released, printed};
 
-/// Each input answers with the sum of the rows that the node has, and moves one.
+/// A match script that answers each input with the sum of the synced rows that the node holds, and changes one row.
 const SCRIPT: &str = r#"import { t } from "rookery";
 const State = t.struct({ trees: t.map(t.int(), t.struct({ x: t.int().smooth() })).history(2000) });
 export default class {
@@ -22,7 +22,7 @@ export default class {
   }
 }"#;
 
-/// The node of this version, and that of the released one.
+/// The index of the node that runs this version. `THEN` is the node that runs the released version.
 const NOW: usize = 0;
 const THEN: usize = 1;
 

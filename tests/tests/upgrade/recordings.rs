@@ -8,7 +8,7 @@ use super::comparison::Comparison;
 use super::kept::Kept;
 use super::released::{Released, printed};
 
-/// Modules, the inputs that are sent to them before each export, and a word that shows that something was recorded.
+/// Returns the modules to record, each with the input that is sent to it before each export.
 fn played() -> [(&'static str, Value); 7] {
     [
         ("echo", json!({"all": "hello"})),
@@ -25,8 +25,8 @@ fn played() -> [(&'static str, Value); 7] {
     ]
 }
 
-/// Exports by the released version's own command, and returns how that version replays it; none while nothing was said since the
-/// recording's base.
+/// Exports a match's recording with the released version's command, and returns that version's replay output. Returns `None` if the match
+/// has sent nothing since the snapshot that the recording starts from.
 async fn recorded(released: &Released, node: &NodeProcess, target: &str, file: &str) -> Option<String> {
     let ops = format!("http://{}", node.ops_address());
     let program = released.program();
@@ -127,7 +127,7 @@ async fn say(players: &[Client], target: &str, input: &Value) {
     }
 }
 
-/// The same lines, each with all that it had, and the same state at the end.
+/// Asserts that two replay outputs have the same lines, that each line still has all its old fields, and that the final state is the same.
 fn assert_same(module: &str, then: &str, now: &str) {
     let mut comparison = Comparison::of_the_same(&[]);
     let (thens, nows) = (then.lines(), now.lines());

@@ -1,11 +1,13 @@
-//! The released version: its program, its sources with the components of then, and how commands of both versions are run.
+//! Gives tests access to the released version: its binary, its sources with their components, and helpers to run commands of either
+//! version.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use rookery_tests::harness::NodeSpec;
 
-/// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
+/// The environment variable that names the directory built by `scripts/tools/released`. It holds the binary `rookery`, and `source` with
+/// the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
 #[derive(Debug, Clone)]
@@ -14,7 +16,8 @@ pub(super) struct Released {
 }
 
 impl Released {
-    /// Panics when the tests were not given one: mark the test as ignored, with the reason "needs released".
+    /// Finds the released version through `ROOKERY_RELEASED`. Panics if that is not set, so mark a test that calls this as ignored, with
+    /// the reason "needs released".
     pub(super) fn find() -> Self {
         let dir = std::env::var_os(VARIABLE).expect("`scripts/test upgrade` builds the released version");
         Self { dir: dir.into() }
@@ -72,7 +75,7 @@ pub(super) fn share_compiled(spec: &mut NodeSpec, dir: &Path) {
     }
 }
 
-/// A command of either version, with none of the operator's own variables.
+/// Builds a command for either version's binary, without inherited `ROOKERY_*` environment variables.
 fn command(program: &Path) -> Command {
     let mut command = Command::new(program);
     for (key, _) in std::env::vars_os() {
@@ -91,7 +94,7 @@ pub(super) async fn run(program: &Path, arguments: &[&str], variables: &[(String
     ran.await.expect("the command does not panic")
 }
 
-/// What a command printed, which has to end well.
+/// Runs a command that must succeed, and returns its standard output.
 pub(super) async fn printed(program: &Path, arguments: &[&str]) -> String {
     let output = run(program, arguments, &[]).await;
     let complaints = String::from_utf8_lossy(&output.stderr);

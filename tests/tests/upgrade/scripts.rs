@@ -1,5 +1,5 @@
-//! A script is an ordinary component, so the released version runs it too, and keeps it in the same way. Projects that the released
-//! version wrote are tested and built by this one. The other files use `tally.ts` as the released version builds it.
+//! Tests scripts across versions. A built script is an ordinary component, so the released version runs and stores it too. This version
+//! must test and build projects that the released version generated. The other test files use `tally.ts` as the released version builds it.
 
 use std::process::Command;
 

@@ -1,5 +1,5 @@
-// A `stored` script that adds as the guest `ledger` does. It has synced state, a schema of inputs, an audience and replays, a board, a job,
-// a schedule and functions. The released version builds it, so it uses only what that version has.
+// A `stored` match script that adds its inputs to a sum, like the test guest `ledger`. It has synced state, a schema of inputs, an
+// audience and replays, a board, a job, a schedule and functions. The released version builds it, so it uses only what that version has.
 
 import { defineSave, t } from "rookery";
 import type { Context, Functions, Gates, Jobs, Leaderboards, Manifest, Match, Seat } from "rookery";

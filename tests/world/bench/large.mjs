@@ -6,7 +6,7 @@ import { join } from "node:path";
 export const SEEDS = 3;
 const POOL = 4;
 
-/** With the default, a machine that allows few open files gets a warning. */
+/** Lowers the connection limit. With the default, a node logs a warning on a machine that allows few open files. */
 export const FEW_CONNECTIONS = { "limits.connections": "10000" };
 
 /** Returns the settings of the nodes, and those of their PostgreSQL. */
@@ -19,7 +19,10 @@ export function largeCluster(addresses) {
   };
 }
 
-/** The warnings and errors that these nodes have logged. `text` lacks the fields, of which `node` is one. */
+/**
+ * Returns the warnings and errors that these nodes have logged. `text` is the message without its structured fields, and `node` is one of
+ * those fields.
+ */
 export function warningsOf(logs, nodes) {
   return nodes.flatMap(({ name }) => {
     const file = join(logs, `${name}.log`);

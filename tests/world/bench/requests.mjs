@@ -1,4 +1,4 @@
-// One player's visit, in which each kind of request is timed.
+// Simulates one player's visit, and times each kind of request.
 
 import { randomUUID } from "node:crypto";
 import { inTime } from "../../rig/waiting.mjs";
@@ -19,7 +19,10 @@ function credit(node, owner, amount) {
   return node.ask("POST", "commits/cards", { key: randomUUID(), ops: [{ op: "add", owner, name: "gold", amount }] });
 }
 
-/** Resolves when the prize is known to be written: by the end, by its settlement, or on 0.3.0 by the notification of its commit. */
+/**
+ * Wins the match, and resolves once the prize is known to be committed: from the match's end, from a later `settled` event, or on 0.3.0
+ * from the commit's notification.
+ */
 function win(game, match) {
   return new Promise((resolve, reject) => {
     let commits;
@@ -37,7 +40,10 @@ function win(game, match) {
   });
 }
 
-/** Returns the milliseconds of each of `KINDS`. `before` runs before each, outside of its time. An error has the `waits` so far. */
+/**
+ * Makes one request of each of `KINDS`, and returns their durations in milliseconds. `before` runs before each request and is not timed. A
+ * thrown error carries the `waits` measured so far.
+ */
 export async function visit(studio, node, before = () => {}) {
   const waits = {};
   const timed = async (kind, work) => {

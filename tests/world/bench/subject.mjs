@@ -1,4 +1,4 @@
-// One build under `scripts/bench database`: three nodes on a PostgreSQL of their own, and pairs of players who are signed in.
+// Runs one build for `scripts/bench database`: three nodes on their own PostgreSQL server, and pairs of signed-in players.
 
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
@@ -11,7 +11,10 @@ import { Studio } from "../rig/studio.mjs";
 import { median } from "./requests.mjs";
 
 export const AT_ONCE = 16;
-/** Longer than `matches.store_every`, so that a match's last save and the deletion of its webhook count. */
+/**
+ * The wait after matches have ended. It is longer than `matches.store_every`, so that a match's last save and the deletion of its webhook
+ * are measured too.
+ */
 const SETTLE_MS = 1300;
 const MATCH_MS = 120_000;
 const STATISTICS = {

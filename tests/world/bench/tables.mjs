@@ -1,4 +1,4 @@
-// The players of `scripts/bench sixty`: pairs who stay at a table of `cards`, and take a new one if theirs is lost.
+// The players of `scripts/bench sixty`: pairs who keep playing one match of `cards`, and start a new one if theirs is lost.
 
 import { randomUUID } from "node:crypto";
 import { agreement, makeMove } from "../../launch/bots.mjs";
@@ -6,12 +6,17 @@ import { connect, signIn, sync } from "../../launch/client.mjs";
 import { MODULE } from "../../launch/game.mjs";
 import { inTime, sleep } from "../../rig/waiting.mjs";
 
-/** Longer than the lease of a match whose owner and backup are both dead. After it the players must have heard of the loss. */
+/**
+ * The timeout for a player's request or move. It is longer than the lease of a match whose owner and backup are both dead, so by then the
+ * players must have been told of the loss.
+ */
 const PATIENCE_MS = 90_000;
 const AFTER_FAILURE_MS = 1000;
 
 export class Tables {
-  /** Each has the `match`, and the times `from` which and `to` which it waited. `to` is missing while it does. */
+  /**
+   * All moves, each with its `match` and the times `from` and `to` of its wait for an answer. `to` is missing while the move is pending.
+   */
   moves = [];
   /** Matches that were over for their players, or did not answer. Each has `match`, `why` and `at`. */
   losses = [];

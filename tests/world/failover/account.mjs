@@ -1,10 +1,10 @@
-// A guest's tokens over plain HTTP. The client library would hide a refusal by signing in anew.
+// Manages a guest's tokens over plain HTTP. The client library would hide a refused token by signing in again.
 
 import { randomUUID } from "node:crypto";
 import { until } from "../../rig/waiting.mjs";
 
 const ANSWER_MS = 5000;
-/** A refresh may be repeated for 30 s. */
+/** How long an account call is retried. It stays below the 30 s for which a token refresh may be repeated. */
 const REPEAT_MS = 25_000;
 const REFUSALS = [400, 401, 403];
 
@@ -27,7 +27,7 @@ export class Account {
     return Object.assign(new Account(), answer);
   }
 
-  /** Returns whether the token is accepted. */
+  /** Refreshes the account's tokens on `node`. Returns whether the refresh token is accepted. */
   async refresh(node, refresh_token = this.refresh_token) {
     const { isAccepted, answer } = await auth(node, "refresh", { refresh_token });
     Object.assign(this, answer);

@@ -1,15 +1,18 @@
-// Watches the places where an operator would learn of lost writes or of two primaries, and notes when each first says so.
+// Polls the sources from which an operator would learn of lost writes or of two primaries, and records when each first reports it.
 
 import { sleep } from "../../rig/waiting.mjs";
 import { command } from "../rig/games.mjs";
 
 const LOOK_EVERY_MS = 500;
-/** `rookery status` starts a process each time. */
+/** How often `rookery status` is polled. Each poll starts a process. */
 const COMMAND_EVERY_MS = 1000;
 const ANSWER_MS = 2000;
 
 export class Alarms {
-  /** By place: `{ firstAt, isOn }`. A place that has never answered, such as a metric that does not exist, has no `isOn`. */
+  /**
+   * The lost-write alarms by source, each as `{ firstAt, isOn }`. `#splits` has those for two primaries. A source that has never answered,
+   * such as a missing metric, has no `isOn`.
+   */
   #losses = {};
   #splits = {};
   #spans = [];
@@ -61,7 +64,7 @@ export class Alarms {
   }
 }
 
-/** Adds a place, and returns the function that notes what it says. */
+/** Registers an alarm source, and returns the function that records whether its alarm is on. */
 function place(places, name) {
   places[name] = {};
   return (isOn) => {

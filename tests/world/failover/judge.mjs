@@ -1,19 +1,19 @@
-// The checks of `scripts/chaos failover`, of which each scenario names its own. They are pure, and judge.test.mjs fails each.
-// `since` is the time from which the right database takes writes.
+// The checks of `scripts/chaos failover`; each scenario lists those that apply to it. They are pure functions, and judge.test.mjs tests
+// that each can fail. A run's `since` is the time from which the correct database accepts writes.
 
 import { groupBy } from "../../launch/judge.mjs";
 import { asFaults, eventsOf, survival, wins } from "../rig/verdicts.mjs";
 
-/** The time that nodes have to notice a change, name it, and write again. */
+/** The time that nodes have to notice a change of database, report it, and resume writing. */
 export const WITHIN_MS = 10_000;
 /** The default of `store.connections`. */
 const CONNECTIONS_MAX = 8;
-/** From this lag on, there is time for every deed before the primary dies. */
+/** With at least this much standby lag, every test action must finish before the primary dies. */
 const ROOMY_MS = 5000;
 
 const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`;
 
-/** The probes that were acknowledged, and that the database lacks. */
+/** Returns the probe commits that were acknowledged but are missing from the database. */
 export function lostProbes({ probes, books }) {
   const kept = new Set(books.lines.map(({ reason }) => reason));
   return probes.filter(({ name, isAcknowledged }) => isAcknowledged && !kept.has(name));
@@ -79,13 +79,19 @@ export function* admission({ attempts, unwritten }) {
   for (const what of unwritten) yield ["unwritten", `the database lacks ${what}`];
 }
 
-/** No two events of a run are alike, so two ids for one content are a repeat that a receiver cannot recognise. */
+/**
+ * Checks that a redelivered webhook keeps its id. No two events of a run are alike, so two ids with the same content are a duplicate that
+ * the receiver cannot detect.
+ */
 export function* sameIds({ webhooks }) {
   const content = ({ type, data }) => (type === "match.ended" ? `the end of ${data.match}` : `${type} ${JSON.stringify(data)}`);
   for (const [what, { length }] of groupBy(eventsOf(webhooks), content)) if (length > 1) yield ["webhook", `${what} has ${length} ids`];
 }
 
-/** A run that has lost nothing would pass most other checks. */
+/**
+ * Checks that the run's actions succeeded in time, and that the run really lost a write. A run that lost nothing would pass most other
+ * checks.
+ */
 export function* deeds(run) {
   for (const { name, isInGap, error } of run.deeds) {
     if (error) yield ["run", `${name}: ${error}`];
@@ -106,7 +112,7 @@ function* balance({ books }) {
     yield ["books", `the counter of ${owner} is ${value}, and its ledger adds up to ${sum}`];
 }
 
-/** Returns what is wrong, as `{ check, text }`. */
+/** Runs all checks on a run, and returns the violations as `{ check, text }`. */
 export function judge(run) {
   return [...run.record.faults, ...asFaults([survival, wins, balance, ...run.checks].flatMap((check) => [...check(run)]))];
 }

@@ -6,7 +6,7 @@ import { admission, calm, choice, connections, deeds, lossIsNamed, sameIds, writ
 
 const probe = (name, from) => ({ name, node: "a", from, to: from + 10, isAcknowledged: true });
 
-/** The stream is cut at 20 s and the standby is promoted at 25 s, with one commit lost in between. */
+/** Returns a sample run in which replication is cut at 20 s and the standby is promoted at 25 s, with one commit lost in between. */
 const lossyRun = () => ({
   nodes: ["a"],
   cutAt: 20_000,

@@ -9,10 +9,13 @@ import { DURABILITIES } from "./stage.mjs";
 
 const DEED_MS = 60_000;
 
-/** The time whose writes are lost. Only the moves may stretch it. Another deed that is slow meets the failover itself. */
+/**
+ * The period before the failover whose writes are lost, and the actions that run in it. Only match moves may extend it. Any other slow
+ * action runs into the failover itself.
+ */
 class Gap {
   isOpen = true;
-  /** `{ name, isInGap, error }` */
+  /** The actions that were started in the gap, each as a promise of `{ name, isInGap, error }`. */
   deeds = [];
 
   run(name, work) {
@@ -27,14 +30,19 @@ class Gap {
 
 const repeat = (what, work) => until(what, () => work().then(() => true), DEED_MS / 2);
 
-/** The orders of race.ts. Each is placed within the lag, and again afterwards under the same key. */
+/**
+ * Prepares the purchases that call the `order` function of race.ts. Each is made while the standby lags, and repeated afterwards with the
+ * same key.
+ */
 async function prepareOrders(studio) {
   const game = await studio.guest(studio.nodes[1]);
   const call = (order) => game.call("race-replicated", "order", order, order === "receipt" ? {} : { key: order });
   return ["call", "receipt", "job"].map((order) => ({ order, place: () => repeat("an order is taken", () => call(order)) }));
 }
 
-/** Of each durability one race moves, one ends, one is left alone, and one begins. It resolves when the moves are done. */
+/**
+ * For each durability, moves one race (a match of race.ts), ends one, leaves one alone and starts one. Resolves when the moves are done.
+ */
 async function stirRaces(stage, gap) {
   const lasting = (durability) => stage.lasting.filter(({ noted }) => noted.durability === durability);
   const move = (durability) => repeat("a race has moved", () => stage.move(lasting(durability)[0]));
@@ -46,7 +54,10 @@ async function stirRaces(stage, gap) {
   }
 }
 
-/** A match whose row disagrees with its nodes may still answer, but it cannot move. */
+/**
+ * Checks that each long-lived match can still be moved. A match whose database row disagrees with its nodes may still answer, but cannot
+ * move.
+ */
 async function moveAgain(stage) {
   const move = async (race) => {
     if (await within(WITHIN_MS, () => stage.move(race))) return;

@@ -49,7 +49,10 @@ export async function dumpWithWritesFrozen(stage) {
   return endCalmly(stage);
 }
 
-/** Every commit waits for a standby that is stopped. The server tells the nodes apart by the addresses of their proxies. */
+/**
+ * The scenario in which every commit waits for a frozen synchronous standby. The database server tells the nodes apart by the addresses of
+ * their proxies.
+ */
 export async function hangingStandby(stage) {
   const { primary, studio } = stage;
   const { standby } = await stage.addStandby();

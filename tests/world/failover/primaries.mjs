@@ -5,12 +5,13 @@ import { command } from "../rig/games.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { calm, choice, lossIsNamed, sameIds, writing } from "./judge.mjs";
 
-/** How long the new primary is far away while nodes start. */
+/** How long connections to the new primary have a high latency while the nodes start. */
 const FAR_MS = 3000;
 
 /**
- * The standby is promoted, and the old primary stays writable. Two nodes lose it. The third keeps its connections there: its new ones go
- * to the new primary, as after a change of DNS, or with `isListed` its URL names the old one first.
+ * The scenario in which the standby is promoted and the old primary stays writable. Two nodes lose the old primary, and the third keeps
+ * its connections to it. That node's new connections go to the new primary, as after a DNS change, unless `isListed`, where its URL names
+ * the old primary first.
  */
 export async function twoPrimaries(stage, { isListed }) {
   const { standby, stream } = await stage.addStandby();
@@ -71,7 +72,10 @@ export async function restarted(stage) {
   return { since, ...(await stage.end()), checks: [calm, writing] };
 }
 
-/** One node is led to a copy from a dump. Nothing says which of the two is the newer, so an operator chooses, and mends the proxy. */
+/**
+ * The scenario in which one node's proxy is pointed at a copy restored from a dump. Nothing shows which database is newer, so an operator
+ * chooses one and repairs the proxy.
+ */
 export async function unranked(stage) {
   const { site, studio, primary, record } = stage;
   const copy = await new Postgres(site, "copy").startEmpty();

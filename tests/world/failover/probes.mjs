@@ -1,4 +1,5 @@
-// Small commits through each node. Each has its name as the reason in the ledger, which shows afterwards where it was written.
+// Sends small probe commits through each node. Each uses its name as its reason in the counter ledger, which later shows in which database
+// it was written.
 
 import { sleep } from "../../rig/waiting.mjs";
 
@@ -6,7 +7,7 @@ const REST_MS = 150;
 const ANSWER_MS = 4000;
 
 export class Probes {
-  /** `{ name, node, from, to, isAcknowledged }`, with Unix milliseconds. */
+  /** The probes that were sent, each as `{ name, node, from, to, isAcknowledged }`, with times in Unix milliseconds. */
   sent = [];
   #isOn = true;
   #tasks = [];

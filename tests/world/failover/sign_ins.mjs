@@ -1,5 +1,5 @@
-// What happens to older accounts while the standby is behind, and who must get in afterwards. Each case has an account of its own,
-// because a wrong token may revoke its sign-in.
+// Changes existing accounts while the standby lags, and checks who can sign in after the failover. Each case has its own account, because
+// a wrong token may revoke the sign-in.
 
 import { until } from "../../rig/waiting.mjs";
 import { Account } from "./account.mjs";
@@ -12,21 +12,26 @@ const ban = ({ player }, node) => operate(node, "PUT", `players/${player}/ban`, 
 const erase = ({ player }, node) => operate(node, "DELETE", `players/${player}`);
 const both = (first, second) => async (account, node) => (await first(account, node)) && second(account, node);
 
-/** Changes a character of a token's last part, at this share of it. Never the last one, of which some bits mean nothing. */
+/**
+ * Changes one character in a token's last part, at the fraction `share` of its length. It never picks the last character, some of whose
+ * bits are unused.
+ */
 function altered(token, share) {
   const start = token.lastIndexOf(".") + 1;
   const at = start + Math.floor(share * (token.length - 2 - start));
   return `${token.slice(0, at)}${token[at] === "A" ? "B" : "A"}${token.slice(at + 1)}`;
 }
 
-/** Shows the account's family with the secret of another sign-in, which a node has really issued. */
+/** Tries a forged refresh token: this account's token family, combined with a secret that a node has really issued for another sign-in. */
 async function borrow(account, node) {
   const other = await Account.open(node);
   await both(refresh, refresh)(other, node);
   return account.refresh(node, other.refresh_token.replace(/^[^.]*/, account.refresh_token.split(".")[0]));
 }
 
-/** Access tokens are revoked "within seconds", so those are only tried later. */
+/**
+ * The sign-in cases to test. Access tokens are revoked only "within seconds", so the cases of revoked access tokens are tried only later.
+ */
 const CASES = [
   { name: "an untouched sign-in", act: enter, attempt: both(enter, refresh), mayEnter: true },
   { name: "a sign-in that was refreshed", act: refresh, attempt: both(enter, both(refresh, refresh)), mayEnter: true },
@@ -51,7 +56,7 @@ export class SignIns {
     CASES.filter(({ isOnlyLater }) => when === "later" || !isOnlyLater).map((one) => ({ ...one, when })),
   );
 
-  /** Each case acts on one node, and is tried on another. */
+  /** Creates each case's account, and picks one node for its action and another for its later attempt. */
   async prepare(nodes) {
     for (const [at, one] of this.#cases.entries()) {
       const [here, there] = [at, at + 1].map((number) => nodes[number % nodes.length]);
@@ -59,12 +64,12 @@ export class SignIns {
     }
   }
 
-  /** `gap` runs each act, and notes whether it was done before the primary died. */
+  /** Runs each case's action through `gap`, which records whether it finished before the primary died. */
   act(gap) {
     for (const one of this.#cases) one.acted = gap.run(one.name, () => one.act(one.account, one.here));
   }
 
-  /** Returns `{ name, mayEnter, hasEntered }` of each case. Without `hasEntered` no node has answered. */
+  /** Tries to sign in for each case, and returns `{ name, mayEnter, hasEntered }`. `hasEntered` is undefined if no node answered. */
   attempt(when) {
     const attempt = async ({ name, mayEnter = false, acted, attempt, account, there }) => {
       await acted;
@@ -73,7 +78,10 @@ export class SignIns {
     return Promise.all(this.#cases.filter((one) => one.when === when).map(attempt));
   }
 
-  /** The cases whose rows are not as they must be. Nodes that only remember a ban would forget it at their next start. */
+  /**
+   * Returns the cases whose ban or erasure is not correctly stored in the database. A node that has a ban only in memory would forget it
+   * on restart.
+   */
   async unwritten(database) {
     const { banned, erased } = await database.snapshot({
       banned: "select player from sanctions where kind = 'ban'",

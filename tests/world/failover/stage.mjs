@@ -1,4 +1,5 @@
-// What every scenario begins with: a primary, three nodes, races of each durability, and small commits through each node.
+// The setup of every failover scenario: a primary, three nodes, races (matches of race.ts) of each durability, and small probe commits
+// through each node.
 
 import { Random } from "../../launch/random.mjs";
 import { Record } from "../../launch/record.mjs";
@@ -14,12 +15,12 @@ import { Probes } from "./probes.mjs";
 export const DURABILITIES = ["memory", "replicated", "stored"];
 const RACE_MS = 2000;
 const PATIENCE_MS = 45_000;
-/** How long the nodes are watched after their time is over. */
+/** How long the nodes are still observed after their deadline to recover (`WITHIN_MS`). */
 const WATCH_MS = 5000;
 
 export class Stage {
   record = new Record();
-  /** The races that play from the beginning to the end. */
+  /** The races (matches of race.ts) that run for the whole scenario. */
   lasting = [];
 
   static async create(site, games, { binary }) {
@@ -70,14 +71,14 @@ export class Stage {
     await until("the standby has caught up", () => standby.administer(`select 1 where pg_last_wal_replay_lsn() >= '${position}'`));
   }
 
-  /** Returns the time from which the standby takes writes. */
+  /** Promotes the standby, and returns the time from which it accepts writes. */
   async promote(standby) {
     await standby.promote();
     this.primary = standby;
     return Date.now();
   }
 
-  /** Waits out the time that nodes have after an event, and some more to see how they behave then. */
+  /** Waits until the nodes' deadline to recover from an event at `since` has passed, plus some time to observe them afterwards. */
   watch(since) {
     return sleep(Math.max(0, since + WITHIN_MS + WATCH_MS - Date.now()));
   }
@@ -86,7 +87,7 @@ export class Stage {
     return this.studio.nodes[0].ask("POST", `matches/${noted.id}/move`, {}, WITHIN_MS);
   }
 
-  /** Wins the races and ends the nodes. Returns what was seen, and what `primary` holds. */
+  /** Finishes all races and stops the nodes. Returns the observations, and the contents of the database `primary`. */
   async end() {
     const [alarms] = await Promise.all([this.alarms.finish(), this.probes.finish(), this.races.finish()]);
     return {

@@ -1,9 +1,13 @@
-// What is done to the world: one fault at a time, in a seeded order. Races in every region end during each, and others outlast it.
+// Injects the faults of `scripts/chaos world`, one at a time in a seeded order. During each fault some races (matches of race.ts) end in
+// every region, and others outlast it.
 
 import { sleep, until, within } from "../../rig/waiting.mjs";
 import { HOME } from "../rig/geography.mjs";
 
-/** The wins during a cut, as shares of it: before the other regions have given up on its nodes, and after. */
+/**
+ * When races are won during a region's partition, as fractions of its length: once before the other regions have given up on its nodes,
+ * and once after.
+ */
 const WINS_AT = [0.1, 0.875];
 const OPENING_MS = 20_000;
 const RECOVERY_MS = 60_000;
@@ -33,7 +37,7 @@ export class Director {
     }
   }
 
-  /** A region that opens none fails the seed, and the faults go on. */
+  /** Opens a replicated race in each region. If a region cannot open one, the seed fails, but the remaining faults still run. */
   async #openRaces(places) {
     const open = async (place) => {
       const race = await within(OPENING_MS, () => this.races.open(place, "replicated"));
@@ -60,7 +64,7 @@ export class Director {
     await this.record.during(name, fault);
   }
 
-  /** The node starts again when the others have taken its matches over. */
+  /** Kills a random node, and restarts it once the others have taken over its matches. */
   async #killNode(random) {
     const { studio, patroni, geography, form } = this;
     const victim = random.pick(studio.nodes);
@@ -73,7 +77,7 @@ export class Director {
     await (form.startsFolded ? geography.folded(start) : start());
   }
 
-  /** A fault before the nodes have found each other and the database again would be the second at once. */
+  /** Waits until the nodes have found each other and the database again. An earlier next fault would amount to two faults at once. */
   async #recovery() {
     const { studio } = this;
     await until("all nodes see each other again", () => studio.isSettled(), RECOVERY_MS);

@@ -1,17 +1,17 @@
-// Decides whether a seed of `scripts/chaos world` has passed. It is pure, and judge.test.mjs fails each check.
+// Decides whether a seed of `scripts/chaos world` has passed. The checks are pure functions, and judge.test.mjs tests that each can fail.
 
 import { GOLD } from "../../launch/game.mjs";
 import { matches, payments, prizes, totals } from "../../launch/judge.mjs";
 import { asFaults, isConfirmed, PRIZE, survival, wins } from "../rig/verdicts.mjs";
 
-/** The checks of the launch, which know nothing of races. */
+/** Runs the checks of `scripts/chaos launch` on the game `cards`. They do not know races, so race prizes are filtered out. */
 function* cards({ record, books, webhooks }) {
   yield* totals(record, books);
   const own = { ...books, lines: books.lines.filter(({ reason }) => !PRIZE[reason]) };
   for (const check of [payments, prizes, matches]) yield* check(record, own, webhooks);
 }
 
-/** A run in which nothing happened would pass every other check. */
+/** Checks that the run exercised enough. A run in which nothing happened would pass every other check. */
 function* coverage({ record, books, races, regions }) {
   if (!books.lines.some(({ reason }) => reason === "won")) yield ["run", "no round of cards was paid"];
   if (!books.lines.some(({ reason }) => GOLD.backs[reason])) yield ["run", "no back was bought"];
@@ -23,7 +23,7 @@ function* coverage({ record, books, races, regions }) {
   }
 }
 
-/** Returns what is wrong, as `{ check, text }`. */
+/** Runs all checks on a run, and returns the violations as `{ check, text }`. */
 export function judge(run) {
   return [...run.record.faults, ...asFaults([cards, survival, wins, coverage].flatMap((check) => [...check(run)]))];
 }

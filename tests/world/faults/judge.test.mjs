@@ -11,7 +11,10 @@ const prize = (id) => [
   { owner: "ben", amount: 1, reason: "cup", source: `match:${id}` },
 ];
 
-/** Ana has won a round of cards and bought a back. Ben has won two races, of which the first was confirmed late. */
+/**
+ * Returns a sample run without faults. Ana has won a round of cards and bought a card back. Ben has won two races, of which the first was
+ * confirmed late.
+ */
 const goodRun = () => ({
   regions: ["us"],
   races: [{ ...race("r"), commits: "unconfirmed", settled: "written" }, race("s")],

@@ -1,4 +1,4 @@
-// PostgreSQL under Patroni and etcd, with a synchronous standby that no commit may do without.
+// Runs PostgreSQL under Patroni and etcd, with a synchronous standby that every commit must reach.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { until } from "../../rig/waiting.mjs";
 import { ACCESS, PASSWORD, PORT, Postgres, SETTINGS } from "../rig/postgres.mjs";
 
 const API_PORT = 7721;
-/** A `ttl` of 20 s is the least that Patroni's later versions take. */
+/** Patroni's cluster settings. A `ttl` of 20 s is the minimum that newer versions of Patroni accept. */
 const POLICY = { ttl: 20, loop_wait: 1, retry_timeout: 9, synchronous_mode: true, synchronous_mode_strict: true };
 
 async function startEtcd(site) {

@@ -1,4 +1,5 @@
-// One seed of `scripts/chaos world`, on servers of its own. The seed fixes the schedule and what the players want, but not the timing.
+// Runs one seed of `scripts/chaos world` on its own servers. The seed fixes the fault schedule and the players' choices, but not the
+// timing.
 
 import { Bots } from "../../launch/bots.mjs";
 import { Random } from "../../launch/random.mjs";
@@ -15,7 +16,7 @@ import { Patroni } from "./patroni.mjs";
 
 const REGIONS = [HOME, HOME, "us", "us", "ap"];
 const DISTANCES = { [`${HOME}-us`]: 90, [`${HOME}-ap`]: 200, "us-ap": 150 };
-/** How much longer than the cut a race may be silent. */
+/** How much longer than a region's partition lasts a race may go without answering. */
 const PATIENCE_MS = 40_000;
 const LAST_ROUNDS_MS = 120_000;
 

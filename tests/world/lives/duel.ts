@@ -1,10 +1,11 @@
-// A match for two with an entry fee. Its `start` and its gate wait for the test, and its result is the server's account of what happened.
+// A test match for two players, with an entry fee. Its `start` and its gate wait for the test. Its result is the server's record of what
+// happened.
 
 import { type Context, type Gates, type LeaveReason, type Player, type Seat, type Setup, type Signal, t } from "rookery";
 import { EDITION } from "./edition.ts";
 
 type Table = { life: number; closes: boolean };
-/** `press` names the call of the page that asks for the seat. */
+/** The data that a player sends when joining. `press` identifies the page's call that asks for the seat. */
 type Entry = { life: number; press: string };
 type Join = Pick<Player, "id" | "seat" | "team" | "previousSeat"> & { press: string; due?: number; isEarly: boolean; left?: LeaveReason };
 
@@ -22,7 +23,7 @@ export default class {
   state = State.create();
   table: Table = { life: 0, closes: false };
   hasStarted = false;
-  /** The teams that the queue has given. */
+  /** The team that the matchmaking queue has assigned to each player. */
   teams: Record<string, number> = {};
   joins: Join[] = [];
   absent: string[] = [];

@@ -1,5 +1,5 @@
-// The HTTP service that the duel's `start` and gate ask. It listens on a thread of its own: Node.js accepts one connection in each turn of
-// its event loop, and hundreds of pages make those turns long.
+// The HTTP service that the duel's `start` and gate call. It listens on a thread of its own: Node.js accepts one connection in each turn
+// of its event loop, and hundreds of pages make those turns long.
 
 import { once } from "node:events";
 import { createServer } from "node:http";

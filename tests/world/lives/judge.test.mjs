@@ -1,4 +1,4 @@
-// The judge accepts a good run, and names each thing that is then spoiled.
+// Tests that the judge accepts a good run, and reports each defect that is then introduced.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,10 @@ import { Random } from "../../launch/random.mjs";
 import { judge } from "./judge.mjs";
 import { CELLS, planWaves } from "./plan.mjs";
 
-/** Ana has lost seat 1 and come back to seat 3. Her life stands for all that the short form plans. */
+/**
+ * Returns a sample run without faults, in which Ana has lost seat 1 and come back to seat 3. Her one life stands in for all those that
+ * `--short` plans.
+ */
 function goodRun() {
   const state = () => ({ total: 5, seats: { 2: { id: "ben", steps: 3 }, 3: { id: "ana", steps: 1 } } });
   const shown = () => ({ match: "m", over: "ended", errors: [], roster: { 2: "ben", 3: "ana" }, state: state() });

@@ -1,16 +1,19 @@
-// One life: a player and a partner go from the sign-in to the end of a duel, and the plan's faults meet the player on the way.
-// It records what happens, and leaves the verdict to judge.mjs.
+// Simulates one life: a player and a partner go from sign-in to the end of a duel, while the planned faults hit the player. It records
+// what happens, and leaves the verdict to judge.mjs.
 
 import { randomUUID } from "node:crypto";
 import { inTime, sleep, until, within } from "../../rig/waiting.mjs";
 import { GRACE_MS } from "./plan.mjs";
 import { Tab } from "./tab.mjs";
 
-/** Longer than a take-over and the client's longest pause together, and shorter than a seat is reserved. */
+/**
+ * The timeout for one step of a simulated player. It is longer than a takeover plus the client's longest pause, and shorter than a seat's
+ * reservation.
+ */
 const STEP_MS = 25_000;
-/** The time that a message gets to pass from the player's node to the match's. */
+/** The time allowed for a message to get from the player's node to the match's node. */
 const PASSING_MS = 700;
-/** The last is the answer to a request that was repeated on another node. */
+/** The messages that show that the player has a ticket. The last one answers a request that was retried on another node. */
 const HAS_TICKET = ["queue.joined", "queue.state", "queue.already_waiting"];
 const IGNORE = () => {};
 
@@ -59,7 +62,7 @@ export class Life {
   }
 
   /**
-   * The duel's `start` or its gate has asked the test, and waits until this returns.
+   * Handles the HTTP call from the duel's `start` or its gate, which is blocked until this resolves.
    * @param {{ stage: string, match: string, press?: string }} call
    */
   async asked({ stage, match, press = "player" }) {
@@ -173,7 +176,7 @@ export class Life {
     return tab;
   }
 
-  /** What `game.current()` says when it fits, or else said last. */
+  /** Polls `game.current()` until its result satisfies `fits`, and returns that result. After a timeout it returns the last result. */
   async #current(game, /** @type {(current: object) => boolean} */ fits) {
     if (!game.current) return undefined;
     let said = null;
@@ -198,7 +201,10 @@ export class Life {
     return !this.#isTroubled && !this.tabs.some(({ isOpen, isBusy }) => isOpen && isBusy);
   }
 
-  /** The time counts from the wave's fault, since a life may be held until then. */
+  /**
+   * Waits until `ask` succeeds. The timeout starts at the cluster fault of this player's wave, since the player may be held back until
+   * then.
+   */
   async #until(/** @type {string} */ what, /** @type {() => unknown} */ ask) {
     for (; !this.wave.hasStruck; await sleep(200)) if (await within(0, ask)) return;
     await until(what, ask, STEP_MS);

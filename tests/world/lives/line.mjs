@@ -1,9 +1,9 @@
-// The network of one page: a load balancer before the nodes, and a switch that cuts it.
+// Simulates one page's network: a load balancer in front of the nodes, and a switch that cuts the connection.
 
 import { EventEmitter } from "node:events";
 import { WebSocket } from "../../launch/client.mjs";
 
-/** Emits `sent` and `heard` with each message, before its receiver has it. */
+/** A page's network connection, which the test can cut. It emits `sent` or `heard` for each message, before the receiver gets it. */
 export class Line extends EventEmitter {
   isUp = true;
   /** @type {() => Promise<void> | void} Holds back the answer to a sign-in. */

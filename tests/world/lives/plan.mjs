@@ -1,4 +1,4 @@
-// What a seed has in store for each life. Pure.
+// Generates from a seed the plan of faults for each simulated player. It is pure.
 
 /**
  * @typedef {import("../../launch/random.mjs").Random} Random
@@ -34,7 +34,8 @@ export function planWaves(random, count, atOnce) {
 }
 
 /**
- * A page's fault comes with the node's or after it, since the whole wave waits for the node's.
+ * Draws an optional page fault to add to a node fault. It comes at the same stage or later, since all players of the wave wait for the
+ * node fault.
  * @type {(random: Random, node: Cell) => Cell | undefined}
  */
 function secondFault(random, node) {

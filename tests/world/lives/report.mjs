@@ -1,4 +1,4 @@
-// The texts of a run: how often each fault has met each stage, and the stories of lives.
+// Formats a run's reports: how often each fault occurred at each stage, and the event log of each simulated player.
 
 import { groupBy } from "../../launch/judge.mjs";
 import { faultLines, frequent, table, verdict } from "../../launch/report.mjs";
@@ -7,7 +7,7 @@ import { FAULTS, STAGES } from "./plan.mjs";
 
 /** @import { Lived, Run, Violation } from "./judge.mjs" */
 
-/** The lines after a failed check that scripts/test repeats with it. */
+/** How many of a player's last events are printed after a failed check. scripts/test repeats these lines with the failure. */
 const EVENTS_REPEATED = 8;
 
 /** @type {(lives: Lived[]) => string} */

@@ -1,4 +1,4 @@
-// Plays the waves of one seed on a cluster of its own, and reads the books.
+// Runs one seed's waves of players on a cluster of its own, and then reads the results from the database.
 
 import { Random } from "../../launch/random.mjs";
 import { within } from "../../rig/waiting.mjs";
@@ -39,7 +39,9 @@ export async function playSeed(seed, site, { client, games, options }) {
   return { ...run, ...(await readBooks(studio, database)), crashes: studio.nodes.flatMap(({ crashes }) => crashes) };
 }
 
-/** Ends the matches that were left behind, since only its result tells who has sat in one. */
+/**
+ * Reads the run's results from the database. It first ends the abandoned matches, since only a match's result shows who had a seat in it.
+ */
 async function readBooks(/** @type {Studio} */ studio, /** @type {Postgres} */ database) {
   await within(CLOSING_MS, async () => {
     const { live } = await database.snapshot({ live: "select id from matches where status = 'running'" });

@@ -1,11 +1,11 @@
-// A page with its network, and the person before it, who presses Play again after a temporary error.
+// Simulates a browser tab: a page, its network, and a user who presses Play again after a temporary error.
 
 import { sleep } from "../../rig/waiting.mjs";
 import { Line } from "./line.mjs";
 import { Page } from "./page.mjs";
 
 const AGAIN_MS = 500;
-/** The messages that a story leaves out, and the fields that it shows of the others. */
+/** The message types that a player's event log omits. `TOLD` lists the fields that it shows of the other messages. */
 const UNTOLD = /^session\.p[io]ng|^match\.(send|applied|ack)$/;
 const TOLD = [
   "id",
@@ -49,7 +49,7 @@ export class Tab {
       this.line.on(way, (message) => UNTOLD.test(message.type) || this.note(`${way} ${message.type} ${JSON.stringify(message, TOLD)}`));
   }
 
-  /** The name of the last press of Play. */
+  /** A unique name for the user's latest press of Play. */
   get press() {
     return `${this.name}.${this.#presses}`;
   }
@@ -94,7 +94,7 @@ export class Tab {
     this.#aborter.abort();
   }
 
-  /** The page is gone without a word to the server. Behind the cut line, `close` only stops the client's timers. */
+  /** Closes the page without telling the server. The connection is cut first, so `close` only stops the client's timers. */
   vanish() {
     this.isOpen = false;
     this.line.cut();

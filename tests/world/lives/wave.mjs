@@ -1,16 +1,19 @@
-// Lives that run at the same time, and the one fault of the cluster that they share.
+// Runs a wave: simulated players (lives) who play at the same time and share one cluster fault.
 
 import { sleep, within } from "../../rig/waiting.mjs";
 import { Life } from "./life.mjs";
 
-/** The stages that are gathered together, and for how long at most. The server bounds `start` and the gate, so they come last. */
+/**
+ * The groups of stages at which players gather before the cluster fault, each with its longest wait. The server limits how long `start`
+ * and the gate may take, so they come last.
+ */
 const GATHERINGS = [
   [["sign-in", "queue", "play", "end"], 30_000],
   [["start", "gate"], 10_000],
 ];
-/** The time between two lives' beginnings. */
+/** The delay between the starts of two simulated players. */
 const STAGGER_MS = 20;
-/** By then a drain or an upgrade is under way. */
+/** How long to wait after triggering the cluster fault. By then a drain or an upgrade is under way. */
 const ONSET_MS = 300;
 
 export class Wave {
@@ -38,7 +41,7 @@ export class Wave {
     return Promise.all(this.#lived);
   }
 
-  /** Holds a life at its stage until the fault has begun. Returns false if the life has come too late for it. */
+  /** Holds a simulated player at their stage until the cluster fault has begun. Returns false if the player arrived too late for it. */
   async arrive() {
     if (this.hasStruck) return false;
     this.#arrived++;
@@ -46,7 +49,7 @@ export class Wave {
     return true;
   }
 
-  /** Begins the lives that fit, and returns their number. */
+  /** Starts the simulated players whose plan satisfies `fits`, and returns their number. */
   #begin(/** @type {(plan: import("./plan.mjs").Plan) => boolean} */ fits) {
     const lives = this.lives.filter(({ plan }) => fits(plan));
     this.#lived.push(...lives.map((life, at) => sleep(at * STAGGER_MS).then(() => life.live())));

@@ -1,4 +1,4 @@
-// A mod that takes all that it can get of each quota.
+// A mod that uses as much as it can of each quota.
 
 const LARGE = "x".repeat(100_000);
 const ignore = () => {};
@@ -9,7 +9,10 @@ function spin(steps) {
   return sum;
 }
 
-/** A match that rests for its CPU time sends little, so all mods turn to traffic at the same times. */
+/**
+ * Whether the greedy mods are in their phase of flooding traffic. A match that is throttled for CPU time sends little, so all mods switch
+ * to traffic at the same times.
+ */
 const isFlooding = (ctx) => ctx.unixMs % 10_000 < 4000;
 
 export const functions = {

@@ -1,4 +1,4 @@
-// The players of `arena` and of a well-behaved mod, with and without twenty greedy modders on their node.
+// Measures what players of `arena` and of a well-behaved mod experience, with and without twenty greedy modders on their node.
 
 import { spawn } from "node:child_process";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ async function hog(modder, mod, component, isOn) {
   game.close();
 }
 
-/** Takes a modder to the quotas that greed reaches only after many minutes. */
+/** Fills a modder's quotas that the greedy mod would reach only after many minutes. */
 async function fill({ modder, mod }, component) {
   const { node } = modder;
   const put = (key) => ({ op: "put", owner: null, collection: "full", key, value: "x".repeat(60_000) });

@@ -6,7 +6,9 @@ import { connect } from "../../launch/client.mjs";
 import { command } from "../rig/games.mjs";
 import { Site, say } from "../rig/site.mjs";
 
-/** The name of the template, and of the greedy mod. Another name of the same length makes another mod of the same bytes. */
+/**
+ * The module name in the template and in the greedy mod. Replacing it in the bytes with another name of the same length gives a new mod.
+ */
 export const NAME = "template-game";
 
 export const UNLIMITED = { "limits.accounts": "100000/s burst 100000", "limits.connections": "10000" };
@@ -39,13 +41,13 @@ export class Modder {
     return Object.assign(new Modder(), { node, name, token });
   }
 
-  /** Resolves with the answer, also if that is a refusal. */
+  /** Calls a route below `/v1/mod` as this modder. Resolves with the JSON response, even if it is an error. */
   async ask(method, path, body) {
     const headers = { authorization: `Bearer ${this.token}` };
     return (await fetch(`${this.node.opsUrl}/v1/mod${path}`, { method, headers, body })).json();
   }
 
-  /** Resolves with the mod's full name. */
+  /** Publishes a component as this modder, and resolves with the mod's full name. */
   async publish(component) {
     const answer = await this.ask("PUT", "/modules", component);
     if (answer.code) throw new Error(`${this.name} cannot publish: ${answer.message} ${answer.details?.reason ?? ""}`);

@@ -1,4 +1,4 @@
-// Plays `arena` and a well-behaved mod of it in a process of its own, and prints what the players have felt as JSON.
+// Plays `arena` and a well-behaved mod of it in a process of its own, and prints the players' measurements as JSON.
 //
 //     node players.mjs URL MOD SECONDS
 

@@ -1,4 +1,5 @@
-// The memory of three nodes that play 20 mods, before and after many more are published, and the first match of a mod on a node.
+// Measures the memory of three nodes that run 20 mods, before and after many more are published. Also measures a mod's first match on a
+// node.
 
 import { join } from "node:path";
 import { Cluster } from "../../rig/cluster.mjs";

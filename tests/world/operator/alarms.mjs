@@ -1,13 +1,14 @@
-// Finds false alarms: alerts, and refusals of `/readyz`, that no act explains. It is pure, and yields `[check, text]`.
+// Finds false alarms: alerts and `/readyz` failures that no injected fault or operator action explains. It is pure, and yields `[check,
+// text]`.
 
 /** @import { Act, Firing, Probe, Run } from "./record.mjs" */
 /** @typedef {{ kind: string, node?: string, from: number, to: number }} Cause */
 
-/** Gauges follow their subject by some seconds, and a scrape and an evaluation come after that. */
+/** How late an alert may follow its cause. Gauges lag by some seconds, and a scrape and a rule evaluation come after that. */
 export const LAG_MS = 10_000;
-/** A scrape times out after a second. */
+/** A stall or delay of at least this length may explain an alert, because a scrape times out after a second. */
 export const SLOW_MS = 900;
-/** A node gives an operation on PostgreSQL up after this time. */
+/** A node's timeout for an operation on PostgreSQL. */
 export const TIME_OUT_MS = 3000;
 
 const SILENCE = ["stop", "freeze", "stall"];
@@ -15,7 +16,8 @@ const DATABASE = ["outage", "cut", "failover", "time-out"];
 const ANY_TROUBLE = [...SILENCE, ...DATABASE, "restore", "no room"];
 
 /**
- * What may cause each alert. A kind with `own` must concern the node that the alert names. An alert that is missing here must never fire.
+ * The kinds of fault that may cause each alert. A kind that starts with `own` must concern the node that the alert names. An alert that is
+ * missing here must never fire.
  * @type {Record<string, string[]>}
  */
 export const CAUSES = {

@@ -1,5 +1,5 @@
-// The databases of `realm`, with backups and restores. Each node reaches PostgreSQL through a proxy of its own, which can fail or lead to
-// a promoted standby. The run's own reads go past the proxies.
+// Provides the same databases as `scripts/chaos realm`, with backups and restores. Each node reaches PostgreSQL through a proxy of its
+// own, which can fail or lead to a promoted standby. The run's own reads bypass the proxies.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
-// The operator's commands as they are typed, and the run's own readings to compare them with. Each command goes into commands.log.
+// Runs the operator's commands as they would be typed, and reads the database directly to compare with their output. Each command is
+// logged to commands.log.
 
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";

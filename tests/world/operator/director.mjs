@@ -1,4 +1,4 @@
-// Plays the scenes of plan.mjs, and notes each act. It waits for conditions, and judges nothing.
+// Carries out the scenarios of plan.mjs, and records each action. It waits for conditions, but checks nothing.
 
 import { onHost } from "../../rig/addresses.mjs";
 import { inTime, sleep, within } from "../../rig/waiting.mjs";
@@ -9,12 +9,14 @@ import { leftBehind } from "./exits.mjs";
 /** @import { Act } from "./record.mjs" */
 /** @import { Stage } from "./seed.mjs" */
 
-/** A slip of the unit, which leaves no room for any match. */
+/** A memory limit with a mistyped unit, which is too small for any match. */
 const NO_MEMORY = "4MiB";
-/** A row may be written just after the answer that the command has waited for. */
+/**
+ * How long to wait for the database rows after a command exits. A row may be written just after the response that the command waited for.
+ */
 const ROWS_MS = 2000;
 const NEWCOMERS_MS = 30_000;
-/** A command may wait for the frozen node. */
+/** The longest that a freeze is extended while a deploy or rollback runs. The command may itself be waiting for the frozen node. */
 const OUTLASTS_MS = 25_000;
 
 export class Director {
@@ -76,7 +78,10 @@ export class Director {
     return act;
   }
 
-  /** Their accounts and purchases are in no backup and on no standby. */
+  /**
+   * Adds two new players, and waits until they have played and made a purchase. Their accounts and purchases are in no backup and on no
+   * standby.
+   */
   async #admitNewcomers() {
     const { admit, run } = this.stage;
     const newcomers = [admit("world"), admit("match")];
@@ -124,7 +129,10 @@ export class Director {
     this.tell(`${name} goes on`);
   }
 
-  /** A stop comes once the trouble has been seen, unless other nodes stay to show it. Nodes start when the database is back. */
+  /**
+   * Runs a scenario's database outage. A planned stop of nodes comes after the outage has been observed, unless other nodes stay up to
+   * show it. Stopped nodes restart when the database is back.
+   */
   async #takeDatabaseAway(/** @type {Scene} */ { away, stop }) {
     const cut = this.nodes[away.node];
     const isEarly = stop && !cut && stop.nodes.length < this.nodes.length;

@@ -1,13 +1,14 @@
-// Judges the exit codes of deploys, rollbacks and stops by the rows and by what players have heard. It is pure, and yields `[check, text]`.
+// Checks the exit codes of deploys, rollbacks and stops against the database rows and what players have received. It is pure, and yields
+// `[check, text]`.
 
 import { delays, SLOW_MS, stalls, TIME_OUT_MS, when } from "./alarms.mjs";
 import { isAsleep, isLive, isLost, isParked, titles } from "./record.mjs";
 
 /** @import { Act, Row, Run } from "./record.mjs" */
 
-/** The exit code of a stop that loses a match against its settings. */
+/** The exit code of a node that loses a match while stopping, although its settings should have preserved the match. */
 const LOSS_CODE = 74;
-/** A node that stands still for so long may be suspected. */
+/** A node that stalls for this long may be suspected of being dead. */
 const STALL_MS = 2000;
 const SLOW_BEFORE_MS = 10_000;
 

@@ -1,5 +1,5 @@
-// The project that the operator deploys: land.ts in a folder of the run, in ever new builds. They are interpreted, which saves the time
-// of compiling them.
+// Manages the project that the operator deploys: land.ts in a folder of the run, with a new build for each deploy. The builds are
+// interpreted, which saves the time of compiling them.
 
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
-// The verdict on a run: nothing wrong was called well, nothing healthy raised an alarm, nothing is stranded, and there were enough cases.
-// It is pure. exits.mjs, words.mjs and alarms.mjs have its parts.
+// Decides whether a run of `scripts/chaos operator` has passed: no failure was reported as success, nothing healthy raised an alarm, no
+// match is stuck, and there were enough cases. It is pure. Its checks are in exits.mjs, words.mjs and alarms.mjs.
 
 import { asFaults } from "../rig/verdicts.mjs";
 import { falseAlerts, falseRefusals, isInOutage, when } from "./alarms.mjs";
@@ -22,7 +22,7 @@ export function needs(size, isShort) {
   return { ...BOTH, ...(size > 1 && { ...TOGETHER, "cut off": 1 }), ...LONG };
 }
 
-/** How many cases of each kind a run has put before the judge. */
+/** Counts how many cases of each kind a run has covered. */
 export function cases(/** @type {Run} */ run) {
   const { acts, sightings, aftermaths } = run;
   const of = (/** @type {string} */ kind) => acts.filter((act) => act.kind === kind);

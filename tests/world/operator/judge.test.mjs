@@ -1,4 +1,4 @@
-// Each check of the judge fails on a run with its fault, and what is excused passes.
+// Tests that each check of the judge fails on a run with its fault, and passes where the fault is excused.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -105,7 +105,7 @@ const stall = (/** @type {any} */ run, /** @type {number} */ at) => run.probes.p
 const fire = (/** @type {any} */ run, /** @type {string} */ name, /** @type {number} */ at, node) =>
   run.firings.push({ alert: `Rookery${name}`, node, times: [s(at)] });
 const refuse = (/** @type {any} */ run) => set(run.acts[0], { code: 1, output: "rookery: no answer" });
-/** Takes the outage away from under the stop. */
+/** Moves the sample run's node stop to a time without a database outage. */
 const calm = (/** @type {any} */ run) => set(run.acts[1], { scene: 0, ...span(90, 130) }) && set(run.aftermaths[0], { wellAt: s(130) });
 
 /** @type {[string, string[], (run: any) => unknown][]} */

@@ -1,4 +1,5 @@
-// Draws the scenes of a seed. A scene has troubles, and orders that an operator gives meanwhile. Every seed has each kind of both.
+// Generates a seed's scenarios (scenes). A scene has faults, and commands that an operator runs during them. Every seed includes each kind
+// of fault and of command.
 
 /** @import { Random } from "../../launch/random.mjs" */
 
@@ -17,9 +18,9 @@
  * @property {Stop} [noRoom] After the orders comes this stop, and a start with too little `limits.memory` for any match.
  */
 
-/** A second signal within a second belongs to the first. */
+/** The range of delays before a stop signal is repeated. A node treats a second signal within a second as part of the first. */
 const AGAIN_MS = /** @type {const} */ ([5, 300]);
-/** A node is suspected after 2.3 s, and its lease lasts 5 s. */
+/** The range of durations for which a node is frozen. A node is suspected after 2.3 s, and its lease lasts 5 s. */
 const FREEZE_MS = /** @type {const} */ ([3000, 12_000]);
 
 /** @type {(random: Random, size: number, isShort: boolean) => Scene[]} */

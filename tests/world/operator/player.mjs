@@ -1,4 +1,5 @@
-// A player who keeps one page open: in the world, or in an ordinary match. They send inputs, buy gems, and note what they are told.
+// Simulates a player who keeps one page open, in the world or in an ordinary match. The player sends inputs, buys gems, and records the
+// responses.
 
 import { randomUUID } from "node:crypto";
 import { inTime, sleep } from "../../rig/waiting.mjs";
@@ -18,12 +19,12 @@ import { NAME, ZONES } from "./game.mjs";
 const TURN_MS = /** @type {const} */ ([400, 800]);
 const BUY_MS = /** @type {const} */ ([1500, 4000]);
 const AGAIN_MS = 500;
-/** An input without an answer is followed by another after this time. A reset or a door may have dropped it. */
+/** How long the player waits for an input's answer before sending another input. A reset or a transfer may have dropped the first. */
 const ANSWER_MS = 2000;
 const DOOR_SHARE = 0.05;
 
 export class Player {
-  /** When the last input was sent that has been answered. */
+  /** When the most recent answered input was sent. */
   playedAt = 0;
   #isOpen = true;
   #isSignedIn = false;
@@ -55,7 +56,7 @@ export class Player {
     this.game.close();
   }
 
-  /** The page signs in again only when the server has refused its session. */
+  /** The player's main loop, which runs until the page is closed. It signs in again only when the server has refused the session. */
   async #live() {
     const { game, name, random } = this;
     while (this.#isOpen) {

@@ -42,7 +42,7 @@ export class Prometheus {
     site.serve("prometheus", "prometheus", ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`));
   }
 
-  /** Tells it the nodes' addresses of now, as DNS would. */
+  /** Gives Prometheus the nodes' current addresses, as DNS discovery would. */
   discover() {
     for (const { ops, name } of this.nodes) this.#names.set(ops, name);
     this.#write("targets.json", JSON.stringify([{ targets: this.nodes.map(({ ops }) => ops) }]));

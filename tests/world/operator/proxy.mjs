@@ -1,5 +1,5 @@
-// A `Relay` to PostgreSQL on a thread of its own. The run starts commands all the time, and on a busy machine each start blocks its
-// thread for long enough to make a database behind it look down.
+// Runs a `Relay` to PostgreSQL on its own thread. The run constantly spawns commands, and on a busy machine each spawn blocks the main
+// thread long enough to make a database behind it look down.
 
 import { once } from "node:events";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";

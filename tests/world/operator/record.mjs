@@ -1,4 +1,4 @@
-// What a run notes for its judge. All times are Unix milliseconds, as those of Prometheus are.
+// The types of the data that a run records for its judge. All times are Unix milliseconds, like those of Prometheus.
 
 /**
  * A row of `matches`. `build` is the version of its module, which is missing if the database lacks that module.
@@ -9,7 +9,8 @@
  * @typedef {{ at: number, rows: Row[], release?: number, previous?: number, build?: string }} Reading
  */
 /**
- * Something that was done, in the scene of that number. It concerns all nodes unless it names one. A stop lasts until the next start.
+ * An operator action or a fault, in the scene (scenario) with the number `scene`. It concerns all nodes unless it names one. A stop lasts
+ * until the next start.
  * @typedef {object} Act
  * @property {"deploy" | "rollback" | "stop" | "freeze" | "outage" | "cut" | "failover" | "restore" | "no room"} kind
  * @property {number} scene
@@ -23,7 +24,7 @@
  * @property {string} [build] What was deployed.
  * @property {boolean} [isDoubled]
  * @property {Reading} [before]
- * @property {Reading} [after] It is missing if the database has gone back before it could be read.
+ * @property {Reading} [after] It is missing if a restore or a failover came before the database could be read.
  * @property {boolean} [isAllDown] Whether `after` was read while no node ran, so that no loss was written down yet.
  */
 /**
@@ -31,11 +32,13 @@
  * @typedef {{ at: number, codes: (number | null)[], text: string, json?: any, reading: Reading }} Look
  */
 /**
- * The last look during a trouble, which lasts until everything has said so or the patience is over. `nodes` are those that it concerns.
+ * The last `rookery status` reading during a fault. The fault lasts until all tools have reported it, or until a timeout. `nodes` are the
+ * affected nodes.
  * @typedef {{ kind: "outage" | "cut" | "freeze" | "no room" | "stuck", nodes: string[], from: number, to: number, look: Look }} Sighting
  */
 /**
- * The end of a scene. At `wellAt` the players and the rows showed that all was well, or else `unwell` says what was not.
+ * The state at the end of a scene (one scenario of the run). At `wellAt` the players and the rows showed that all was well, or else
+ * `unwell` says what was not.
  * @typedef {object} Aftermath
  * @property {number} from The beginning of the scene.
  * @property {number} wellAt

@@ -1,13 +1,16 @@
 // Scales the times of a file of Prometheus rules down, and reads how far each alert looks back. Nothing else in the file changes.
 
-/** All times of the rules, and the intervals of deploy/prometheus/prometheus.yml, are so many times shorter. */
+/** The factor by which the run shortens all durations in the alert rules, and the intervals of deploy/prometheus/prometheus.yml. */
 export const FACTOR = 10;
 
 const UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 const DURATION = String.raw`(?:\d+(?:ms|[smhdw]))+\b`;
-/** After `for:`, `keep_firing_for:` or `offset`, and in the brackets of a range or a subquery. */
+/** Matches the durations in a rules file: after `for:`, `keep_firing_for:` or `offset`, and in the brackets of a range or a subquery. */
 const TIMES = new RegExp(String.raw`(?<=for: +["']?|\boffset +|\[|\[${DURATION}:)${DURATION}`, "g");
-/** Some rules compare a node's age with their range. */
+/**
+ * Matches the thresholds for a node's uptime in a rules file. They must be scaled too, since some rules compare the uptime with their
+ * range.
+ */
 const AGES = /(?<=rookery_uptime_seconds *[<>]=? *)\d+/g;
 
 /** @type {(duration: string) => number} */

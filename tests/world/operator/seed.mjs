@@ -1,4 +1,4 @@
-// Plays one seed on a cluster of its own: the players come, the scenes follow each other, and the alerts get time to fall silent.
+// Runs one seed on a cluster of its own: the players join, the scenarios run in turn, and then the alerts get time to resolve.
 
 import { Random } from "../../launch/random.mjs";
 import { sleep, until } from "../../rig/waiting.mjs";
@@ -32,9 +32,15 @@ import { Witness } from "./witness.mjs";
 /** @typedef {{ client: any, rules: string, compiled: string, canBeConsistent: boolean, options: any }} Given */
 
 const SETTINGS = { "cluster.timing": "short", "store.wait": "60s" };
-/** The first players of each place. Each has an ordinary match to themselves, so that every node gets some. */
+/**
+ * The initial number of players in the world and in ordinary matches. Each of the latter has a match of their own, so that every node gets
+ * some.
+ */
 const PLAYERS = { world: 4, match: 6 };
-/** The cluster is left alone for so long at the end, and then until the alerts that look back ten minutes or less are silent. */
+/**
+ * How long the cluster is left idle at the end of a run. The run then also waits until the alerts that look back ten minutes or less
+ * (`WINDOW_MS`, scaled) have resolved.
+ */
 const QUIET_MS = 15_000;
 const WINDOW_MS = 600_000 / FACTOR;
 

@@ -1,5 +1,5 @@
-// Looks at what the tools say during a trouble and after a scene, and finds out from players and rows what is true. The tools get time:
-// a look is repeated until the judge would accept it, or the patience is over.
+// Observes what the operator's tools report during a fault and after a scenario, and determines the real state from players and database
+// rows. Each observation is repeated until the judge would accept it, or until a timeout.
 
 import { within } from "../../rig/waiting.mjs";
 import { LAG_MS } from "./alarms.mjs";
@@ -11,14 +11,17 @@ import { aftermathIsTold, troubleIsTold } from "./words.mjs";
 /** @import { Aftermath, Reading, Row, Sighting } from "./record.mjs" */
 /** @import { Stage } from "./seed.mjs" */
 
-/** A node that alone cannot write stops being ready after about 20 s, and the slowest alert has a scaled `for` of 12 s. */
+/**
+ * How long the tools have to report a fault. A node that alone cannot write stops being ready after about 20 s, and the slowest alert has
+ * a scaled `for` of 12 s.
+ */
 const TELLING_MS = 60_000;
-/** The longest short lease lasts 20 s. */
+/** The timeout for the cluster to recover after a scenario. With short timing, the longest lease lasts 20 s. */
 const RECOVERY_MS = 120_000;
 const ACCOUNTS_MS = 20_000;
 const FREEING_MS = 10_000;
 const ASK_MS = 3000;
-/** Each look starts two processes. */
+/** The interval between observations of the operator's tools. Each starts two processes. */
 const LOOK_EVERY_MS = 1500;
 
 export class Witness {

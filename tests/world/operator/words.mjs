@@ -1,14 +1,14 @@
-// Judges whether `rookery status`, `/readyz` and the alerts have said what was wrong, and whether `status` is right when all is well.
-// It is pure, and yields `[check, text]`.
+// Checks that `rookery status`, `/readyz` and the alerts have reported each fault, and that `status` is correct when the cluster is
+// healthy. It is pure, and yields `[check, text]`.
 
 import { when } from "./alarms.mjs";
 import { isAsleep, isLive, isParked, titles } from "./record.mjs";
 
 /** @import { Aftermath, Look, Run, Sighting } from "./record.mjs" */
 
-/** `RookeryNodeDown` needs 3 s of failed scrapes. */
+/** How long a node must be down before `RookeryNodeDown` is required to have fired. That alert needs 3 s of failed scrapes. */
 const NOTICED_MS = 8000;
-/** Lines of `status` that tell of the past, or of a busy machine. */
+/** The lines of `rookery status` that do not indicate a current problem, because they describe the past or a busy machine. */
 const NO_PROBLEM = [/^as \S+ sees it: local health/, /^the database has lost writes/, /^beside these, \d+ matches sleep and 0 are parked/];
 
 /** @type {(look: Look) => string[]} The lines of `status` below its table of nodes. */

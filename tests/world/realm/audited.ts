@@ -1,5 +1,5 @@
-// The template `zone` with what the run needs: books to read, a `leave` that traps on request, and several dungeons at once. It adds no
-// safety. game.mjs builds it beside a copy of the template.
+// The template `zone`, extended for the chaos run: a readable record of its items, a `leave` that traps on request, and several dungeons
+// at once. It adds no safeguards of its own. game.mjs builds it beside a copy of the template.
 
 import type { Context, Player, Seat, Signal } from "rookery";
 import { EDITION } from "./edition.ts";
@@ -10,7 +10,10 @@ import type { Kind } from "./shared/world.ts";
 
 export { gates } from "./match.ts";
 
-/** More than may run at once, so that some doors are refused. The names come again after their zones have ended. */
+/**
+ * The number of dungeon names. It exceeds how many dungeons may run at once, so that some transfers are refused. Names are reused after
+ * their zones have ended.
+ */
 const DUNGEONS = 6;
 
 export default class Audited extends Zone {
@@ -51,7 +54,7 @@ export default class Audited extends Zone {
     return isDone;
   }
 
-  /** Two of the names are drawn at a time, and the pair changes every 3 s. */
+  /** Picks a dungeon's name at random from a pair of names, which changes every 3 s. */
   protected dungeon(ctx: Context<Types>): string {
     return `dungeon-${(Math.floor(ctx.unixMs / 3000) + ctx.random.below(2)) % DUNGEONS}`;
   }

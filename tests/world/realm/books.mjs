@@ -1,4 +1,5 @@
-// Reads what exists: the live zones' own books, the results of ended zones, and the database's heroes, counters and ledger.
+// Reads everything that exists in the world, for auditing: the live zones' own item records, the results of ended zones, and the
+// database's heroes, counters and ledger.
 
 import { until } from "../../rig/waiting.mjs";
 import { RULES } from "./game.mjs";
@@ -6,7 +7,8 @@ import { RULES } from "./game.mjs";
 /** @import { Books } from "./judge.mjs" */
 
 /**
- * The zones are read before the heroes, so a player who leaves in between is counted in the zone. `count` numbers the readings of a run.
+ * Reads the items and gold in all zones and in the database. The zones are read before the heroes, so a player who leaves in between is
+ * counted in the zone. `count` numbers the readings of a run.
  * @type {(node: import("../../rig/node.mjs").Node, store: import("./stage.mjs").Store, count: number) => Promise<Books>}
  */
 export async function readBooks(node, { rows, text }, count) {

@@ -1,5 +1,5 @@
-// A player of the template, with their pages. They walk, gather, trade and shop. Now and then they reload, lose the network, log out, or
-// open a second device. What a bot believes is never counted.
+// Simulates players of the template `zone`, with their browser pages. They walk, gather, trade and shop. Now and then they reload, lose
+// the network, log out, or open a second device. The checks never rely on a bot's own view.
 
 import { sleep } from "../../rig/waiting.mjs";
 import { Line } from "../lives/line.mjs";
@@ -12,14 +12,14 @@ import { NAME, RULES } from "./game.mjs";
  * @property {{ Rookery: any, sync: Function }} client
  * @property {string} balancer
  * @property {() => { url: string }} choose The load balancer's choice.
- * @property {"lively" | "still" | "gone"} mood Still bots keep a page open and enter the world, but do not play.
+ * @property {"lively" | "still" | "gone"} mood In the mood `still`, bots keep a page open and enter the world, but do not play.
  * @property {string[]} errors The codes that players were shown.
  */
 /** @import { State, Walker } from "../../../wasm-sdk/typescript/templates/zone/shared/state.ts" */
 
 const TURN_MS = /** @type {const} */ ([200, 600]);
 const MISHAP_MS = /** @type {const} */ ([2000, 14_000]);
-/** The grace period is 1.5 s. */
+/** The range of durations for which a bot is offline. Some are shorter than the grace period of 1.5 s, and some longer. */
 const OFFLINE_MS = /** @type {const} */ ([100, 2500]);
 const AGAIN_MS = 400;
 const KINDS = Object.keys(RULES.PRICES);
@@ -48,7 +48,7 @@ export class Bot {
     this.page = this.#open();
   }
 
-  /** The zone in which the newest page has a seat, by its id. */
+  /** The id of the zone in which the bot's newest page has a seat. */
   get match() {
     return this.page.match?.isOver === false ? this.page.match.id : undefined;
   }
@@ -73,7 +73,7 @@ export class Bot {
     if (this.crowd.mood !== "gone") this.page = this.#open();
   }
 
-  /** The hero walks on meanwhile, perhaps through a door. */
+  /** Cuts the bot's network for a random time. Its hero keeps walking meanwhile, perhaps into another zone. */
   async #loseNetwork() {
     const { line } = this.page;
     line.cut();
@@ -81,12 +81,12 @@ export class Bot {
     line.isUp = true;
   }
 
-  /** The page enters again as soon as `leave` is answered. */
+  /** Leaves the zone. The page enters again as soon as `leave` is answered. */
   async #logOut() {
     this.page.match?.leave().catch(() => {});
   }
 
-  /** Both pages play for a while, and take the seat from each other. */
+  /** Opens a second page for the same player. Both play for a while, and take the seat from each other. */
   async #addDevice() {
     const first = this.page;
     this.page = this.#open();
@@ -144,14 +144,14 @@ class Page {
     }
   }
 
-  /** The page is gone without a word to the server. */
+  /** Closes the page without telling the server. */
   close() {
     this.#isOpen = false;
     this.line.cut();
     this.game.close();
   }
 
-  /** Some ask for a zone of their own choice, with a bag of their own making. */
+  /** Enters the world. Some attempts try to cheat, by asking for a zone of their own choice with a forged inventory. */
   #enter() {
     if (this.bot.crowd.mood !== "lively" || this.random.chance(0.7)) return this.game.enter(NAME);
     const zone = this.random.pick(["town", "meadow"]);
@@ -210,7 +210,7 @@ class Page {
     else if (random.chance(0.2)) this.#send({ type: "trade", give: kind, take: random.pick(KINDS) });
   }
 
-  /** An input fails when its seat is gone first, which is no news to the player. */
+  /** Sends an input, and ignores a failure. It fails if the seat is already gone, which the player learns anyway. */
   #send(/** @type {object} */ input) {
     this.match.send(input).catch(() => {});
   }

@@ -1,5 +1,5 @@
-// What is done to the world. Faults of nodes and of the database come one at a time, in a seeded order. Meanwhile an operator moves,
-// upgrades and ends zones, and makes `leave` trap.
+// Injects the faults of `scripts/chaos realm`. Faults of nodes and of the database come one at a time, in a seeded order. Meanwhile an
+// operator moves, upgrades and ends zones, and makes `leave` trap.
 
 import { sleep, until, within } from "../../rig/waiting.mjs";
 import { lull } from "../rig/lull.mjs";
@@ -10,17 +10,20 @@ import { VERSIONS } from "./game.mjs";
 /** @import { Zone } from "./watch.mjs" */
 
 const REST_MS = /** @type {const} */ ([1500, 2500]);
-/** A node's short lease lasts 5 s. */
+/** The range of durations for which nodes are frozen or the database is unreachable. For comparison, a node's short lease lasts 5 s. */
 const AWAY_MS = /** @type {const} */ ([1000, 7000]);
 const DOWN_MS = /** @type {const} */ ([0, 2500]);
 const OPERATOR_MS = /** @type {const} */ ([1000, 4000]);
 const TRAPS_MS = 1500;
 const ASK_MS = 5000;
-/** The next fault waits so long for the zones to run. */
+/** How long the next fault waits at most for the zones to run again. */
 const RECOVERY_MS = 15_000;
-/** Only this fault makes three nodes go back in time, so every seed has it. */
+/** The fault that every seed includes, because it is the only one that makes a three-node cluster lose recent state. */
 const WORST = "kill all";
-/** What the bots get done between two faults is left to chance, so a run may need more faults than were ordered. */
+/**
+ * The most faults that are added to the requested number. The bots' progress between two faults is random, so a run may need more faults
+ * to cover enough cases.
+ */
 const EXTRA_FAULTS_MAX = 12;
 
 export class Director {
@@ -28,7 +31,7 @@ export class Director {
   story = [];
   /** @type {Set<string>} The kinds of the operator's acts that have not succeeded yet. */
   undone;
-  /** How many orders to sleep have succeeded. None are given unless `undone` has the kind. */
+  /** How many requests to put a zone to sleep have succeeded. None are made unless `undone` contains `sleep`. */
   sleeps = 0;
   #beganMs = performance.now();
 
@@ -45,7 +48,7 @@ export class Director {
   }
 
   /**
-   * When it returns, all nodes have started and the database is there.
+   * Runs the faults and the operator's actions. When it returns, all nodes have started and the database is up.
    * @type {(random: Random, count: number, hasEnoughCases: () => Promise<boolean>) => Promise<void>}
    */
   async play(random, count, hasEnoughCases) {
@@ -101,7 +104,7 @@ export class Director {
     }
   }
 
-  /** A world that does not recover is found at the end of the run. */
+  /** Waits a limited time for all zones to run again. A world that does not recover is detected at the end of the run. */
   #recovery() {
     const sinceMs = performance.now();
     return within(RECOVERY_MS, () => this.watch.isWhole && this.watch.atMs > sinceMs);

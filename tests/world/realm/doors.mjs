@@ -1,5 +1,5 @@
-// Measures what `consistent` costs: the time of a door, the lateness of ticks, and the load on the database. Each case has three nodes and
-// a PostgreSQL of its own. Give both binaries the same optimisation.
+// Measures what `consistent` costs: the duration of a transfer between zones, the lateness of ticks, and the load on the database. Each
+// case has three nodes and a PostgreSQL of its own. Give both binaries the same optimisation.
 
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,9 +21,12 @@ const DOOR_EVERY_MS = 10_000;
 const DOOR_MS = 30_000;
 const WARM_UP_MS = 3000;
 const ENTERING_AT_ONCE = 20;
-/** The state of the first zone in each world. */
+/** The size in bytes of the first zone's state, in each kind of world. */
 const BYTES = /** @type {Record<string, number>} */ ({ small: 0, large: 5_000_000 });
-/** In the small world, `consistent` may add so much to the median door, and to the mean lateness of ticks. The latter is rounded to 1 ms. */
+/**
+ * How many milliseconds `consistent` may add in the small world to the median transfer between zones (`door`), and to the mean lateness of
+ * ticks (`tick`). The latter is rounded to 1 ms.
+ */
 const MORE_MAX_MS = { door: 20, tick: 1 };
 
 const numbers = { players: [500, ZONES, 1000], seconds: [20, 2, 600] };

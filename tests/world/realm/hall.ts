@@ -2,7 +2,7 @@
 
 import type { Context, Manifest, Player, Seat, Setup } from "rookery";
 
-/** A large zone changes so many scattered words in each tick. */
+/** How many scattered words of its memory a large zone changes in each tick. */
 const WORDS_A_TICK = 200;
 
 export default class Hall {
@@ -39,7 +39,7 @@ export default class Hall {
     for (let word = 0; length > 0 && word < WORDS_A_TICK; word++) this.ballast[(this.draw() >>> 0) % length] = this.draw();
   }
 
-  /** Xorshift, whose numbers do not compress. */
+  /** Returns the next number of a xorshift generator, whose output does not compress. */
   private draw(): number {
     let noise = this.noise;
     noise ^= noise << 13;

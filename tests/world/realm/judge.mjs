@@ -1,4 +1,4 @@
-// Decides whether a run has passed. It is pure, and judge.test.mjs fails each check.
+// Decides whether a run of `scripts/chaos realm` has passed. The checks are pure functions, and judge.test.mjs tests that each can fail.
 
 import { groupBy } from "../../launch/judge.mjs";
 
@@ -32,7 +32,7 @@ import { groupBy } from "../../launch/judge.mjs";
 
 /** When all nodes and zones run again, every player is in a zone within this time. */
 export const ARRIVAL_MS = 10_000;
-/** The least that a run must do for each bot. */
+/** The minimum number of transfers (`doors`), trades and purchases per bot that a run must reach. */
 const SHARES_MIN = { doors: 1, trades: 0.1, purchases: 0.3 };
 const COUNTS_MIN = { dungeons: 2, samples: 5 };
 
@@ -56,7 +56,8 @@ export function activity({ books: { zones, deals }, samples }) {
 }
 
 /**
- * A thing comes from a zone that has spawned it, or from a charge. It is then in one bag, on one ground, or sold once.
+ * Checks that every item exists exactly once. An item is spawned by a zone or bought. It must then be in one bag, on one zone's ground, or
+ * sold once.
  * @type {(books: Books, gift: number) => Generator<[string, string]>}
  */
 export function* countThings(books, gift) {
@@ -88,7 +89,8 @@ export function* countThings(books, gift) {
 }
 
 /**
- * The stored hero of a seated player is outdated, and does not count. An ended zone keeps its ground for good, and none of its bags.
+ * Yields every existing item with its location. A seated player's stored hero is outdated, and does not count. For an ended zone, the
+ * items on its ground still count, and those in its bags do not.
  * @type {(books: Books) => Generator<Thing & { place: string }>}
  */
 function* keptThings({ zones, heroes }) {

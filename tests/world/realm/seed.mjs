@@ -1,4 +1,4 @@
-// Plays one seed on a cluster of its own: the bots enter, the faults come, the world recovers, and its books are read.
+// Runs one seed on a cluster of its own: the bots enter, the faults are injected, the world recovers, and its items and gold are audited.
 
 import { Random } from "../../launch/random.mjs";
 import { sleep, until, within } from "../../rig/waiting.mjs";
@@ -15,10 +15,10 @@ import { Watch } from "./watch.mjs";
 /** @import { Site } from "../rig/site.mjs" */
 
 const SETTINGS = { "cluster.timing": "short", "cluster.profile": "lan", "drain.deadline": "5s" };
-/** Each bot gets so much beside its first gold, to keep the shop busy from the start. */
+/** The extra gold that each bot gets on top of its starting gold, to keep the shop busy from the start. */
 const GIFT = 2 * RULES.PRICES.sword;
 const RECOVERY_MS = 60_000;
-/** The last inputs and writes may be under way when the books are first read. */
+/** How many times the final state is read at most. The last inputs and writes may still be in flight at the first reading. */
 const READINGS_MAX = 4;
 
 /** @type {(seed: number, setup: string, site: Site, given: { client: any, game: import("./game.mjs").Game, options: any }) => Promise<Run>} */

@@ -1,7 +1,7 @@
 // Samples the seats of all zones through the operators' routes, and finds players who have two.
 //
-// The zones of a sample are not read at one instant, so a traveller may be in two of them. But a seat's number is never given twice:
-// two seats that are both in two samples in a row were held together in between.
+// The zones of a sample are not read at one instant, so a traveller may be in two of them. But a seat's number is never reused, so two
+// seats that both appear in two consecutive samples were held at the same time.
 
 import { groupBy } from "../../launch/judge.mjs";
 import { sleep } from "../../rig/waiting.mjs";
@@ -29,7 +29,7 @@ export class Watch {
   isWhole = false;
   /** When the last sample began. */
   atMs = 0;
-  /** The samples in which two zones or more have answered. */
+  /** The number of samples in which at least two zones have answered. */
   samples = 0;
   /** @type {Set<string>} */
   twoSeats = new Set();

@@ -1,11 +1,11 @@
-// The end of a run with faults: the last prizes and webhooks, and then what the judge needs.
+// Finishes a chaos run: waits for the last prizes and webhooks, then collects the data that the judge needs.
 
 import { audit } from "../../launch/audit.mjs";
 import { within } from "../../rig/waiting.mjs";
 import { isAnnounced, isUnsettled } from "./verdicts.mjs";
 
 const PRIZES_MS = 20_000;
-/** Long enough for a webhook that a dead node had taken. */
+/** How long to wait for the last webhooks. It is enough for the retry of a webhook that a dead node had claimed. */
 const WEBHOOKS_MS = 75_000;
 
 export async function closeBooks({ studio, races, record }, database) {

@@ -1,4 +1,5 @@
-// Builds the modules of a run: `cards` as the launch has it, and race.ts. They are interpreted, which saves the time of compiling them.
+// Builds the modules of a run: `cards` as `scripts/chaos launch` uses it, and race.ts. They are interpreted, which saves the time of
+// compiling them.
 
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -11,7 +12,7 @@ import { Site, say } from "./site.mjs";
 /** Runs a command of `rookery`. */
 export const command = (binary, ...words) => promisify(execFile)(binary, words, { env: environment(), timeout: 300_000 });
 
-/** `cards` is a durability in place of the template's own. */
+/** Builds the game `cards`, and race.ts once for each of `durabilities`. The option `cards` overrides the template's own durability. */
 export async function buildGames({ binary, logs, cards }, durabilities = ["replicated"]) {
   say(`building the games; the logs are in ${logs}`);
   const { dir } = new Site(logs);

@@ -1,4 +1,5 @@
-// Puts nodes into regions. Their datagrams to each other and their connections to the database pass relays with the regions' distances.
+// Simulates regions. The nodes' datagrams to each other and their database connections pass through relays that add the regions'
+// latencies.
 
 import { DatagramRelay } from "../../rig/relay.mjs";
 import { PORT, storeUrl } from "./postgres.mjs";
@@ -7,9 +8,9 @@ import { PORT, storeUrl } from "./postgres.mjs";
 export const HOME = "eu";
 
 export class Geography {
-  /** The region that reaches no other. */
+  /** The region that is currently cut off from all others, if any. */
   cutOff;
-  /** Whether all distances are zero for now. */
+  /** Whether the latencies between regions are temporarily switched off. */
   isFolded = false;
 
   /** `distances` has the round trips in milliseconds, under names such as `eu-us`. */
@@ -29,7 +30,7 @@ export class Geography {
     studio.settings["cluster.seeds"] = nodes.map(({ settings }) => settings["advertise.peer"]).join(",");
   }
 
-  /** Does some work without distances, so that it is quick. */
+  /** Runs `work` with the latencies between regions switched off, so that it is quick. */
   async folded(work) {
     this.isFolded = true;
     await work();
@@ -48,7 +49,10 @@ export class Geography {
     };
   }
 
-  /** Each node advertises a relay. What arrives there leaves by the sender's relay, so the answer takes the same way. */
+  /**
+   * Routes the traffic between nodes through relays. Each node advertises a relay, which forwards what arrives through the sender's relay,
+   * so that the answer takes the same path.
+   */
   async #relayMesh(site, nodes) {
     const relays = new Map();
     for (const node of nodes) {

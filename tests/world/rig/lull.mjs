@@ -1,4 +1,4 @@
-// An operator who puts every match to sleep again as soon as it has woken, so that joins, letters and faults meet it on the way.
+// Simulates an operator who puts every match back to sleep as soon as it wakes, so that joins, mail and faults race with falling asleep.
 
 import { sleep } from "../../rig/waiting.mjs";
 
@@ -6,7 +6,7 @@ const ASK_MS = 5000;
 const PAUSE_MS = /** @type {const} */ ([20, 120]);
 
 /**
- * Returns how many orders have succeeded.
+ * Keeps putting matches to sleep until `isOver`. Returns how many of these requests have succeeded.
  * @param {import("../../rig/cluster.mjs").Cluster} cluster
  * @param {import("../../launch/random.mjs").Random} random
  * @param {() => boolean} isOver

@@ -1,4 +1,5 @@
-// The options that all programs here share, which scripts/tools/world describes, and the reading of their own.
+// Parses the command-line options of the programs in tests/world: the shared ones, which scripts/tools/world describes, and each program's
+// own.
 
 import { statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";

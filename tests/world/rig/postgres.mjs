@@ -11,7 +11,7 @@ import { familyCpuMs, readProc, signalFamily } from "./processes.mjs";
 
 export const PORT = 7720;
 export const PASSWORD = randomBytes(16).toString("hex");
-/** No machine crashes here, so nothing needs the disk. With `mmap` a killed server leaves nothing in /dev/shm. */
+/** PostgreSQL's settings. `fsync` is off, since no test crashes the machine. With `mmap` a killed server leaves nothing in /dev/shm. */
 export const SETTINGS = { fsync: "off", shared_buffers: "64MB", dynamic_shared_memory_type: "mmap", unix_socket_directories: "" };
 export const ACCESS = ["all", "replication"].map((database) => `host ${database} all 127.0.0.0/8 scram-sha-256`);
 
@@ -125,7 +125,7 @@ export class Postgres extends Database {
     return familyCpuMs(this.#postmaster().pid);
   }
 
-  /** The server's first process and its shared memory, if it runs. Under Patroni it is no child of this process. */
+  /** Returns the server's main process and its shared memory, if it runs. Under Patroni it is not a child of this process. */
   #postmaster() {
     const file = join(this.data, "postmaster.pid");
     const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];

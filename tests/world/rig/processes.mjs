@@ -1,10 +1,11 @@
-// A process together with its children, from /proc. A process group would not do: each child of PostgreSQL has its own.
+// Inspects a process together with its children through /proc. A process group would not work, because each child of PostgreSQL has its
+// own.
 
 import { readdirSync, readFileSync } from "node:fs";
 
 const TICK_MS = 10;
 
-/** The text is empty if the process has ended. */
+/** Reads a file of a process in /proc. Returns an empty string if the process has ended. */
 export function readProc(pid, file) {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
@@ -35,7 +36,10 @@ export function signalFamily(pid, signal) {
   }
 }
 
-/** The scheduler counts the time of living processes in nanoseconds. That of children which have ended is known to a tick. */
+/**
+ * Returns the CPU time of a process and its children in milliseconds. Live processes are measured in nanoseconds, and ended children only
+ * to a clock tick.
+ */
 export function familyCpuMs(pid) {
   const living = family(pid).reduce((sum, member) => sum + Number(readProc(member, "schedstat").split(" ")[0]), 0);
   return living / 1e6 + (stat(pid, 16) + stat(pid, 17)) * TICK_MS;
@@ -51,7 +55,7 @@ export function threadUsage(pid) {
   return usage;
 }
 
-/** The time of all threads of a process, to a tick. It is not a number if the process has ended. */
+/** Returns the CPU time of all threads of a process in milliseconds, accurate to a clock tick. Returns NaN if the process has ended. */
 export const processCpuMs = (pid) => (stat(pid, 14) + stat(pid, 15)) * TICK_MS;
 
 /** The time for which the machine's processors have been busy. */

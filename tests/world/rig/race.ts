@@ -5,12 +5,15 @@ import { DURABILITY } from "./durability.ts";
 export const leaderboards = { wins: { keep: "sum" }, steps: { keep: "sum" } };
 
 export const functions = {
-  /** All players change the same row. */
+  /** Adds to a counter that all players share, so that all their calls change the same row. */
   donate(ctx) {
     ctx.commit.add(null, "pot", 1);
   },
 
-  /** A purchase with a webhook. That is sent under the key of the `call`, under that of a `receipt`, or by a `job`. */
+  /**
+   * Makes a purchase that sends a webhook. `order` selects how it is sent: under the key of the `call`, under that of a `receipt`, or by a
+   * `job`.
+   */
   order(ctx, order: string) {
     ctx.commit.add(ctx.player.id, "orders", 1, { reason: order });
     if (order === "receipt") ctx.commit.once(order);

@@ -1,4 +1,4 @@
-// Players of race.ts. Each race notes what its player has heard, and verdicts.mjs judges that.
+// Simulates players of race.ts. Each race (one match) records what its player has received, and verdicts.mjs checks that.
 
 import { randomUUID } from "node:crypto";
 import { inTime, sleep } from "../../rig/waiting.mjs";
@@ -12,7 +12,10 @@ class Race {
   #isWinning = false;
 
   constructor({ record, patienceMs }, game, match, facts) {
-    /** `over` is why it is over for the player. `commits` is what its end said of the prize, and `settled` what was said later. */
+    /**
+     * The record of this race. `over` is why it ended for the player. `commits` is the prize's status in the end message, and `settled`
+     * its status in a later one.
+     */
     this.noted = { ...facts, id: match.id, player: game.player, from: record.now(), resets: 0, silenceMs: 0 };
     const { noted } = this;
     this.#match = match;
@@ -28,13 +31,16 @@ class Race {
     this.done = this.#run(patienceMs);
   }
 
-  /** Resolves when the race is over, or hangs. */
+  /** Has the player win the race. Resolves when the race is over, or hangs. */
   win() {
     this.#isWinning = true;
     return this.done;
   }
 
-  /** Each input waits for its answer. Only a reset, which may have dropped it, lets the player send another. */
+  /**
+   * Plays the race, sending each input after the answer to the previous one. Only a reset, which may have dropped an input, lets the
+   * player send another without an answer.
+   */
   async #run(patienceMs) {
     const { noted } = this;
     while (!noted.over && !noted.hangs) {
@@ -79,7 +85,7 @@ export class Races {
     return race;
   }
 
-  /** One player wins a race after the other, each after a seeded time of up to `longestMs`. */
+  /** Has one player open and win races one after the other, each after a seeded time of up to `longestMs`. */
   keepRacing(place, durability, random, longestMs) {
     let game;
     const once = async () => {

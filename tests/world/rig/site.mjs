@@ -1,4 +1,5 @@
-// The folders, addresses and servers of one part of a run. Closing it, or the end of this process, ends all that was started there.
+// Owns the folders, addresses and servers of one part of a run. Closing it, or the exit of this process, stops everything that was started
+// there.
 
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { chmodSync, chownSync, closeSync, mkdirSync, mkdtempSync, openSync, rmSync } from "node:fs";
@@ -11,7 +12,7 @@ import { PORT } from "./postgres.mjs";
 import { signalFamily } from "./processes.mjs";
 
 const idOfNobody = (flag) => Number(execFileSync("id", [flag, "nobody"]));
-/** PostgreSQL and PgBouncer refuse to run as root. */
+/** The user that runs the servers: `nobody` if this process is root, since PostgreSQL and PgBouncer refuse to run as root. */
 const USER = process.getuid() === 0 ? { uid: idOfNobody("-u"), gid: idOfNobody("-g") } : {};
 
 const open = new Set();
@@ -69,7 +70,7 @@ export class Site {
     return child;
   }
 
-  /** `ending` must not wait for anything, since it may run while this process exits. */
+  /** Registers a cleanup function. `ending` must be synchronous, since it may run while this process exits. */
   onClose(ending) {
     this.#endings.push(ending);
   }

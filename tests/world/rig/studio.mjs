@@ -9,7 +9,7 @@ import { SHARED_CODE } from "../../rig/node.mjs";
 const START_MS = 120_000;
 
 export class Studio extends CardsCluster {
-  /** No node runs yet, so that the caller can change their settings. */
+  /** Creates the cluster without starting its nodes, so that the caller can change their settings. */
   static async create(site, { games, binary, url, size }) {
     const receiver = Object.assign(new Receiver().setMaxListeners(0), { isFlaky: false });
     const { dir, logs } = site;
@@ -32,7 +32,7 @@ export class Studio extends CardsCluster {
     return Object.assign(studio, { site, games, binary, receiver });
   }
 
-  /** The first node migrates and compiles alone. */
+  /** Starts the nodes and publishes the games. The first node starts alone, to migrate the database and compile the modules. */
   async open([first, ...others] = this.nodes) {
     await this.start([first]);
     for (const module of Object.values(this.games.modules)) await first.ask("PUT", "modules", module, START_MS);

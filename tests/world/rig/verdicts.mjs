@@ -1,4 +1,4 @@
-// The checks of races that `scripts/chaos world` and `failover` share. They are pure, and yield `[check, text]`.
+// The checks of races (matches of race.ts) that `scripts/chaos world` and `failover` share. They are pure, and yield `[check, text]`.
 
 import { groupBy } from "../../launch/judge.mjs";
 
@@ -15,7 +15,7 @@ function title({ id, durability, region, from }) {
   return `the ${durability} race ${id}${region ? ` in ${region}` : ""} from ${(from / 1000).toFixed(0)} s`;
 }
 
-/** Every race has played until its player won it. */
+/** Checks that every race kept running until its player won it. */
 export function* survival({ races, books }) {
   const rows = new Map(books.matches.map((row) => [row.id, row]));
   for (const race of races) {
@@ -26,7 +26,10 @@ export function* survival({ races, books }) {
   }
 }
 
-/** Every win that a player has heard of is paid, whole and once, and the player hears that too. Nothing else is paid. */
+/**
+ * Checks that every win that a player was told of is paid in full and once, that the player is told of the payment, and that nothing else
+ * is paid.
+ */
 export function* wins({ races, books, webhooks }) {
   const paid = groupBy(
     books.lines.filter(({ reason }) => PRIZE[reason]),

@@ -49,7 +49,7 @@ export async function playGames(subject, count) {
 const copied = (id) => `substr(${id}, 1, 22) || (n + case substr(${id}, 23, 1) when '1' then 1000 else 0 end)`;
 
 /**
- * Copies each game so many times, with other ids and players, and returns the bytes that a copy takes. No copy is ever woken.
+ * Copies each game's rows `times` times, with other ids and players, and returns the bytes that a copy takes. No copy is ever woken.
  * @type {(subject: Subject, times: number) => Promise<number>}
  */
 export async function copyGames(subject, times) {

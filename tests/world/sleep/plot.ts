@@ -9,12 +9,12 @@ export const gates = {
 export default class Plot {
   static manifest: Manifest = { name: "plot", quickPlay: false, durability: "stored", sleepAfterMs: 1000, backend: true };
 
-  /** `ripeAt` is a time of day. */
+  /** Sets the zone's timer if the joining player passes `ripeAt`, a Unix time in milliseconds. */
   join(ctx: Context, _player: Player, ripeAt: unknown): void {
     if (typeof ripeAt === "number") ctx.after(ripeAt - ctx.unixMs, "ripen", ripeAt);
   }
 
-  /** The ledger then has a line for each call, with its time. */
+  /** The timer's callback. Each call leaves an entry with its time in the counter ledger. */
   ripen(ctx: Context, ripeAt: number): void {
     ctx.commit().add(null, `crop-${ripeAt % 64}`, 1, { reason: String(ripeAt) });
   }

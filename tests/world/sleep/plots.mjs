@@ -7,7 +7,7 @@ import { inTime, sleep, until } from "../../rig/waiting.mjs";
 export const MINUTE_MS = 60_000;
 
 const LANES = 16;
-/** The first plots have no timer. They tell how long the others will take to make. */
+/** How many plots (test zones) are first created without a timer, to estimate how long creating the others will take. */
 const TRIAL = 1000;
 const LIVE = 20;
 const INPUT_EVERY_MS = 50;
@@ -19,7 +19,8 @@ export function allAsleep(subject) {
 }
 
 /**
- * Makes so many plots with a timer, and returns the time of day at which the first is due. That is at least `spareMs` away.
+ * Creates `count` plots (test zones) with a timer, and returns the wall-clock time at which the first is due. That is at least `spareMs`
+ * away.
  * @type {(subject: Subject, count: number, spareMs: number) => Promise<number>}
  */
 export async function sow(subject, count, spareMs) {

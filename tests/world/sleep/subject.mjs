@@ -1,4 +1,4 @@
-// One node with a database of its own under `scripts/bench sleep`, and what can be read of both.
+// Runs one node with its own database for `scripts/bench sleep`, and takes measurements of both.
 
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -17,10 +17,13 @@ import { Site } from "../rig/site.mjs";
 const TEMPLATE = new URL("../../../wasm-sdk/typescript/templates/turn-based/", import.meta.url);
 const WORLD = '[worlds.land]\nentry = "town"\nzones.town = "plot"\nzones."plot-*" = { module = "plot", max = 1000000 }\n';
 
-/** A few players do the work of thousands. */
+/** The node's settings. They raise the limits per player, since a few players do the work of thousands. */
 const SETTINGS = { "limits.control": "10000/s burst 10000", "limits.time_per_player": "10s" };
 
-/** The other node has just started, and its work after that would count towards this one's start. */
+/**
+ * The pause before a timed start. The benchmark's other node has just started, and its remaining startup work would distort the
+ * measurement.
+ */
 const SETTLED_MS = 1500;
 
 const closely = waiter({ withinMs: 120_000, everyMs: 2, skipsErrors: true });
@@ -97,7 +100,7 @@ export class Subject {
     return this.number(this.store.server ? "select pg_database_size(current_database())" : pages);
   }
 
-  /** Returns the time from the start of the process until it is ready. */
+  /** Restarts the node, and returns the time from the start of its process until it is ready. */
   async restart() {
     await this.node.drain();
     await sleep(SETTLED_MS);
@@ -126,7 +129,10 @@ export class Subject {
     return [...samples].reduce((sum, [, count]) => sum + Number(count), 0);
   }
 
-  /** The clock of the process has the time of threads that have ended, but only in ticks of 10 ms. So this sums the living ones. */
+  /**
+   * Returns the CPU time of the node's live threads in milliseconds. The process's own clock includes ended threads, but has a resolution
+   * of only 10 ms.
+   */
   #cpuMs() {
     const { pid } = this.node;
     const times = readdirSync(`/proc/${pid}/task`).map((thread) => Number(readProc(pid, `task/${thread}/schedstat`).split(" ")[0]));

@@ -1,4 +1,5 @@
-// All that may grow within an hour, how fast, and where the manual says what ends it. Whatever is not here must be level.
+// Lists everything that may grow during the soak test, how fast, and where the manual states its bound. Anything not listed here must stay
+// level.
 
 import { readFileSync } from "node:fs";
 
@@ -8,7 +9,7 @@ const [KIB, MIB, GIB] = [2 ** 10, 2 ** 20, 2 ** 30];
 const [HOUR, DAY] = [60, 24 * 60];
 const [STAYS, ERASED] = ["player who stays", "erasure of a player"];
 
-/** A hero signs in again with each reload. */
+/** The sign-ins allowed for each player. A bot signs in again with each reload. */
 const SIGN_INS = 8;
 
 /** @type {(unit: string, deeds: Record<string, number>, bytesEach: number) => Bound["per"]} */
@@ -94,7 +95,7 @@ export const BOUNDS = {
   },
 };
 
-/** Returns the pages that the bounds name. */
+/** Reads the manual pages that the bounds refer to. */
 export function readPages() {
   const read = (/** @type {string} */ page) => readFileSync(new URL(`../../../docs/reference/${page}`, import.meta.url), "utf8");
   return Object.fromEntries(Object.values(BOUNDS).map(({ page }) => [page, read(page)]));

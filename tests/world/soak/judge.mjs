@@ -7,11 +7,11 @@
 /** @typedef {{ check: string, text: string }} Violation */
 /** @typedef {{ place: string, kind: string, name: string, unit: string, values: number[] }} Measure */
 /**
- * What may grow, under the key `KIND NAME`.
+ * The allowed growth of one measure, stored under the key `KIND NAME`.
  * @typedef {object} Bound
  * @property {string} page The page of docs/reference that states the bound.
- * @property {string} says Words of that page which do so.
- * @property {Record<string, Record<string, number>>} per For each unit, what one deed or one `minute` may add.
+ * @property {string} says A quotation from that page that states it.
+ * @property {Record<string, Record<string, number>>} per For each unit, what one action or one `minute` may add.
  * @property {Record<string, number>} [most] For a unit, what it never exceeds.
  * @property {number} [forMinutes] The retention, after which it must be level.
  */
@@ -19,7 +19,7 @@
 const [KIB, MIB] = [2 ** 10, 2 ** 20];
 
 /**
- * The rise that counts as level, and the minutes in which a new node and a new database may still find their level.
+ * For each unit, the increase that still counts as level (`slack`), and the minutes that a new node and a new database may take to settle.
  * @type {Record<string, { slack: number, settlingMinutes?: number }>}
  */
 const UNITS = {
@@ -33,15 +33,18 @@ const UNITS = {
   series: { slack: 0 },
 };
 
-/** A table's bytes have this share more of slack, since PostgreSQL reuses the room of deleted rows only after a vacuum. */
+/** The extra fraction of slack for a table's bytes, since PostgreSQL reuses the space of deleted rows only after a vacuum. */
 const VACUUM_SHARE = 0.25;
 
-/** The rows of deeds that are under way, and so are not counted yet. */
+/** How many player actions of a kind may be in progress at a sample. Their rows already exist, but the actions are not counted yet. */
 const DEEDS_UNDER_WAY = 6;
 
 const SAMPLES_MIN = 12;
 
-/** The deeds of operators and modders never fail. Of those of players a tenth may, since the machine may be busy with other work. */
+/**
+ * The actions of operators and modders, which must never fail. A tenth of the players' actions may fail, since the machine may be busy
+ * with other work.
+ */
 const OPERATORS_DEEDS = ["deploy", "version of a mod", "modder", "suspension", "erasure of a mod", "erasure of a player"];
 const PLAYERS_DEEDS = ["hero", "page", "sign-in", "game", "plot", "visit of a mod"];
 const FAILED_SHARE_MAX = 0.1;
@@ -133,7 +136,7 @@ function* missingDeeds(half, failed) {
 }
 
 /**
- * The manual must state each bound, and "What the database forgets" must name each table and each entry of a node's folder.
+ * Checks that the manual states each bound, and that "What the database forgets" names each table and each entry of a node's folder.
  * @type {(names: string[], bounds: Record<string, Bound>, pages: Record<string, string>) => Generator<Violation>}
  */
 export function* undocumented(names, bounds, pages) {

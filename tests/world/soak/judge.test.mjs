@@ -1,4 +1,5 @@
-// The judge finds each kind of growth, takes nothing else for it, and holds the manual to the bounds.
+// Tests that the soak test's judge detects each kind of growth, mistakes nothing else for growth, and checks that the manual states the
+// bounds.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";

@@ -13,7 +13,7 @@ export const functions = {
 } satisfies Functions;
 
 export default class Tally {
-  /** `renamed` of ../mods/modders.mjs replaces the name. */
+  /** The mod's manifest. `renamed` in ../mods/modders.mjs replaces the name. */
   static manifest: Manifest = { name: "template-game", version: VERSION, graceMs: 1500 };
 
   join(ctx: Context, { id }: Player): void {

@@ -8,7 +8,7 @@ import { Bot } from "../realm/bot.mjs";
 /** @import { Venue } from "./venue.mjs" */
 
 const HERO_MS = /** @type {const} */ ([20_000, 40_000]);
-/** Long enough for a match to fall asleep. */
+/** The range of durations for which players stay away, long enough for their match to fall asleep. */
 const AWAY_MS = /** @type {const} */ ([8000, 12_000]);
 const ANSWER_MS = 60_000;
 
@@ -35,7 +35,7 @@ export class Players {
     repeat(() => this.#pair());
   }
 
-  /** A bot of `scripts/chaos realm`, with its reloads and lost networks. */
+  /** Simulates a player with a bot of `scripts/chaos realm`, including its reloads and network losses. */
   async #hero() {
     const { venue, client, balancer, random } = this;
     const number = ++this.#count;

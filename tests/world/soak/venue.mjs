@@ -1,4 +1,4 @@
-// One setup of the long run: its nodes, and what its operator and its modders do with each edition.
+// Runs one setup of the soak test: its nodes, and what its operator and modders do with each new edition of the game.
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { Site, say } from "../rig/site.mjs";
 /** @import { Edition } from "./editions.mjs" */
 /** @import { Random } from "../../launch/random.mjs" */
 
-/** What a key can shorten is short, so that the cleaning is seen to work. */
+/** The nodes' settings. Every configurable retention time is short, so that the cleanup can be seen to work. */
 const SETTINGS = {
   "matches.records_for": "30s",
   "matches.recordings_for": "30s",
@@ -28,7 +28,7 @@ const SETTINGS = {
   "mods.quotas.compile_time": "1h",
 };
 
-/** Each node compiles the engine of scripts for itself. */
+/** The timeout for starting the nodes. It is long because each node compiles the script engine itself. */
 const START_MS = 600_000;
 
 export class Venue {
@@ -38,7 +38,7 @@ export class Venue {
   failed = {};
   /** @type {string[]} The mods that can be played. */
   mods = [];
-  /** The script of the active page. */
+  /** The path of the script that the active release's page loads. */
   script = "";
   /** @type {{ modder: any, name: string, number: number }[]} The mods that come and go, newest first. */
   #passing = [];
@@ -96,8 +96,8 @@ export class Venue {
   }
 
   /**
-   * The modders' turn. One mod gets each new version. Besides, a new modder publishes a mod, which the next turns upgrade, suspend under its
-   * players, and erase.
+   * Runs one round of the modders' actions. One mod gets each new version. A new modder also publishes a mod, which the next rounds
+   * upgrade, suspend under its players, and erase.
    * @param {Edition} edition
    */
   async mod({ mod }) {

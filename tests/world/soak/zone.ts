@@ -1,5 +1,5 @@
-// The template `zone` for the long run: everybody may enter the dungeons, whose names never come again, and the game's own state is
-// bounded. editions.mjs builds it beside a copy of the template.
+// The template `zone`, adapted for the soak test: everybody may enter the dungeons, their names are never reused, and the game's own state
+// is bounded. editions.mjs builds it beside a copy of the template.
 
 import type { Context, Player } from "rookery";
 import { VERSION } from "./edition.ts";

@@ -1,4 +1,4 @@
-//! Reads `#[sync(..)]`. Numbers stay expressions, so that they may be constants.
+//! Parses `#[sync(..)]` attributes. Numeric arguments are kept as expressions, so that they can be constants.
 
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -18,7 +18,7 @@ const NEAR: &str = "write `near(x, y, radius = 750)` with the fields of a row's 
 pub(crate) struct Attributes {
     pub(crate) skip: bool,
     pub(crate) name: Option<String>,
-    /// Calls of the methods of `How`, each with its dot.
+    /// The `How` builder calls to generate for the attributes, each as tokens with its leading dot.
     pub(crate) how: Vec<TokenStream>,
 }
 

@@ -1,4 +1,5 @@
-//! `#[derive(Input)]` and its `#[input(..)]`. Numbers stay expressions, so that they may be constants.
+//! Implements `#[derive(Input)]` and its `#[input(..)]` attributes. Numeric arguments are kept as expressions, so that they can be
+//! constants.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
@@ -14,13 +15,14 @@ const KNOWN: &str = "`min = 0`, `max = 5`, `fixed = 100`, `angle = 8`, `rounded`
 #[derive(Default)]
 struct Attributes {
     name: Option<String>,
-    /// Calls of the methods of `Shape` that change its kind, each with its dot. The others depend on the kind.
+    /// The `Shape` builder calls that change the shape's kind, each as tokens with its leading dot. They are kept apart because the other
+    /// calls depend on the kind.
     kind: Vec<TokenStream>,
     others: Vec<TokenStream>,
     default: Option<TokenStream>,
 }
 
-/// The shape of a type, and the expression that makes one of the checked `value`.
+/// The code generated for a type: its shape, and the expression that builds the type from the validated `value`.
 struct Derived {
     shape: TokenStream,
     made: TokenStream,
@@ -98,7 +100,7 @@ fn of_enum(input: &DeriveInput, data: &DataEnum) -> Result<Derived> {
     })
 }
 
-/// `path` names the struct or the variant.
+/// Generates the shape and the constructor expression for a set of fields. `path` names their struct or variant.
 fn of_fields(path: &TokenStream, fields: &Fields, names: &Names) -> Result<Derived> {
     let (mut shapes, mut values, mut taken) = (Vec::new(), Vec::new(), Vec::new());
     for field in fields {
@@ -138,7 +140,7 @@ fn of_fields(path: &TokenStream, fields: &Fields, names: &Names) -> Result<Deriv
     })
 }
 
-/// A node cannot read a schema that has a name twice.
+/// Adds `name` to `taken`, or fails if it is a duplicate. A node cannot read a schema with a duplicate name.
 fn take_name(taken: &mut Vec<String>, name: &str, at: &syn::Ident) -> Result<()> {
     if taken.iter().any(|other| other == name) {
         return Err(Error::new(at.span(), format_args!("the name {name:?} is there twice")));

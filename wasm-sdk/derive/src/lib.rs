@@ -1,5 +1,5 @@
 //! `#[derive(Synced)]` and `#[derive(Input)]`, which `rookery_sdk` re-exports and documents. They only list a type's fields and their
-//! attributes. The SDK checks that they fit, because a macro sees the names of types and not the types.
+//! attributes. The SDK checks that the attributes suit the fields, because a macro sees only the names of types.
 
 mod attributes;
 mod input;
@@ -15,7 +15,7 @@ pub fn synced(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     derived.unwrap_or_else(Error::into_compile_error).into()
 }
 
-/// Makes an enum the inputs of a match, or a struct or an enum part of them.
+/// Derives the input schema for a match's enum of inputs, or for a struct or enum used inside one.
 #[proc_macro_derive(Input, attributes(input))]
 pub fn input(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let derived = syn::parse2(input.into()).and_then(|input| input::derive(&input));

@@ -5,7 +5,7 @@ use quote::quote;
 use syn::ext::IdentExt;
 use syn::{Attribute, Ident, LitStr};
 
-/// Finds `#[serde(name = "text")]`. Serde reports the faults of its own attributes.
+/// Returns the text of `#[serde(name = "text")]` among `attributes`, if present. Errors in these attributes are left for serde to report.
 pub(crate) fn of_serde(attributes: &[Attribute], name: &str) -> Option<LitStr> {
     let serde = attributes.iter().filter(|attribute| attribute.path().is_ident("serde"));
     serde
@@ -23,7 +23,7 @@ pub(crate) fn of_serde(attributes: &[Attribute], name: &str) -> Option<LitStr> {
 pub(crate) struct Names(Option<LitStr>);
 
 impl Names {
-    /// `rule` is `rename_all`, or `rename_all_fields`.
+    /// Reads a type's serde renaming rule. `rule` is the attribute's name: `rename_all` or `rename_all_fields`.
     pub(crate) fn of(attributes: &[Attribute], rule: &str) -> Self {
         Self(of_serde(attributes, rule))
     }

@@ -1,4 +1,4 @@
-//! `#[derive(Synced)]`.
+//! Implements `#[derive(Synced)]`.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};

@@ -10,7 +10,8 @@ use serde_json::value::RawValue;
 
 use crate::types::{Entry, Failure};
 
-/// Decodes the answer to a request of a match, in [`Match::answer`](crate::Match::answer). Each request names the type of its answer.
+/// Decodes the backend's answer to a match's request, inside [`Match::answer`](crate::Match::answer). Each request's documentation names
+/// the type `T` of its answer.
 pub fn decode<T: DeserializeOwned>(outcome: Result<Vec<Entry>, Failure>) -> Result<T, Failed> {
     let entries = outcome.map_err(Failed::from)?;
     parse(entries.first().map_or(&[], |entry| &entry.data))
@@ -41,12 +42,13 @@ fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failed> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Failed {
-    /// The cause, for programs: `conflict`, `floor`, `ceiling`, `full`, `blocked`, `not_found`, `key_reused`, `invalid`, `busy` or
-    /// `too_large`; of HTTP also `refused`, `timeout` and `unreachable`; `undecodable` if the answer does not fit the type. Others may come.
+    /// The machine-readable error code: `conflict`, `floor`, `ceiling`, `full`, `blocked`, `not_found`, `key_reused`, `invalid`, `busy` or
+    /// `too_large`; for HTTP requests also `refused`, `timeout` and `unreachable`; `undecodable` if the answer does not fit the type. More
+    /// codes may be added.
     pub code: String,
-    /// The cause, for people.
+    /// A human-readable description of the error.
     pub message: String,
-    /// The operation of a commit that was refused, counted from 0.
+    /// The index of the commit's operation that was refused, counted from 0.
     pub index: Option<usize>,
 }
 
@@ -96,7 +98,7 @@ impl std::error::Error for Failed {}
 pub struct Committed {
     /// One result for each operation.
     pub results: Vec<Applied>,
-    /// Whether a key was used before. Then nothing has changed, and the results are those of the first time.
+    /// Whether the commit's idempotency key was used before. If so, nothing has changed, and `results` are those of the first commit.
     #[serde(default)]
     pub repeat: bool,
 }
@@ -107,7 +109,7 @@ pub struct Committed {
 pub struct Applied {
     /// The new version, after `put`.
     pub version: Option<String>,
-    /// The counter, after `add`.
+    /// The counter's new value, after `add`.
     pub value: Option<i64>,
     /// The score as the board has it now, after `submit`.
     pub score: Option<i64>,
@@ -199,13 +201,13 @@ pub struct RelationPage {
 pub struct Relation {
     /// The friend, the blocked player or the member.
     pub player: String,
-    /// That player's display name.
+    /// The display name of `player`.
     pub name: Option<String>,
     /// The group of a membership.
     pub group: Option<String>,
-    /// That group's name.
+    /// The name of the group, for a membership.
     pub group_name: Option<String>,
-    /// Whether the relation holds or waits for an answer.
+    /// Whether the relation is active, or still a pending invitation or request.
     pub state: RelationState,
     /// The role of a member.
     pub role: Option<GroupRole>,
@@ -213,18 +215,18 @@ pub struct Relation {
     pub at: u64,
 }
 
-/// Whether a [`Relation`] holds.
+/// Whether a [`Relation`] is active, pending or absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RelationState {
-    /// The relation holds.
+    /// The friendship, block or membership is in effect.
     Active,
-    /// The player was asked, and has not answered.
+    /// The player was invited, and has not answered yet.
     Invited,
-    /// The player has asked, and waits.
+    /// The player has sent a friend request or asked to join the group, and is waiting for an answer.
     Asked,
-    /// The relation does not hold.
+    /// There is no such relation.
     #[serde(other)]
     None,
 }
@@ -242,7 +244,7 @@ pub enum GroupRole {
     Member,
 }
 
-/// The answer of an endpoint. A status such as 404 or 500 is an answer too, and no [`Failed`].
+/// The HTTP response of an endpoint. An error status such as 404 or 500 is also a `Response`, not a [`Failed`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Response {
@@ -290,7 +292,7 @@ pub struct Created {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ResetCode {
-    /// The text that the player gives with their new password.
+    /// The reset code, which the player enters together with their new password.
     pub code: String,
     /// When the code expires, in Unix milliseconds.
     pub expires_at: u64,

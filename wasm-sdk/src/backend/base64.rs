@@ -1,5 +1,5 @@
-//! Standard base64, in which the node sends a value that is not JSON. A crate for it would be a new dependency of every module, and a
-//! change to each one's lock file.
+//! Encodes and decodes standard base64, which the node uses for values that are not JSON. Using a crate would add a dependency to every
+//! module, and change each one's lock file.
 
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 

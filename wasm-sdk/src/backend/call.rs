@@ -17,7 +17,7 @@ use crate::context::{Context, Level, Random};
 use crate::payload::{BadPayload, Payload};
 use crate::types::Refusal;
 
-/// The data of the signal `rookery.call`.
+/// Describes a function call, as the node passes it in the signal `rookery.call`.
 #[derive(Deserialize)]
 pub(crate) struct Invocation {
     pub(crate) kind: String,
@@ -41,20 +41,21 @@ pub enum Caller {
     Player,
     /// An operator.
     Operator,
-    /// The queue of jobs.
+    /// The job queue, which is running a job.
     Job,
     /// Inbound HTTP whose signature or token was checked.
     Hook,
     /// The node, before it admits a sign-in, a name, a chat line, a ticket or a join.
     Gate,
-    /// Anybody, by a public read. A commit fails the call, and `http`, `create_match` and `reset_code` fail with `read_only`.
+    /// An anonymous caller, through a public read. Committing fails the call, and `http`, `create_match` and `reset_code` fail with
+    /// `read_only`.
     Read,
     /// A caller that this version of the SDK does not know.
     #[serde(other)]
     Unknown,
 }
 
-/// The player of a call.
+/// The player who made a function call, or whom a gate is asked about.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Account {
@@ -65,7 +66,7 @@ pub struct Account {
     pub name: String,
 }
 
-/// Why a function ends without an answer. Nothing is committed. `?` makes one of a [`Refusal`], a text or a [`Failed`].
+/// The error that a function returns. Nothing is committed. `?` converts a [`Refusal`], a string or a [`Failed`] into it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -96,7 +97,7 @@ impl From<String> for Error {
 }
 
 impl From<Failed> for Error {
-    /// The text has the place of the `?`.
+    /// Converts a failed request into `Error::Failed`. The message includes the source location of the `?`.
     #[track_caller]
     fn from(failed: Failed) -> Self {
         Self::Failed(format!("{failed}, at {}", Location::caller()))
@@ -110,16 +111,17 @@ impl From<BadPayload> for Error {
     }
 }
 
-/// Takes the log lines of a function.
+/// The callback that receives a function's log lines.
 pub(crate) type Log = Box<dyn Fn(Level, &str)>;
 
 /// The API of a function, job, hook or gate during one call.
 ///
 /// A function reads, and then returns its answer. Its [`commit`](Call::commit) is applied only if the values, counters and scores that
 /// it read are unchanged; otherwise the node runs it again from the beginning. [`http`](Call::http) and
-/// [`create_match`](Call::create_match) are no part of the commit, and a later run that asks the same gets the first answer.
+/// [`create_match`](Call::create_match) are not part of the commit: a rerun that makes the same request gets the first run's answer.
 ///
-/// A commit that is refused by a floor, a ceiling or a version is a refusal of the call, with a reason such as "gold would fall below 0".
+/// If the commit violates a counter's floor or ceiling or a version condition, the call is refused with a reason such as "gold would fall
+/// below 0".
 pub struct Call {
     /// The operations that are committed when the function returns `Ok`. Reads do not see them.
     pub commit: Commit,
@@ -129,7 +131,7 @@ pub struct Call {
     log: Log,
 }
 
-/// The call.
+/// Information about the current call, plus time, random numbers and logging.
 impl Call {
     pub(crate) fn new(invocation: Invocation, way: Awaited, context: Context, log: Log) -> Self {
         Self {
@@ -152,8 +154,7 @@ impl Call {
         player.ok_or_else(|| Refusal::new("this function needs a player"))
     }
 
-    /// Returns the key under which the call counts once. It is the same when the call is repeated, so an endpoint can use it to tell
-    /// a repeat.
+    /// Returns the call's idempotency key. It stays the same when the call is retried, so an HTTP endpoint can use it to detect duplicates.
     pub fn key(&self) -> Option<&str> {
         self.invocation.key.as_deref()
     }
@@ -168,7 +169,7 @@ impl Call {
         self.invocation.due
     }
 
-    /// Returns a header of a hook's request. The letter case of the name plays no part.
+    /// Returns a header of a hook's HTTP request. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.invocation.headers.iter().flatten();
         let (_, value) = headers.find(|(header, _)| header.eq_ignore_ascii_case(name))?;
@@ -206,19 +207,20 @@ impl Call {
     }
 }
 
-/// Requests, which are awaited.
+/// Requests to the backend. Each returns a future to await.
 impl Call {
     /// Reads a counter; 0 if it was never changed.
     pub fn counter<'o>(&self, owner: impl Into<Owner<'o>>, name: &str) -> Pending<i64> {
         self.way.clone().ask(requests::counter(owner.into(), name))
     }
 
-    /// Reads all counters of an owner. The commit depends on those that exist; read a [`counter`](Call::counter) by name to depend on its absence.
+    /// Reads all counters of an owner. The function reruns if one of the returned counters changes before its commit. To also depend on a
+    /// counter being absent, read that [`counter`](Call::counter) by name.
     pub fn counters<'o>(&self, owner: impl Into<Owner<'o>>) -> Pending<BTreeMap<String, i64>> {
         self.way.clone().ask(requests::counters(owner.into()))
     }
 
-    /// Returns the namespace's own values of a collection.
+    /// Returns a reader for a collection's values that belong to the namespace itself rather than to a player.
     pub fn storage(&self, collection: &str) -> Values {
         self.values(None, collection)
     }
@@ -251,12 +253,13 @@ impl Call {
         RelationQuery::new(self.way.clone())
     }
 
-    /// Calls an endpoint. Use a [webhook](Commit::webhook) for what must follow the commit.
+    /// Sends an HTTP request to a configured endpoint, independently of the commit. For a request that must be sent only after the commit,
+    /// use a [webhook](Commit::webhook).
     pub fn http(&self, endpoint: &str, http: Http) -> Pending<Response> {
         self.way.clone().ask(http.to(endpoint))
     }
 
-    /// Creates a match of a module of this namespace at once, whatever becomes of the commit.
+    /// Creates a match of a module in this namespace immediately, whether or not the commit later succeeds.
     pub fn create_match(&self, new: NewMatch) -> Pending<Created> {
         self.way.clone().ask(new.0.text())
     }
@@ -302,7 +305,8 @@ impl Values {
         Ok(Some(Stored { value, version }))
     }
 
-    /// Reads up to `limit` values whose keys begin with `prefix`, and 1,000 at most. The commit depends on those that are returned.
+    /// Reads up to `limit` values whose keys begin with `prefix`, and 1,000 at most. The function reruns if a returned value changes before
+    /// its commit.
     pub fn list<T: DeserializeOwned>(&self, prefix: &str, limit: u32) -> Pending<ValuePage<T>> {
         self.ask(self.scan(prefix, limit))
     }

@@ -49,8 +49,8 @@ impl Commit {
         self.ops.is_empty()
     }
 
-    /// Gives the commit a key that counts in the whole namespace, such as a receipt's id. A later commit with this key changes
-    /// nothing and gets the first answer.
+    /// Gives the commit an idempotency key that is unique in the whole namespace, such as a receipt's id. A later commit with this key
+    /// changes nothing and gets the first answer.
     pub fn once(&mut self, key: &str) -> &mut Self {
         self.once = Some(key.to_owned());
         self
@@ -95,7 +95,7 @@ impl Commit {
         self.push(tie.op(player))
     }
 
-    /// Removes a relation. The role of a [`Tie::Member`] plays no part.
+    /// Removes a relation. The role in a [`Tie::Member`] is ignored.
     pub fn unrelate(&mut self, player: &str, tie: Tie<'_>) -> &mut Self {
         let mut op = tie.op(player).with("remove", &true);
         op.set("role", &());
@@ -129,7 +129,7 @@ impl Commit {
         self
     }
 
-    /// Adds `once` and `ops` to a request.
+    /// Adds the commit's idempotency key (`once`) and operations (`ops`) to a request's JSON object.
     pub(crate) fn within(&self, request: Object) -> Object {
         let mut request = request.with("once", &self.once);
         let ops: Vec<String> = self.ops.iter().map(Object::text).collect();
@@ -153,9 +153,9 @@ fn place(op: &str, owner: Owner<'_>, collection: &str, key: &str) -> Object {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tie<'a> {
-    /// The player and this one are friends.
+    /// A friendship with the player who has this id.
     Friend(&'a str),
-    /// The player blocks this one.
+    /// A block of the player who has this id.
     Block(&'a str),
     /// The player is a member of the group with this id.
     Member(&'a str, GroupRole),
@@ -259,7 +259,7 @@ impl GroupOptions<'_> {
         self.set("open", &open)
     }
 
-    /// Limits the members.
+    /// Sets the group's maximum number of members.
     pub fn max_members(self, max: u32) -> Self {
         self.set("max_members", &max)
     }

@@ -13,7 +13,8 @@ use super::json::{self, Object};
 use crate::context::Context;
 use crate::types::{Refusal, Role};
 
-/// An `async fn(ctx: &mut Call, input: I) -> Result<O, E>`, where serde reads `I` and `E` is an [`Error`] or a [`Refusal`].
+/// A backend function: an `async fn(ctx: &mut Call, input: I) -> Result<O, E>`. `I` is deserialized by serde, and `E` is an [`Error`] or a
+/// [`Refusal`].
 #[diagnostic::on_unimplemented(
     message = "this is not a function of a backend",
     note = "write `async fn name(ctx: &mut Call, input: Input) -> Result<Output, Error>`, with types that serde handles"
@@ -24,7 +25,7 @@ impl<I, O, E, F: AsyncFn(&mut Call, I) -> Result<O, E> + Copy + Send + Sync + 's
 
 type Begin = Box<dyn Fn(Call, String) -> Task + Send + Sync>;
 
-/// The kinds of functions, each with its list in the manifest.
+/// The kinds of backend functions, each with the name of its list in the manifest.
 const KINDS: [(&str, &str); 4] = [
     ("function", "functions"),
     ("job", "jobs"),
@@ -32,11 +33,12 @@ const KINDS: [(&str, &str); 4] = [
     ("gate", "gates"),
 ];
 
-/// The backend of a module, for [`export!`](crate::export) and for the mock. Names are 1 to 64 of `A-Z`, `a-z`, `0-9`, `_` and `-`.
+/// Declares a module's functions, leaderboards and schedules, for [`export!`](crate::export) and for the mock. Names are 1 to 64 of `A-Z`,
+/// `a-z`, `0-9`, `_` and `-`.
 #[derive(Default)]
 #[must_use]
 pub struct Backend {
-    /// The kind, the name and the code.
+    /// The declared functions, each with its kind, its name and the code that starts it.
     pub(crate) handlers: Vec<(&'static str, String, Begin)>,
     pub(crate) leaderboards: Vec<(String, Leaderboard)>,
     pub(crate) schedules: Vec<(String, Schedule)>,
@@ -69,7 +71,8 @@ impl Backend {
         self.handler("function", name, f, answer)
     }
 
-    /// Declares a job, which [`Commit::job`](super::Commit::job), schedules and operators call. Its commit counts once.
+    /// Declares a job, which [`Commit::job`](super::Commit::job), schedules and operators call. Its commit is applied once, even if the job
+    /// is retried.
     pub fn job<I: DeserializeOwned, O: Serialize + 'static, E: Into<Error>>(
         self,
         name: &str,
@@ -78,7 +81,7 @@ impl Backend {
         self.handler("job", name, f, answer)
     }
 
-    /// Declares a hook, which gets the body of inbound HTTP that the operator configured.
+    /// Declares a hook: a function that is called with the body of an inbound HTTP request, on a route that the operator has configured.
     pub fn hook<I: DeserializeOwned, O: Serialize + 'static, E: Into<Error>>(
         self,
         name: &str,
@@ -87,7 +90,7 @@ impl Backend {
         self.handler("hook", name, f, answer)
     }
 
-    /// Declares the gate that may refuse a sign-in. This gate and those for names and chat are asked in the module that the operator
+    /// Declares the gate that may refuse a sign-in. The node calls this gate, and the name and chat gates, in the module that the operator
     /// names in `backend.gates`.
     pub fn sign_in_gate<E: Into<Error>>(self, f: impl Handler<SignIn, (), E>) -> Self {
         self.handler("gate", "signIn", f, answer)
@@ -182,7 +185,7 @@ impl Backend {
         found.map(|(_, _, begin)| begin)
     }
 
-    /// Returns the manifest's `backend`.
+    /// Returns the JSON for the manifest's `backend` property, which lists these declarations.
     #[doc(hidden)]
     pub fn declaration(&self, has_match: bool) -> String {
         let mut declared = Object::default().with("match", &has_match);
@@ -212,7 +215,7 @@ fn by_name<T>(declared: &[(String, T)], object: fn(&T) -> Object) -> String {
     json::object(texts.iter().map(|(name, text)| (name.as_str(), text.as_str())))
 }
 
-/// A public read without a query also fits a function that takes `()`.
+/// Deserializes a function's input. For a public read without a query, the input `{}` is also accepted as `()`.
 fn decode<I: DeserializeOwned>(call: &Call, input: &str) -> serde_json::Result<I> {
     serde_json::from_str(input).or_else(|error| match (call.caller(), input) {
         (Caller::Read, "{}") => serde_json::from_str("null").map_err(|_| error),
@@ -240,7 +243,7 @@ fn last_request(call: &Call, result: Result<Object, Error>) -> String {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct SignIn {
-    /// `guest`, `register`, `login`, or `session` when a session is opened and not resumed.
+    /// How the player signs in: `guest`, `register`, `login`, or `session` when a session is opened rather than resumed.
     pub method: String,
     /// Whether the player is new.
     #[serde(default)]
@@ -253,7 +256,7 @@ pub struct SignIn {
 pub struct NewName {
     /// The name that the player wants.
     pub name: String,
-    /// Whose name it is to be: `player` or `group`.
+    /// What is being named: `player` or `group`.
     pub of: String,
 }
 
@@ -263,7 +266,7 @@ pub struct NewName {
 pub struct ChatLine {
     /// The channel.
     pub channel: String,
-    /// The line.
+    /// The text of the chat message.
     pub text: String,
 }
 
@@ -290,7 +293,7 @@ pub struct Joining {
     pub label: BTreeMap<String, String>,
     /// Whether the client wants to play or to watch.
     pub role: Role,
-    /// The client's data, or `null`. With the codec binary it is text in base64, and the gate returns its own data in the same form.
+    /// The client's join data, or `null`. With the binary codec it is base64 text, and the gate returns any replacement in the same form.
     #[serde(default)]
     pub data: Value,
 }
@@ -319,7 +322,7 @@ pub struct Entrance {
 }
 
 impl Entrance {
-    /// Lets the player in, and changes nothing.
+    /// Creates an answer that admits the player without changing the zone or the data.
     pub fn new() -> Self {
         Self::default()
     }
@@ -346,7 +349,7 @@ pub(crate) enum Keep {
     Sum,
 }
 
-/// How long a board runs before it begins again. Periods are in UTC.
+/// How often a leaderboard resets. Periods are in UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -359,7 +362,7 @@ pub enum Period {
     Month,
 }
 
-/// The declaration of a leaderboard. By default high scores rank first, and the board never begins again.
+/// The declaration of a leaderboard. By default high scores rank first, and the board never resets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use]
 pub struct Leaderboard {
@@ -400,13 +403,13 @@ impl Leaderboard {
         self
     }
 
-    /// Begins the board again in each period.
+    /// Makes the board reset at the start of each period.
     pub fn period(mut self, period: Period) -> Self {
         self.period = Some(period);
         self
     }
 
-    /// Sets the score of an owner who has none. A sum begins there, as a [rating](crate::elo) does.
+    /// Sets the score that an owner has before their first submission. A summing board starts from it, as a [rating](crate::elo) does.
     pub fn initial(mut self, score: i64) -> Self {
         self.initial = Some(score);
         self
@@ -419,16 +422,16 @@ impl Leaderboard {
     }
 }
 
-/// Which of a schedule's due times are made up for after all nodes were down.
+/// Which missed runs of a schedule are caught up on after all nodes were down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Missed {
-    /// Each one.
+    /// Runs the job for every missed due time.
     All,
-    /// The last one.
+    /// Runs the job only for the latest missed due time.
     Latest,
-    /// None.
+    /// Skips all missed due times.
     None,
 }
 

@@ -1,5 +1,5 @@
-//! Runs the future of one function. It talks to nobody: its driver takes the requests out and puts the answers in, and each answer
-//! polls the whole future, so it needs no wakers.
+//! A minimal executor for the future of one backend function. It does no IO: the caller takes the requests out and feeds the answers in.
+//! Each answer polls the whole future, so no wakers are needed.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use crate::types::{Entry, Failure};
 
 type Outcome = Result<Vec<Entry>, Failure>;
 
-/// The future of a function, which ends with its last request: `return` or `refuse`.
+/// The future of a running backend function. It resolves to the JSON of the final request, `return` or `refuse`.
 pub(crate) type Task = Pin<Box<dyn Future<Output = String>>>;
 
 #[derive(Default)]
@@ -28,7 +28,7 @@ struct Exchange {
     answers: BTreeMap<u32, Outcome>,
 }
 
-/// The [`Way`] of a function: a request returns a [`Pending`] answer.
+/// The [`Way`] in which a function gets answers: each request returns a [`Pending`] future.
 #[derive(Clone, Default)]
 pub struct Awaited(Rc<RefCell<Exchange>>);
 
@@ -54,7 +54,7 @@ impl Way for Awaited {
     }
 }
 
-/// The future answer to a request of a function. All requests that were made before an `await` are under way together.
+/// A future for the answer to a function's request. All requests made before an `await` run concurrently.
 #[must_use = "the request's answer is lost unless it is awaited"]
 pub struct Pending<T> {
     way: Awaited,
@@ -71,7 +71,7 @@ impl<T: DeserializeOwned> Future for Pending<T> {
     }
 }
 
-/// A function that has been called.
+/// A call of a backend function that is in progress.
 pub(crate) struct Running {
     way: Awaited,
     task: Option<Task>,
@@ -82,7 +82,7 @@ impl Running {
         Self { way, task: Some(task) }
     }
 
-    /// Runs the function as far as it gets, and returns the requests that it made.
+    /// Runs the function until it waits or ends, and returns the new requests that it made.
     pub(crate) fn poll(&mut self) -> Vec<(u32, String)> {
         if let Some(task) = &mut self.task {
             match task.as_mut().poll(&mut task::Context::from_waker(Waker::noop())) {

@@ -1,5 +1,5 @@
-//! The JSON object of a request, written field by field. Authors' values go in as their own `Serialize` writes them: a detour through
-//! `serde_json::Value` would reorder their fields and lengthen their `f32`s.
+//! Builds the JSON object of a request, field by field. Authors' values are serialized directly, because going through `serde_json::Value`
+//! would reorder their fields and add digits to their `f32`s.
 
 use serde::Serialize;
 
@@ -8,7 +8,7 @@ use serde::Serialize;
 pub(crate) struct Object(Vec<(&'static str, String)>);
 
 impl Object {
-    /// Begins a request or an operation.
+    /// Starts the JSON object of a request or a commit operation, with its `op` field.
     pub(crate) fn op(op: &str) -> Self {
         Self::default().with("op", op)
     }
@@ -33,7 +33,7 @@ impl Object {
     }
 }
 
-/// Joins names and JSON texts to an object.
+/// Builds a JSON object from field names and values that are already JSON text.
 pub(crate) fn object<'a>(fields: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut out = String::from("{");
     for (name, text) in fields {

@@ -1,4 +1,4 @@
-//! The backend as a match asks it: by numbered requests, like storage and mail.
+//! A match's API for the backend. Like storage and mail, it uses numbered requests that are answered in a later call.
 
 use serde::de::DeserializeOwned;
 
@@ -7,7 +7,7 @@ use super::json::{Object, Owner};
 use super::requests::{self, BoardQuery, Http, RelationQuery, Way};
 use crate::context::{Context, Imports};
 
-/// The [`Way`] of a match: the answer comes to [`Match::answer`](crate::Match::answer) with the request's number.
+/// The [`Way`] in which a match gets answers: they arrive in [`Match::answer`](crate::Match::answer), with the request's number.
 pub struct Numbered<'a> {
     ctx: &'a mut Context,
     request: u32,
@@ -22,11 +22,11 @@ impl Way for Numbered<'_> {
 }
 
 /// The [backend](crate::backend). Answers come to [`Match::answer`](crate::Match::answer), where [`decode`](super::decode) reads them.
-/// Use numbers below 2^31: an upgrade of the match waits for requests with higher ones.
+/// Use request numbers below 2^31: an upgrade of the match waits for requests with higher ones.
 impl Context {
-    /// Commits all operations or none. `key` counts within this match: a second commit with it changes nothing, also after the match
-    /// was restored from an earlier save. A commit in the call that [finishes](Context::finish) the match shares the transaction that
-    /// ends it, and if it is refused the match ends all the same. The answer is a [`Committed`](super::Committed).
+    /// Commits all operations or none. `key` is an idempotency key within this match: a second commit with it changes nothing, even after
+    /// the match was restored from an earlier save. A commit in the call that [finishes](Context::finish) the match shares the transaction
+    /// that ends it, and if it is refused the match ends all the same. The answer is a [`Committed`](super::Committed).
     pub fn commit(&mut self, request: u32, key: &str, commit: impl AsRef<Commit>) {
         let json = commit.as_ref().within(Object::op("commit").with("key", key));
         self.host.ask(request, &json.text());
@@ -38,8 +38,8 @@ impl Context {
         self.host.ask(request, &commit.as_ref().within(head).text());
     }
 
-    /// Commits as [`commit`](Context::commit) does, without a key. Each call is applied once. A match that is restored from a save and
-    /// plays a part again makes a new commit there.
+    /// Like [`commit`](Context::commit), but without an idempotency key. Each call is applied once. If the match is restored from a save
+    /// and plays the same part again, it commits again.
     pub fn commit_keyless(&mut self, request: u32, commit: impl AsRef<Commit>) {
         let json = commit.as_ref().within(Object::op("commit"));
         self.host.ask(request, &json.text());

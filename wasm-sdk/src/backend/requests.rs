@@ -1,4 +1,4 @@
-//! The requests that matches and functions share. A [`Way`] decides how one is sent and how its answer arrives.
+//! The backend requests that both matches and functions can make. A [`Way`] determines how a request is sent and how its answer arrives.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Audiences and replays: the gates that admit viewers, and what a match says about its recording.
+//! The API for watchers and replays: the gates that admit viewers, and a match's calls to mark and keep its recording.
 
 use std::collections::BTreeMap;
 
@@ -17,16 +17,16 @@ use crate::types::{Role, Seat};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Viewing {
-    /// The match's id. It admits to a seat, so keep it out of a refusal.
+    /// The match's id. Anyone who knows it can ask for a seat, so do not put it into a refusal.
     #[serde(rename = "match")]
     pub match_id: String,
     /// Whether the match is private.
     pub private: bool,
     /// The label that the match has set.
     pub label: BTreeMap<String, String>,
-    /// False once the match is over.
+    /// Whether the match is still running.
     pub running: bool,
-    /// Its players and bots: the present ones, or for a replay all in the recording.
+    /// The match's current players and bots, or for a replay all who appear in the recording.
     pub players: Vec<ViewedPlayer>,
     /// The client's data, or `null`.
     pub data: Value,
@@ -46,14 +46,14 @@ pub struct ViewedPlayer {
     pub role: Role,
 }
 
-/// Whose views a gate allows. The players of a running match never get another's.
+/// Which points of view a `watch` or `replay` gate allows a viewer. A player of a running match never gets another player's view.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Views {
-    /// The audience's, and those of the viewer's own seats.
+    /// Allows the audience's view, and the views of the viewer's own seats.
     Audience,
-    /// Those of these seats too.
+    /// Allows the views of these seats, in addition to the audience's and the viewer's own.
     Seats(Vec<Seat>),
-    /// That of every player and bot.
+    /// Allows the view of every player and bot.
     All,
 }
 
@@ -63,7 +63,8 @@ impl Backend {
         self.handler("gate", "watch", f, answer)
     }
 
-    /// Declares the gate that admits to replays. With it the module's matches are recorded, unless the operator has set `record`.
+    /// Declares the gate that decides who may watch replays. Declaring it turns on recording for the module's matches, unless the operator
+    /// has set `record`.
     pub fn replay_gate<E: Into<Error>>(self, f: impl Handler<Viewing, Views, E>) -> Self {
         self.handler("gate", "replay", f, answer)
     }
@@ -78,15 +79,16 @@ fn answer(views: Views) -> Object {
     Object::op("return").with("data", &data)
 }
 
-/// The audience and the recording.
+/// Calls about the match's watchers and its recording.
 impl Context {
-    /// Returns how many watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a restore.
+    /// Returns the number of clients who watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a
+    /// restore.
     pub fn watchers(&self) -> u32 {
         self.host.watchers()
     }
 
-    /// Names this moment for those who replay the match. Every viewer sees all marks: at most 500, each of 1 to 200 bytes without control
-    /// characters. Others are dropped, and counted as trouble.
+    /// Labels the current moment in the match's recording, for replays. Every viewer sees all marks. A match may have 500, each of 1 to 200
+    /// bytes without control characters. Other marks are dropped, and counted among the match's errors and warnings.
     pub fn mark(&mut self, text: &str) {
         // The cut keeps a text that is too long anyway from failing the call.
         let text: String = text.chars().take(1_000).collect();
@@ -94,7 +96,7 @@ impl Context {
         self.host.ask(RECORDING_REQUEST, &json.text());
     }
 
-    /// Keeps the match's recording for so many days after its end, up to the operator's limit, which `u32::MAX` asks for.
+    /// Keeps the match's recording for `days` after the match ends, capped by the operator's limit. Pass `u32::MAX` to get that limit.
     pub fn keep_recording(&mut self, days: u32) {
         let json = Object::op("keep_recording").with("days", &(days < u32::MAX).then_some(days));
         self.host.ask(RECORDING_REQUEST, &json.text());

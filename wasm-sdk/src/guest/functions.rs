@@ -1,4 +1,5 @@
-//! The driver of a function in a component, which `export!` with a `backend` calls. An instance runs one function or one match.
+//! Runs a backend function inside a component. `export!` calls it when it is given a `backend`. One instance runs either one function or
+//! one match.
 
 use std::cell::RefCell;
 

@@ -1,5 +1,5 @@
-//! The component's side of `backend.wit`. Only requests to the backend and `export!` with a `backend` refer to it, so other modules
-//! neither contain it nor import the interface.
+//! The component's bindings for `backend.wit`. Only backend requests and `export!` with a `backend` refer to them, so other modules neither
+//! contain this code nor import the interface.
 
 #[allow(unsafe_code, unreachable_pub, missing_docs, clippy::all)]
 mod bindings {

@@ -1,5 +1,5 @@
-//! The component's side of `state.wit`. Only `export!` with a `state` and the calls that look at the past refer to it, so other
-//! modules neither contain it nor import the interface.
+//! The component's bindings for `state.wit`. Only `export!` with a `state` and the lag compensation calls refer to them, so other modules
+//! neither contain this code nor import the interface.
 
 use std::cell::RefCell;
 

@@ -1,5 +1,5 @@
-//! Checks the JSON of an input against its shape, by the rules of wasm-sdk/typescript/sdk/inputs.ts. No input makes it panic: it goes only as deep
-//! as the shape, and looks at the length of a collection before its items.
+//! Validates an input's JSON against its shape, by the same rules as wasm-sdk/typescript/sdk/inputs.ts. No input can make it panic: it
+//! recurses only as deep as the shape, and checks a collection's length before its items.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,21 +10,22 @@ use super::shape::{Field, Kind, Shape, Variant};
 use super::values::{Checked, Input};
 use super::words::{one_of, shown, shown_text, wanted_number};
 
-/// The limits of a field without `max`.
+/// The default length limits of texts, collections and map keys, for fields without `max`.
 const TEXT_MAX: usize = 4_096;
 const ITEMS_MAX: usize = 1_024;
 const KEY_MAX: f64 = 256.0;
 
-/// Something about an input for the log.
+/// A problem found in an input, to be logged.
 pub(super) struct Finding {
-    /// Is made of the schema's words alone, so no player can make a match remember more places.
+    /// Where in the input the problem is. It uses only names from the schema, so a player cannot make the match remember arbitrarily many
+    /// locations.
     pub(super) place: String,
     pub(super) text: String,
 }
 
 #[derive(Default)]
 pub(super) struct Checker {
-    /// For each struct, the first field that the schema lacks.
+    /// The unknown fields found: for each struct in the input, the first field that the schema does not declare.
     pub(super) unknown: Vec<Finding>,
 }
 
@@ -38,7 +39,7 @@ enum Place<'a> {
     Key(&'a Place<'a>),
 }
 
-/// The lengths that fit, and what they count.
+/// A length constraint: the minimum, the maximum, and the name of the unit, such as `items`.
 struct Length(usize, usize, &'static str);
 
 type Verdict<T = Checked> = Result<T, Finding>;
@@ -168,7 +169,7 @@ impl Checker {
         checked.collect::<Verdict<_>>().map(Checked::Parts)
     }
 
-    /// JSON has the keys of a map as texts.
+    /// Validates a map's key against its shape. In JSON every key is a string, even a numeric one.
     fn key(&mut self, shape: &Shape, name: &str, place: Place<'_>) -> Verdict {
         if matches!(shape.kind, Kind::Text) {
             let max = shape.max.or(Some(KEY_MAX));

@@ -9,15 +9,15 @@ use crate::context::{Context, Imports};
 use crate::payload::{BadPayload, Payload};
 use crate::types::Seat;
 
-/// Decoding recurses, and the stack of a match is small.
+/// The maximum nesting depth of an input. Decoding is recursive, and a match has a small stack.
 const DEPTH_MAX: u32 = 32;
 
 const CHARS_SHOWN_MAX: usize = 120;
 
-/// Checked inputs.
+/// Methods that decode and check inputs without a schema.
 impl Context {
-    /// Decodes an input of JSON. One that does not fit `T` gives `None`, and a warning in the log: once for each thing that was expected, and
-    /// 32 at most. An input also does not fit if it is nested more than 32 deep, or has a number that is not finite as an `f32`.
+    /// Decodes a JSON input. If it does not fit `T`, this returns `None` and logs a warning: one for each kind of mismatch, and at most 32.
+    /// An input also does not fit if it is nested more than 32 deep, or has a number that is not finite as an `f32`.
     ///
     /// ```
     /// # use rookery_sdk::prelude::*;
@@ -70,7 +70,7 @@ impl Context {
     }
 }
 
-/// Returns text for the log: short, on one line, and without characters that a terminal would obey.
+/// Makes text safe for the log: truncated, on one line, and with terminal control characters escaped.
 fn shown(text: &str) -> String {
     let mut shown = String::new();
     for (count, sign) in text.chars().enumerate() {
@@ -83,7 +83,7 @@ fn shown(text: &str) -> String {
     shown
 }
 
-/// Reads any value that has at most so many levels, and only finite numbers.
+/// A serde visitor that checks that a value is nested at most this deep, and contains only finite numbers.
 #[derive(Clone, Copy)]
 struct Tame(u32);
 

@@ -1,7 +1,7 @@
-//! The types of input that clients pack and the node checks: their schema, and the records that the node makes of such inputs.
+//! Builds the schema of the input types that clients can pack, and decodes the binary records into which the node converts such inputs.
 //! docs/reference/protocol.md has both formats.
 //!
-//! Invariant: the schema is the text that wasm-sdk/typescript/sdk/input-schema.ts writes for the same declaration.
+//! Invariant: the schema is the same text that wasm-sdk/typescript/sdk/input-schema.ts writes for the same declaration.
 
 use std::any::TypeId;
 use std::cell::RefCell;
@@ -12,43 +12,44 @@ use super::shape::{Field, Kind, Shape, Variant};
 use super::values::Checked;
 use super::words::{number, quoted};
 
-/// The limits of protocol/state/src/inputs/declared.rs.
+/// The node's limits on an input schema. They mirror those in protocol/state/src/inputs/declared.rs.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 const TYPES_MAX: usize = 128;
 const JSON_BYTES_MAX: usize = 990;
 const VALUE_BYTES: usize = 24;
 
-/// The first byte of a record, with which no JSON begins.
+/// The first byte of a binary input record. No JSON text starts with it.
 const MARK: u8 = 0xC1;
 
-/// What every object of JavaScript has. Its client would take that for the value of a field that is missing.
+/// The property names that every JavaScript object inherits. Inputs with a field of such a name are not packed, because the JavaScript
+/// client would mistake the inherited property for a missing field's value.
 const INHERITED: &str = "__defineGetter__ __defineSetter__ __lookupGetter__ __lookupSetter__ __proto__ constructor hasOwnProperty \
                          isPrototypeOf propertyIsEnumerable toLocaleString toString valueOf";
 
 thread_local! {
-    /// For each type of inputs, its variants that are packed.
+    /// A cache of each input enum's variants that can be packed.
     static PACKED: RefCell<BTreeMap<TypeId, Vec<Packed>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// A variant that is packed.
+/// The layout of one input variant that can be packed.
 struct Packed {
     position: usize,
     slots: Vec<Slot>,
 }
 
-/// What a record has of a field.
+/// How a field is represented in a binary input record.
 enum Slot {
-    /// Nothing: inputs that have this field stay JSON.
+    /// The field is not in the record. Inputs that set this field stay JSON.
     Absent,
     Value,
     Struct(Vec<Slot>),
 }
 
-/// Fields as the schema has them.
+/// A list of fields converted for the input schema: their JSON declaration, record slots and maximum size.
 struct Declared {
     json: String,
     slots: Vec<Slot>,
-    /// The most that their values take as JSON.
+    /// The maximum size of these fields as JSON, in bytes.
     bytes: usize,
 }
 
@@ -58,8 +59,8 @@ pub(super) fn schema_of(variants: &[Variant]) -> Option<String> {
     (!texts.is_empty()).then(|| format!("[{}]", texts.join(",")))
 }
 
-/// Reads a record of `T`, whose variants these are; none for anything else. It checks the values again, because only the node of a
-/// module with this schema makes sure that no client sends such bytes.
+/// Decodes a binary input record of `T`, which has these `variants`. Returns `None` for any other payload. It validates the values again,
+/// because a node stops clients from forging records only if the module declares this schema.
 pub(super) fn read<T: 'static>(variants: &[Variant], payload: &[u8]) -> Option<Checked> {
     let [MARK, at, values @ ..] = payload else { return None };
     // The first value stands for `type`.
@@ -101,7 +102,7 @@ fn read_fields(fields: &[Field], slots: &[Slot], values: &mut dyn Iterator<Item 
     fields.iter().zip(slots).map(read).collect()
 }
 
-/// The fields of a missing struct still have their values.
+/// Skips the values of a missing struct's fields, which still occupy their slots in the record.
 fn skip_within(slot: &Slot, values: &mut dyn Iterator<Item = f64>) {
     let Slot::Struct(slots) = slot else { return };
     for slot in slots.iter().filter(|slot| !matches!(slot, Slot::Absent)) {
@@ -170,7 +171,7 @@ fn declare_fields(fields: &[Field]) -> Option<Declared> {
     Some(Declared { json, slots, bytes })
 }
 
-/// The kind of a number, and the properties that follow it.
+/// Returns the schema JSON for a numeric field: its kind, followed by its bounds, grid and rounding.
 fn declare_number(shape: &Shape) -> String {
     let mut json = String::from(if matches!(shape.kind, Kind::Int) {
         r#""int""#
@@ -194,7 +195,7 @@ fn declare_number(shape: &Shape) -> String {
     }
 }
 
-/// The most that a field takes in JSON, with its colon and comma.
+/// Returns the maximum size of a field in JSON, including its name, colon and comma.
 fn bytes_of(name: &str, value_bytes: usize) -> usize {
     quoted(name).len() + value_bytes.max(VALUE_BYTES) + 2
 }

@@ -1,8 +1,8 @@
-//! The structure of a type of input, as a constant. The compiler evaluates the builders, so a panic in one is a compile error.
+//! Describes the structure of an input type as a constant. The builders run at compile time, so a panic in one is a compile error.
 
 use std::f64::consts::TAU;
 
-/// A type, with the attributes of the field that has it.
+/// The structure of an input's type, together with the attributes of the field that has that type.
 #[derive(Debug, Clone, Copy)]
 pub struct Shape {
     pub(super) kind: Kind,
@@ -18,21 +18,21 @@ pub struct Shape {
 pub enum Kind {
     Bool,
     Int,
-    /// Steps in a unit.
+    /// A fixed-point number, with this many steps per unit.
     Fixed(f64),
-    /// Bits.
+    /// An angle in radians, quantized to this many bits.
     Angle(u32),
     Float,
     Double,
     Text,
     Bytes,
-    /// An enum without data. A field has a variant's name, and a whole input is an object with that `type`.
+    /// An enum without data. As a field, it is sent as the variant's name. As a whole input, it is an object with that name as its `type`.
     Enum(&'static [Variant]),
     Struct(&'static [Field]),
     Tagged(&'static [Variant]),
     List(&'static Shape),
     Set(&'static Shape),
-    /// The keys and the values.
+    /// A map, with the shapes of its keys and its values.
     Map(&'static Shape, &'static Shape),
 }
 
@@ -48,7 +48,7 @@ pub struct Variant {
     pub(super) fields: &'static [Field],
 }
 
-/// A value's step is exact in both languages only below this.
+/// The limit on a number's magnitude in grid steps. Only below it do Rust and JavaScript both compute the step exactly.
 const STEPS_LIMIT: f64 = (1 << 30) as f64;
 
 impl Variant {
@@ -67,7 +67,8 @@ impl Variant {
         Variant { name, fields }
     }
 
-    /// The number that clients may send as the `type`, if the name is one. TypeScript's numeric enums have such names.
+    /// Returns the variant's name as an integer, if it is one. Clients may then send that number as the `type`, as with TypeScript's
+    /// numeric enums.
     pub(super) fn number(&self) -> Option<i32> {
         self.name
             .parse()
@@ -156,7 +157,7 @@ impl Shape {
         }
     }
 
-    /// Returns the types of input of a match.
+    /// Returns the variants of a match's input enum. Panics if this shape is not an enum.
     pub(super) const fn variants(&self) -> &'static [Variant] {
         match (self.kind, self.is_optional) {
             (Kind::Enum(variants) | Kind::Tagged(variants), false) => variants,
@@ -175,7 +176,7 @@ impl Shape {
         (self.min.unwrap_or(least).max(least), self.max.unwrap_or(most).min(most))
     }
 
-    /// Returns the steps of a number's grid, and the unit that has so many.
+    /// Returns a number's quantization grid: the number of steps, and the interval that they divide.
     pub(super) fn grid(&self) -> (Option<f64>, Option<f64>) {
         match self.kind {
             Kind::Fixed(scale) => (Some(scale), None),
@@ -184,7 +185,7 @@ impl Shape {
         }
     }
 
-    /// Returns what the match gets for a number; none if it does not fit.
+    /// Validates a number, and returns the value that the match gets. Returns `None` if it does not fit this shape.
     pub(super) fn number(&self, value: f64) -> Option<f64> {
         let (least, most) = self.range();
         if matches!(self.kind, Kind::Int) {

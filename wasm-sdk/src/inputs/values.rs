@@ -1,4 +1,4 @@
-//! The types that inputs are made of, and how each is taken from a value that fits its shape.
+//! Implements `Input` for the basic types: how each is built from a value that has been validated against its shape.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,18 +19,18 @@ pub trait Input: Sized + 'static {
     fn of_checked(value: Checked) -> Self;
 }
 
-/// A value that fits its shape.
+/// A value from an input that has been validated against its shape.
 #[derive(Debug)]
 pub enum Checked {
-    /// It gets its field's default, if that has one.
+    /// The field was absent. It gets its default, if it has one.
     Missing,
     Null,
-    /// A boolean is 0 or 1.
+    /// A number, or a boolean as 0 or 1.
     Number(f64),
     Text(String),
-    /// The fields of a struct, the items of a list, or the keys and values of a map in turn.
+    /// The fields of a struct, the items of a list, or a map's alternating keys and values.
     Parts(Vec<Checked>),
-    /// A position in an enum, and the fields.
+    /// An enum variant: its index, and its fields.
     Variant(usize, Vec<Checked>),
 }
 

@@ -1,4 +1,4 @@
-//! Values and types in the words of a misfit, which are those of wasm-sdk/typescript/sdk/inputs.ts.
+//! Formats values and types for the messages about invalid inputs, with the same wording as wasm-sdk/typescript/sdk/inputs.ts.
 
 use std::fmt::Write;
 
@@ -23,7 +23,7 @@ pub(super) fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
-/// Returns a player's value for the log: short, on one line, and without characters that a terminal would obey.
+/// Formats a player's value for the log: short, on one line, and without terminal control characters.
 pub(super) fn shown(value: Option<&Value>) -> String {
     match value {
         None => "missing".into(),

@@ -1,38 +1,38 @@
-//! What one call of match logic may ask of the node, and what a match may hold: the node's own figures, so that a call that goes
-//! over fails in a test as it would on a node. Processor time and memory are not here: natively they mean something else.
+//! Enforces the node's limits on each call and each match in the mock host, so that a call that exceeds one fails in a test as it would on
+//! a node. CPU time and memory are not checked, because native figures are not comparable.
 
 use std::cell::Cell;
 
 pub(crate) use crate::label::{LABEL_KEYS_MAX, LABEL_TEXT_BYTES_MAX};
 
-/// Calls of imports in one call.
+/// The maximum number of host function calls in one call of match logic.
 pub(crate) const HOST_CALLS_MAX: u32 = 10_000;
-/// Bytes given to imports in one call: payloads, keys, mail, log lines.
+/// The maximum number of bytes passed to host functions in one call of match logic: payloads, keys, mail and log lines.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
-/// Log lines in one call.
+/// The maximum number of log lines in one call of match logic.
 pub(crate) const LOG_LINES_MAX: u32 = 100;
-/// One log line; the rest is cut off.
+/// The maximum length of a log line in bytes. Longer lines are truncated.
 pub(crate) const LOG_LINE_BYTES_MAX: usize = 4_096;
-/// Published keys at one time.
+/// The maximum number of keys that a match may have published at one time.
 pub(crate) const PUBLISHED_KEYS_MAX: usize = 1_024;
-/// Published keys and values together.
+/// The maximum total size of a match's published keys and values, in bytes.
 pub(crate) const PUBLISHED_BYTES_MAX: usize = 1 << 20;
-/// Requests that are not answered yet.
+/// The maximum number of unanswered requests of a match.
 pub(crate) const REQUESTS_MAX: usize = 256;
-/// What those carry, together.
+/// The maximum total size of a match's unanswered requests, in bytes.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4 << 20;
-/// Timers that are set at one time.
+/// The maximum number of timers that a match may have set at one time.
 pub(crate) const TIMERS_MAX: usize = 1_024;
-/// Seats that the match plays itself.
+/// The maximum number of bots in a match.
 pub(crate) const BOTS_MAX: usize = 1_000;
-/// What `save` may return.
+/// The maximum size of the state that `save` returns, in bytes.
 pub(crate) const SAVE_BYTES_MAX: usize = 16 << 20;
-/// How often in a row a refusal or a leaving may be met by asking for the next one.
+/// The maximum length of a chain in which the match reacts to a refused request or a `leave` by causing another one.
 pub(crate) const FOLLOW_UP_DEPTH_MAX: u32 = 8;
 
-/// What the running call has used up.
+/// Counts how much of its budget the current call has used.
 ///
-/// In cells, because what only reads (the time) is charged too.
+/// The counters are `Cell`s, because read-only imports such as the time are charged too.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     host_calls: Cell<u32>,
@@ -41,7 +41,8 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// Every import begins here.
+    /// Charges one host call and `bytes` to the current call's budget, and fails the call if that exceeds a limit. Every import calls this
+    /// first.
     pub(crate) fn charge(&self, bytes: usize) {
         self.host_calls.update(|calls| calls + 1);
         if self.host_calls.get() > HOST_CALLS_MAX {
@@ -70,7 +71,7 @@ impl Meter {
     }
 }
 
-/// Ends a call as the node would, in the words of the node.
+/// Fails the current call by panicking with the message that a node would give.
 pub(crate) fn fail(kind: &str, message: std::fmt::Arguments<'_>) -> ! {
     panic!("{kind}: {message}")
 }
@@ -86,7 +87,7 @@ pub(crate) fn words(panic: &(dyn std::any::Any + Send)) -> String {
 mod tests {
     use super::*;
 
-    /// The node compares the same page with its own limits.
+    /// Checks the mock's limits against docs/reference/matches.md. The node checks its own limits against the same page.
     #[test]
     fn the_figures_are_those_that_authors_are_told() {
         let page = include_str!("../../../docs/reference/matches.md");

@@ -1,5 +1,5 @@
-//! The mock of a cluster's backend: one namespace in memory, with the functions of its modules. The rules and the rows are those of
-//! `rookery_rules`. It calls no match; a [`Host`](super::Host) brings its match's requests here.
+//! Mocks a cluster's backend: one namespace in memory, with its modules' functions. The rules and the data come from `rookery_rules`. It
+//! never calls a match; a [`Host`](super::Host) forwards its match's requests here.
 
 mod answering;
 mod records;
@@ -33,7 +33,7 @@ pub(super) use answering::{Outcome, SCAN_MAX};
 pub use records::{CreatedMatch, Job, LedgerLine, Notification, Outbound, Webhook};
 pub use running::CallError;
 
-/// More jobs than this at one instant are taken for jobs that queue each other without end.
+/// The maximum number of jobs run at one instant. Beyond it, the mock assumes that jobs are queueing each other endlessly.
 const JOBS_AT_ONCE_MAX: u32 = 100_000;
 
 type Interruption = Box<dyn FnOnce(&Cluster) + Send>;
@@ -100,7 +100,7 @@ impl Cluster {
         lock(&self.0.modules).push(Arc::new(backend));
     }
 
-    /// Applies a commit from outside, such as the gold with which a test begins.
+    /// Applies a commit directly, for example to give players their starting gold in a test.
     pub fn commit(&self, commit: impl AsRef<Commit>) -> Result<Committed, Failed> {
         let key = self.0.services.memory().serial().to_string();
         let request = commit.as_ref().within(Object::op("commit").with("key", &key));
@@ -147,7 +147,7 @@ impl Cluster {
         self.run(call)
     }
 
-    /// Calls a function, a job or a hook as an operator. The schedules of such a job fire no more by the clock.
+    /// Calls a function, a job or a hook as an operator. Once a job has been called this way, the clock no longer triggers its schedules.
     pub fn call_as_operator(&self, name: &str, data: Value) -> Result<Value, CallError> {
         let mut kinds = ["function", "job", "hook"].into_iter();
         let kind = kinds.find(|kind| self.module(kind, name).is_some());
@@ -178,9 +178,11 @@ impl Cluster {
         self.run(call("function", name, "read", None, Value::Object(fields.collect())))
     }
 
-    /// Asks the gate `signIn`, `name`, `chat`, `ticket`, `join`, `watch` or `replay` about a player. `data` has the fields of the gate's
-    /// input. The answer is `null`, or `{"text": ..}`, `{"properties": ..}` or `{"data": ..}` with a replacement. That of the last two is
-    /// `true` or `{"seats": ..}`.
+    /// Calls the gate `signIn`, `name`, `chat`, `ticket`, `join`, `watch` or `replay` for a player. `data` has the fields of the gate's
+    /// input.
+    ///
+    /// `watch` and `replay` answer `true` or `{"seats": ..}`. The others answer `null`, or a replacement as `{"text": ..}`, `{"properties":
+    /// ..}` or `{"data": ..}`.
     pub fn gate(&self, player: &str, name: &str, data: Value) -> Result<Value, CallError> {
         self.run(call("gate", name, "gate", Some(player), data))
     }
@@ -275,7 +277,7 @@ fn call(kind: &str, name: &str, caller: &str, player: Option<&str>, data: Value)
 
 /// Inspecting the cluster.
 impl Cluster {
-    /// Returns the cluster's time in Unix milliseconds. The requests of a match move it up to that match's time.
+    /// Returns the cluster's time in Unix milliseconds. A match's requests advance it to that match's time.
     pub fn unix_ms(&self) -> u64 {
         self.0.services.memory().queue.now_ms()
     }
@@ -351,12 +353,12 @@ impl Cluster {
         self.0.services.memory().sent.iter().filter_map(webhook).collect()
     }
 
-    /// Returns the jobs that wait, the next one first.
+    /// Returns the pending jobs, in the order in which they will run.
     pub fn jobs(&self) -> Vec<Job> {
         self.0.services.memory().queue.waiting().map(Job::of).collect()
     }
 
-    /// Returns the jobs that are not tried any more.
+    /// Returns the jobs that have failed for good.
     pub fn failed_jobs(&self) -> Vec<Job> {
         self.0.services.memory().queue.failed().iter().map(Job::of).collect()
     }
@@ -366,8 +368,8 @@ impl Cluster {
         lock(&self.0.services.created).clone()
     }
 
-    /// Returns the signals that no match has got yet, each with its target. A match on this cluster gets its own in
-    /// [`Host::advance`](super::Host::advance).
+    /// Returns the signals that have not been delivered to a match yet, each with its target. A match on this cluster receives its signals
+    /// in [`Host::advance`](super::Host::advance).
     pub fn signals(&self) -> Vec<(String, Value)> {
         let memory = self.0.services.memory();
         let signals = memory.sent.iter().filter(|sent| is_signal(sent));
@@ -376,7 +378,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Returns the lines that functions have logged; of a function that ran again, those of its last run.
+    /// Returns the lines that functions have logged. For a function that was rerun, only the last run's lines are included.
     pub fn log(&self) -> Vec<(Level, String)> {
         lock(&self.0.log).clone()
     }
@@ -390,7 +392,7 @@ impl Way for &Cluster {
     }
 }
 
-/// The side of a match's host.
+/// The methods that a mock match's `Host` calls.
 impl Cluster {
     pub(super) fn new_match_id(&self) -> String {
         format!("01MOCKMATCH{}", self.0.services.memory().serial())

@@ -1,4 +1,4 @@
-//! The gate `join` before a mock match, if the match runs on a cluster that has one.
+//! Calls the `join` gate before a player joins a mock match, if the match runs on a cluster that has one.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,8 @@ use crate::payload::Payload;
 use crate::types::Role;
 
 impl<M: Match> Host<M> {
-    /// Returns the data that `join` gets. As on a node, the gate is asked only if there is a new seat for the player.
+    /// Runs the `join` gate, and returns the data to pass to `join`. As on a node, the gate is called only if the player would get a new
+    /// seat.
     pub(super) fn pass_gate(&mut self, name: &str, role: Role, data: Payload) -> Result<Payload, JoinError> {
         let node = &self.ctx.host;
         let is_seated = node.seats.values().any(|occupant| occupant.player_id == name);

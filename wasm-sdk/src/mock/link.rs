@@ -1,5 +1,5 @@
-//! The line between a mock match and its [`Cluster`]. It keeps the answers, so that an undo plays the match again without asking
-//! the cluster twice.
+//! Connects a mock match to its [`Cluster`]. It records the cluster's answers, so that an undo can replay the match without repeating the
+//! requests.
 
 use std::collections::VecDeque;
 
@@ -16,7 +16,7 @@ use crate::types::Entry;
 pub(super) struct Link {
     /// Each answer so far, with its request's number.
     pub(super) answers: Vec<(u32, Outcome)>,
-    /// While the match is played again, the answers that are still to come.
+    /// During the replay for an undo: the recorded answers that have not been used yet.
     pub(super) replay: Option<VecDeque<(u32, Outcome)>>,
 }
 
@@ -48,7 +48,7 @@ impl Link {
     }
 }
 
-/// Takes the line for the match's log out of the answer to a commit.
+/// Removes the `warning` field from the answer to a commit, and returns it for the match's log.
 pub(super) fn take_warning(outcome: &mut Outcome) -> Option<String> {
     let entry = outcome.as_mut().ok()?.first_mut()?;
     let mut answer: Value = entry.data.json().ok()?;

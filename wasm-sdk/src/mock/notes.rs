@@ -1,4 +1,4 @@
-//! The marks of a mock match, and how long it keeps its recording.
+//! Records a mock match's marks in its recording, and how long it asked to keep the recording.
 
 use rookery_rules::op::Rejection;
 use rookery_rules::recording::{MARKS_MAX, Note, too_many_marks};

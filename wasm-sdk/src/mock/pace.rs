@@ -1,4 +1,4 @@
-//! The inputs that wait for a tick in a mock match whose manifest has a pace. A node also holds some back against jitter; a test has none.
+//! Buffers the paced inputs of a mock match until their tick. Unlike a node, it holds none back against jitter, since a test has no jitter.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,7 +18,7 @@ pub(super) struct Input {
 
 pub(super) struct Pace {
     rule: Option<StepRule>,
-    /// Each input, with whether it is a step.
+    /// Each seat's buffered inputs, each with whether it counts against the pace.
     waiting: BTreeMap<Seat, VecDeque<(Input, bool)>>,
 }
 
@@ -30,7 +30,7 @@ impl Pace {
         }
     }
 
-    /// Keeps an input for a tick, or returns it if it is applied now.
+    /// Buffers an input until a tick, or returns it if it should be applied now.
     pub(super) fn offer(&mut self, seat: Seat, input: Input) -> Option<Input> {
         let is_step = self.rule.as_ref().is_some_and(|rule| rule.is_step(&input.data));
         if !is_step && self.waiting.get(&seat).is_none_or(VecDeque::is_empty) {
@@ -42,7 +42,7 @@ impl Pace {
 }
 
 impl<M: Match> Host<M> {
-    /// Applies the inputs of one tick. Another seat begins each time.
+    /// Applies the buffered inputs for one tick. The seat that goes first rotates from tick to tick.
     pub(super) fn apply_paced(&mut self) {
         let seats: Vec<Seat> = self.pace.waiting.keys().copied().collect();
         let turns = seats.len() * self.pace.rule.as_ref().map_or(0, StepRule::per_tick) as usize;
@@ -70,7 +70,7 @@ mod tests {
     use crate::context::Context;
     use crate::types::{Refusal, Setup};
 
-    /// Writes down the type of each input, and `|` for each tick.
+    /// A test match that records each input's type, and `|` for each tick.
     struct Race(String);
 
     impl Match for Race {

@@ -1,5 +1,5 @@
-//! What a match asked for, and who sits in it: natively the host of [`Context`](crate::Context). It holds no match and calls none;
-//! what follows from a call (`leave` after a kick) waits here for the `Host` to play it.
+//! The native host behind [`Context`](crate::Context): records a mock match's outputs, requests and seats. It neither holds nor calls the
+//! match. Follow-up calls, such as `leave` after a kick, are queued here for the `Host` to run.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -27,7 +27,7 @@ pub(super) enum Unserved {
         request: u32,
         json: String,
     },
-    /// The cursor is that of a scan.
+    /// A storage or content request. `cursor` is used only by scans.
     Storage {
         request: Request,
         cursor: String,
@@ -40,7 +40,7 @@ impl Unserved {
     }
 }
 
-/// Who sits where, as the node would know it.
+/// The player, spectator or bot in a seat of the mock match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Occupant {
     pub(super) player_id: String,
@@ -48,21 +48,21 @@ pub(super) struct Occupant {
     pub(super) role: Role,
 }
 
-/// What a call has brought about, to be played after it.
+/// A further call that the current call has caused, to be run after it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FollowUp {
     Leave { seat: Seat, reason: LeaveReason },
     Answer { request: u32, failure: Failure },
 }
 
-/// The seat whose `join` runs. The numbers are places in the outputs.
+/// Tracks the seat whose `join` call is running. `began_at` and `kicked_at` are indexes into the recorded outputs.
 struct Joining {
     seat: Seat,
     began_at: usize,
     kicked_at: Option<usize>,
 }
 
-/// What the match asked for so far.
+/// The mock implementation of the host's imports. It records everything that the match has output and requested.
 pub(crate) struct Recorder {
     pub(super) manifest: Manifest,
     pub(super) match_id: String,
@@ -78,9 +78,9 @@ pub(crate) struct Recorder {
     pub(super) published: BTreeMap<(Option<Seat>, String), Payload>,
     pub(super) publishes: usize,
     pub(super) timers: BTreeMap<u32, u64>,
-    /// With how many causes each has behind it.
+    /// The queued follow-up calls, each with its depth in the chain of calls that caused it.
     pub(super) follow_ups: VecDeque<(u32, FollowUp)>,
-    /// How many causes the running call has behind it.
+    /// The current call's depth in a chain of follow-up calls. 0 for a call that is not a follow-up.
     pub(super) depth: u32,
     pub(super) joinable: bool,
     pub(super) label: BTreeMap<String, String>,
@@ -90,22 +90,22 @@ pub(crate) struct Recorder {
     pub(super) travellers: Travellers,
     pub(super) has_cluster: bool,
     pub(super) unserved: VecDeque<Unserved>,
-    /// The prefix, the cursor and the limit of the last scan with each number.
+    /// The prefix, cursor and limit of the latest scan, by request number.
     pub(super) scans: BTreeMap<u32, (String, String, u32)>,
     /// The match has had its last call.
     pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
     misfits: Misfits,
-    /// Why each input that a schema has dropped did not fit.
+    /// The reason for each input that was dropped because it did not match the schema.
     pub(crate) dropped: Vec<String>,
     pub(super) watchers: u32,
     pub(super) notes: Notes,
     pub(super) meter: Meter,
     /// The synced state, if the match has one.
     pub(super) tables: Option<Tables>,
-    /// The match time that the sender of the running input was showing.
+    /// The match time that the sender of the current input was displaying.
     pub(super) seen_at_ms: Option<u64>,
-    /// Requests of the running call and what they carry.
+    /// The number and the total size in bytes of the requests made in the current call.
     requested: (usize, usize),
     joining: Option<Joining>,
 }
@@ -157,7 +157,7 @@ impl Recorder {
         }
     }
 
-    /// Budgets start anew with each call.
+    /// Starts a new call of match logic, and resets the per-call budgets.
     pub(super) fn begin(&mut self, depth: u32) {
         self.depth = depth;
         self.meter = Meter::default();
@@ -179,7 +179,8 @@ impl Recorder {
         });
     }
 
-    /// A player whom `join` has refused has heard nothing, and one whom it has kicked only their own messages before that.
+    /// Ends a `join` call, and withdraws the outputs that its player must not get. A refused player gets nothing. A kicked player gets only
+    /// the messages sent to them alone before the kick.
     pub(super) fn end_join(&mut self, is_refused: bool) {
         let Some(joining) = self.joining.take() else { return };
         let Some(until) = is_refused.then_some(0).or(joining.kicked_at) else {
@@ -192,13 +193,13 @@ impl Recorder {
         }
     }
 
-    /// False if nobody sat there.
+    /// Frees a seat and drops the values published to it. Returns `false` if the seat was empty.
     pub(super) fn free(&mut self, seat: Seat) -> bool {
         self.published.retain(|(owner, _), _| *owner != Some(seat));
         self.seats.remove(&seat).is_some()
     }
 
-    /// Bots sit on players' seats.
+    /// Whether all seats for this role are taken. Bots count as players.
     pub(super) fn is_full(&self, role: Role) -> bool {
         let watching = self
             .seats
@@ -216,7 +217,7 @@ impl Recorder {
         timer.is_some_and(|id| self.timers.contains_key(&id))
     }
 
-    /// Whether a player who joins by themselves gets in although the match is not joinable.
+    /// Whether a player whose grace period ran out may come back even if the match is not joinable (`come_back` in the manifest).
     pub(super) fn belongs(&self, player_id: &str) -> bool {
         self.manifest.property("come-back") == Some("true") && self.lapsed.contains_key(player_id)
     }
@@ -232,7 +233,7 @@ impl Recorder {
         }
     }
 
-    /// Clients of a JSON module get JSON and send it.
+    /// Fails the call if the module's codec is JSON and `data` is not valid JSON.
     pub(super) fn check(&self, what: &str, data: &[u8]) {
         if self.manifest.codec == Codec::Json
             && let Err(error) = serde_json::from_slice::<serde::de::IgnoredAny>(data)
@@ -283,15 +284,15 @@ impl Recorder {
         }
     }
 
-    /// Writes a request down, or answers that there are too many. Nobody here knows when those of earlier calls are settled, so
-    /// only the call's own are counted: what is `busy` here is `busy` on a node.
+    /// Records a request, or answers it with `busy` if there are too many. Only the current call's requests are counted, because the mock
+    /// does not know when earlier ones complete. So whatever is `busy` here is also `busy` on a node.
     fn request(&mut self, bytes: usize, number: Option<u32>, request: Request) -> bool {
         let is_taken = self.take(bytes, number);
         self.requests.extend(is_taken.then_some(request));
         is_taken
     }
 
-    /// Writes down a request that a cluster answers, if the match has one.
+    /// Records a storage or content request, and queues it for the match's cluster, if there is one.
     fn request_stored(&mut self, bytes: usize, number: u32, request: Request, cursor: &str) {
         if self.request(bytes, Some(number), request.clone()) && self.has_cluster {
             let cursor = cursor.to_owned();
@@ -445,7 +446,7 @@ impl Imports for Recorder {
         self.timers.remove(&id);
     }
 
-    /// SplitMix64: enough for tests, and short.
+    /// Returns the next scripted result, or else 64 bits from SplitMix64, which is short and good enough for tests.
     fn random_bits(&mut self) -> u64 {
         self.meter.charge(0);
         if let Some(bits) = self.scripted.pop_front() {
@@ -604,7 +605,7 @@ impl Imports for Recorder {
         self.request_stored(collection.len() + key.len(), request, read, "");
     }
 
-    /// Not a request to the outside: the node keeps what was asked for last.
+    /// Records a backfill request. It does not count against the request limits, because a node only keeps the latest one.
     fn backfill_open(&mut self, seats: u32) {
         self.meter.charge(0);
         self.requests.push(Request::Backfill { seats });

@@ -1,5 +1,5 @@
-//! The mock's side of `state.wit`. The rules are not repeated here: the rows go through the node's own copy and frames, to a client's
-//! copy for each seat.
+//! The mock's implementation of `state.wit`. It does not duplicate the rules: rows go through the node's own replica and frame code, into a
+//! client mirror for each seat.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -14,7 +14,8 @@ use crate::synced::syncer::{Packed, Syncer};
 use crate::synced::{Packer, Root, RowKey, Seen, Shape};
 use crate::types::Seat;
 
-/// The [`Root`] of a match that `export!` has given a synced state. A generic host cannot ask a type whether it has one.
+/// Registers the [`Root`] of a match type that `export!` has given a synced state. The generic mock host has no other way to find out
+/// whether a type has one.
 pub struct SyncedMatch(pub &'static (dyn Any + Sync));
 
 inventory::collect!(SyncedMatch);
@@ -35,6 +36,8 @@ pub(super) struct Tables {
 }
 
 impl Tables {
+    /// Creates the mock's synced state for a state of this shape.
+    ///
     /// # Panics
     /// When a node would refuse the schema.
     pub(super) fn new(shape: &'static Shape, tick_hz: u32) -> Self {
@@ -50,7 +53,7 @@ impl Tables {
         }
     }
 
-    /// Ends a call, and if it syncs brings the clients of these seats up to date.
+    /// Ends a call of match logic. If a sync is due, it updates the mock clients of these seats.
     pub(super) fn end_call(
         &mut self,
         is_due: bool,

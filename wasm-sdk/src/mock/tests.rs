@@ -1,4 +1,5 @@
-//! What a test of match logic may rely on: the mock keeps the order and the refusals of the node.
+//! Tests that the mock host makes calls in the same order as a node and refuses the same things, so that tests of match logic can rely on
+//! it.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -10,7 +11,7 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::types::{Entry, Failure, LeaveReason, Notice, Player, Refusal, Role, Seat, Setup, Signal, To};
 
-/// Writes down every call, and does what a message says.
+/// A test match that records every call, and executes the command in each message.
 #[derive(Serialize, Deserialize)]
 struct Diary {
     calls: Vec<String>,

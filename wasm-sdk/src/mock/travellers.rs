@@ -1,5 +1,5 @@
-//! The players whom a mock match has transferred, so that a test can refuse a transfer. What `answer` sends to a traveller's old seat is
-//! kept here until they return.
+//! Tracks the players that a mock match has transferred away, so that a test can refuse a transfer. Messages that `answer` sends to such a
+//! player's old seat are kept until the player returns.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::types::{Role, Seat, To};
 #[derive(Default)]
 pub(super) struct Travellers {
     pub(super) by_old_seat: BTreeMap<Seat, Traveller>,
-    /// The request whose failure `answer` is being told.
+    /// The number of the request whose failure is currently being passed to `answer`.
     pub(super) failed: Option<u32>,
 }
 
@@ -35,7 +35,8 @@ impl Travellers {
         self.by_old_seat.insert(seat, traveller);
     }
 
-    /// Keeps a message for the travellers that it names, if the failure of their transfer is being answered.
+    /// Keeps a message for the transferred players that it is addressed to, if `answer` is currently handling the failure of their
+    /// transfer.
     pub(super) fn keep(&mut self, to: &To, data: &Payload) {
         let Some(failed) = self.failed else { return };
         let seats = match to {
@@ -50,7 +51,7 @@ impl Travellers {
         }
     }
 
-    /// Forgets the journey of a player who has a new seat, and returns the messages that were kept for them.
+    /// Forgets the transfer of a player who now has a new seat, and returns the messages that were kept for them.
     pub(super) fn arrive(&mut self, player_id: &str, seat: Seat) -> Vec<Output> {
         let is_theirs = |old: &Seat, traveller: &mut Traveller| *old != seat && traveller.player_id == player_id;
         let output = |data| Output {

@@ -1,11 +1,11 @@
-//! The audience and the recording of a mock match.
+//! Lets tests set a mock match's number of watchers, and inspect its requests about the recording.
 
 use serde_json::json;
 
 use super::Host;
 use crate::matches::Match;
 
-/// The audience and the recording.
+/// Methods for the match's watchers and its recording.
 impl<M: Match> Host<M> {
     /// Sets what [`Context::watchers`](crate::Context::watchers) returns.
     pub fn set_watchers(&mut self, watchers: u32) {

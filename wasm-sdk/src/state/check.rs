@@ -1,29 +1,30 @@
-//! Finds what a format would write without complaint and read back as something else, or not at all. It walks a value as a serializer
-//! that writes nothing.
+//! Finds values in a state that would serialize without error but not read back unchanged. It walks the state as a serializer that writes
+//! nothing.
 
 use std::fmt::{self, Display};
 
 use serde::ser::{self, Serialize};
 
-/// serde_json reads no deeper. rmp-serde reads 1,023 levels.
+/// The maximum nesting depth that serde_json can read. rmp-serde can read 1,023 levels.
 const JSON_DEPTH_MAX: u32 = 127;
 const MSGPACK_DEPTH_MAX: u32 = 1_023;
 
-/// Steps of a path that are shown.
+/// The maximum number of path segments shown in an error message.
 const STEPS_SHOWN: usize = 16;
 
-/// A value that cannot be saved, and the path to it from the inside out.
+/// The error for a value that cannot be saved, with its path, innermost segment first.
 #[derive(Debug)]
 pub(super) struct Unfit {
     what: String,
     path: Vec<String>,
 }
 
-/// The place of a value. `JSON` is a constant so that a module links only the format that it uses.
+/// A serializer that only checks a value, and tracks where in the state the value is. `JSON` is a const parameter so that a module links
+/// only the format that it uses.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Check<const JSON: bool> {
     depth: u32,
-    /// Directly within a `Some`, which both formats write as its content.
+    /// Whether the value is directly inside a `Some`, which both formats write as just its content.
     is_in_some: bool,
     is_key: bool,
 }

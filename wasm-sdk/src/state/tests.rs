@@ -1,4 +1,4 @@
-//! What is written is read as it was, or writing refuses with the path.
+//! Tests that saved state is read back unchanged, or that saving fails with the path of the offending value.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};

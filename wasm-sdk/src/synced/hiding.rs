@@ -1,24 +1,26 @@
-//! Leaves out the rows whose sight depends on a value that was replaced, because the replacement would show them to somebody else. It works
-//! on packed rows, so that packing pays nothing for it.
+//! Drops the rows whose visibility depends on an invalid value that was replaced, because the replacement could reveal them to the wrong
+//! player. It works on rows that are already packed, so that normal packing costs nothing extra.
 
 use super::layout::{Layout, Table};
 use super::packer::Packer;
 use super::shape::See;
 
-/// The `x`, `y` and `radius` of a viewer that no row is near. Without them it would look from its own row.
+/// The packed `x`, `y` and `radius` that put a viewer out of range of every row. If they were left unset, the viewer would use its own
+/// row's position.
 const BLIND: [u32; 6] = [1, f32::MAX.to_bits(), 1, f32::MAX.to_bits(), 1, 0];
 
-/// A field that decides on sight.
+/// A field that determines which seats can see certain rows.
 #[derive(Debug)]
 pub(super) struct Deciding {
     pub(super) table: usize,
     pub(super) field: usize,
-    /// A bit for each table that loses rows by a wrong value, in the field's own row or below it. A viewer's own bit stands for its eye.
+    /// A bit set of the tables whose rows are hidden when this field has an invalid value: the field's own row, or rows nested in it. For
+    /// the viewers table, its own bit means that the viewer sees no nearby rows.
     pub(super) hides: u64,
 }
 
 impl Layout {
-    /// Returns the fields that decide on sight. One may be there several times.
+    /// Returns the fields that determine rows' visibility. A field may be listed more than once.
     pub(super) fn deciding(&self) -> Vec<Deciding> {
         let mut all = Vec::new();
         let mut add = |table, field, hides| all.push(Deciding { table, field, hides });
@@ -91,13 +93,13 @@ impl Layout {
 }
 
 impl Table {
-    /// The column with this name, if it can be a coordinate.
+    /// Returns the index of the column with this name, if it is numeric and so can be a coordinate.
     fn number(&self, name: &str) -> Option<usize> {
         let is_number = |at: &usize| matches!(self.columns[*at].kind(), "int" | "fixed" | "float" | "double");
         self.column(name).filter(is_number)
     }
 
-    /// Whether a seat may look from its row in this table.
+    /// Whether this table can supply a seat's position for `near` rules: it is a top-level map by seat, other than the viewers table.
     fn has_eyes(&self) -> bool {
         self.parent == Some(0) && self.key == "seat" && !self.is_viewers
     }

@@ -1,5 +1,5 @@
-//! The tables of a state's shape, and their schema as JSON (docs/reference/state-tables.md). The node checks the schema; this file only
-//! resolves the names in rules.
+//! Flattens a synced state's shape into tables, and writes their schema as JSON (docs/reference/state-tables.md). The node validates the
+//! schema; this file only resolves the field names in visibility rules.
 
 use std::fmt::Write;
 
@@ -13,7 +13,7 @@ pub(crate) struct Layout {
 
 #[derive(Debug)]
 pub(super) struct Table {
-    /// The paths from the root, joined by dots.
+    /// The table's full path from the root, joined by dots.
     pub(super) name: String,
     pub(super) parent: Option<usize>,
     path: Path,
@@ -40,10 +40,10 @@ impl Layout {
         layout
     }
 
-    /// Returns the schema.
+    /// Returns the state's schema as JSON.
     ///
     /// # Panics
-    /// When a rule names no field or key.
+    /// When a visibility rule refers to a field or key that does not exist.
     pub(crate) fn schema(&self) -> String {
         let mut json = String::from("{\"tables\":");
         list(&mut json, self.tables.iter().enumerate(), |json, (number, table)| {
@@ -154,7 +154,8 @@ impl Layout {
         }
     }
 
-    /// For a table with `owner` or `group`: that word, and the table and the column that decide. Without a column the key does.
+    /// For a table with an `owner` or `group` rule, returns the rule's name and the table and column that hold the owner or group. With no
+    /// column, the row's key holds it.
     pub(super) fn source(&self, number: usize) -> Option<(&'static str, usize, Option<usize>)> {
         let table = &self.tables[number];
         let (rule, field, keys, key_name): (_, _, &[&str], _) = match table.how.see {
@@ -199,7 +200,7 @@ impl Table {
 }
 
 impl Column {
-    /// Its `type` in the schema.
+    /// Returns the column's `type` in the schema's JSON.
     pub(super) fn kind(&self) -> &'static str {
         match (self.how.form, self.shape) {
             (Form::Fixed(_), _) => "fixed",

@@ -1,5 +1,5 @@
-//! Warns of a field whose changes [`Synced::step`](super::Synced::step) keeps rounding away. They cannot be kept, since a client that
-//! predicts the row does not have them. One loss means nothing: it takes a run of them in one direction.
+//! Warns about a field whose changes [`Synced::step`](super::Synced::step) keeps rounding away. Such changes cannot be kept, since a client
+//! that predicts the row does not have them. A single loss is harmless, so only a run of losses in one direction causes a warning.
 
 use std::cell::RefCell;
 use std::f64::consts::TAU;
@@ -9,10 +9,11 @@ use super::stepping::{Spot, mixed};
 
 const RUN: i32 = 30;
 
-/// A run ends after so many steps, of any rows, without a loss. So the odd place at which a row is put for each round makes none.
+/// A run of rounding losses is reset after this many steps, on any rows, without a loss. So placing a row at an off-grid position once a
+/// round causes no warning.
 const GAP: u64 = 500;
 
-/// A smaller part of a step is the noise of arithmetic.
+/// Rounding losses below this fraction of a grid step are ignored as floating-point noise.
 const NOISE: f64 = 1e-4;
 
 const ARRIVALS: usize = 256;
@@ -22,7 +23,7 @@ thread_local! {
     static LOSSES: RefCell<Losses> = const { RefCell::new(Losses::NONE) };
 }
 
-/// Which change is lost.
+/// When the change that was rounded away was made: within the step function, or between steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum When {
     Within,
@@ -33,25 +34,26 @@ pub(super) enum When {
 struct Run {
     field: u64,
     when: When,
-    /// Below 0 for losses downwards.
+    /// The number of consecutive rounding losses in one direction. Negative for downward losses.
     length: i32,
     at_step: u64,
-    /// It was told, or is no fault.
+    /// Whether the field needs no more tracking: its warning was issued, or its losses turned out to be harmless.
     is_over: bool,
 }
 
-/// What the steps of one match have lost.
+/// Tracks the changes that `Synced::step` has rounded away in one match.
 #[derive(Debug)]
 pub(super) struct Losses {
     steps: u64,
-    /// At most two for each field.
+    /// The current runs of rounding losses. Each field has at most two: within steps, and between steps.
     runs: Vec<Run>,
-    /// Hashes of fields with the exact values that have lately moved them.
+    /// A small cache of hashes of a field and the exact value that recently moved it. It recognizes repeated assignments of one value,
+    /// which lose nothing.
     arrivals: Vec<u64>,
     untold: Vec<String>,
 }
 
-/// Counts a step, and calls `round`.
+/// Counts one `Synced::step`, and calls `round` with the match's loss tracker.
 pub(super) fn of_next_step(round: impl FnOnce(&mut Losses)) {
     LOSSES.with_borrow_mut(|losses| {
         losses.steps += 1;
@@ -59,12 +61,12 @@ pub(super) fn of_next_step(round: impl FnOnce(&mut Losses)) {
     });
 }
 
-/// Returns a line for the log, if there is one.
+/// Takes a pending warning about rounding losses, if there is one.
 pub(super) fn take_line() -> Option<String> {
     LOSSES.with_borrow_mut(|losses| losses.untold.pop())
 }
 
-/// Begins anew, for tests in which one match follows another.
+/// Resets the loss tracker, for tests that run several matches in a row.
 pub(super) fn forget() {
     if LOSSES.with_borrow(|losses| losses.steps > 0) {
         LOSSES.set(Losses::NONE);
@@ -79,14 +81,14 @@ impl Losses {
         untold: Vec::new(),
     };
 
-    /// Notes the exact value with which a step has moved a field.
+    /// Records the exact value, before rounding, to which a step has moved a field.
     pub(super) fn arrive(&mut self, spot: &Spot<'_>, value: f64) {
         self.arrivals.resize(ARRIVALS, 0);
         let (places, hash) = arrival(spot, value);
         places.into_iter().for_each(|at| self.arrivals[at] = hash);
     }
 
-    /// Notes that `wanted` became `rounded`.
+    /// Records that a field's value `wanted` was rounded to `rounded`, and queues a warning after a run of such losses.
     pub(super) fn lose(&mut self, spot: &Spot<'_>, when: When, wanted: f64, rounded: f64) {
         let steps = match spot.form {
             Form::Fixed(scale) => wanted * scale,
@@ -141,7 +143,8 @@ impl Losses {
     }
 }
 
-/// An arrival has two places, since another field of the same step may take one of them.
+/// Returns the two cache positions and the hash for a field's value. There are two positions because another field in the same step may
+/// overwrite one.
 fn arrival(spot: &Spot<'_>, value: f64) -> ([usize; 2], u64) {
     let hash = mixed(spot.field, value.to_bits());
     ([56, 48].map(|shift| (hash >> shift) as usize % ARRIVALS), hash)

@@ -1,4 +1,4 @@
-//! The row of a map that TypeScript's client turns into a `Set`.
+//! Defines `Member`, the value type that makes a synced map appear as a `Set` in the TypeScript client.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,8 +6,8 @@ use super::packer::{At, Packer};
 use super::parts::Part;
 use super::shape::Shape;
 
-/// Marks its key as a member of a set: a `BTreeMap<String, Member>` is what `t.set(t.text())` is in a script. A page gets a `Set` of the
-/// keys, where a `BTreeSet` gives it an array.
+/// The value type that makes a synced map a set of its keys. A `BTreeMap<String, Member>` corresponds to `t.set(t.text())` in a script. The
+/// web client gets a `Set` of the keys, whereas a `BTreeSet` gives it an array.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member;
 

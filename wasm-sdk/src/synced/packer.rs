@@ -1,24 +1,25 @@
-//! Collects the rows of all tables in the format of docs/reference/state-tables.md. It knows no types, and never fails: a value that does not
-//! fit is replaced, and noted as a fault.
+//! Serializes the rows of all synced tables in the format of docs/reference/state-tables.md. It is independent of the state's Rust types,
+//! and never fails: an invalid value is replaced, and recorded as a fault.
 
 use std::mem;
 
 use super::hiding::Deciding;
 use super::shape::{Form, Size};
 
-/// The node's limits for all tables. One table stops just beyond them, so that the node notices and logs it.
+/// The node's limits on the rows and bytes of all tables together. Packing a table stops just past them, so that the node notices and logs
+/// the overflow.
 const ROWS_MAX: u32 = 65_536;
 const BYTES_MAX: usize = 1 << 20;
 
-/// The node leaves out a row with a longer key.
+/// The maximum length of a row's text key, in bytes. The node drops a row with a longer key.
 const KEY_BYTES_MAX: usize = 256;
 
-/// The place of a value in the schema, and its form.
+/// A value's position in the state's schema (table and field), and its encoding.
 #[derive(Debug, Clone, Copy)]
 pub struct At {
     pub(super) table: usize,
     pub(super) field: usize,
-    /// The number of the first table inside of the value.
+    /// The index of the first table nested inside the value.
     pub(super) next: usize,
     pub(super) form: Form,
 }
@@ -47,12 +48,12 @@ pub enum RowKey<'a> {
     None,
     Word(u32),
     Text(&'a str),
-    /// An integer of more than 32 bits.
+    /// An integer key that does not fit into 32 bits. Its row is left out.
     Unfit,
 }
 
 impl RowKey<'_> {
-    /// The key as it is put; none if no row has it.
+    /// Encodes the key as it is passed to the node. Returns `None` for a key that no row can have.
     pub(super) fn bytes(self) -> Option<Vec<u8>> {
         match self {
             Self::Word(word) => Some(word.to_le_bytes().into()),
@@ -64,24 +65,25 @@ impl RowKey<'_> {
     }
 }
 
-/// A value that was replaced or left out.
+/// A value of the synced state that was invalid, and so was replaced or left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fault {
     pub(super) table: usize,
-    /// None for the key.
+    /// The index of the invalid field, or `None` if the row's key is invalid.
     pub(super) field: Option<usize>,
     pub(super) why: Why,
 }
 
-/// What is wrong with a value, and the rest of that sentence if the value decides on nothing.
+/// The two parts of the warning about an invalid value: what is wrong, and the consequence to report if the value does not affect
+/// visibility.
 pub(super) type Why = (&'static str, &'static str);
 
-/// A row in which a field that decides on sight was replaced.
+/// A row in which a field that determines visibility had an invalid value and was replaced.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Spoilt {
     pub(super) table: usize,
     pub(super) row: u32,
-    /// As in [`Deciding`].
+    /// A bit set of the tables whose rows must be hidden as a result, as in [`Deciding`].
     pub(super) hides: u64,
 }
 
@@ -93,18 +95,18 @@ pub(super) struct Rows {
     pub(super) count: u32,
 }
 
-/// The rows of all tables.
+/// Holds the serialized rows of all tables while a synced state is being packed.
 #[derive(Debug, Default)]
 pub struct Packer {
-    /// The table that is being written. Its place in `tables` is empty meanwhile.
+    /// The rows of the table that is being written. They are swapped out of `tables` meanwhile.
     open: Rows,
     pub(super) tables: Vec<Rows>,
-    /// A bit for each table that is packed.
+    /// A bit set of the tables to pack in this sync.
     wanted: u64,
-    /// Each fault once, in the order of their discovery.
+    /// The invalid values found so far, once for each field, in order of discovery.
     pub(super) faults: Vec<Fault>,
     deciding: Vec<Deciding>,
-    /// Of the last packing.
+    /// The rows of the last packing in which a field that determines visibility was invalid.
     pub(super) spoilt: Vec<Spoilt>,
 }
 
@@ -116,7 +118,7 @@ impl Packer {
         }
     }
 
-    /// Returns the tables that a wrong value in a field hides.
+    /// Returns a bit set of the tables whose rows are hidden when this field has an invalid value.
     pub(super) fn hidden_by(&self, table: usize, field: usize) -> u64 {
         let meant = self
             .deciding
@@ -125,7 +127,7 @@ impl Packer {
         meant.fold(0, |hides, one| hides | one.hides)
     }
 
-    /// Packs the wanted tables anew. `root` writes the root's row.
+    /// Clears the buffers and packs the tables in the bit set `wanted`. `root` writes the root row.
     pub(super) fn fill(&mut self, tables: usize, wanted: u64, root: impl FnOnce(&mut Packer)) {
         self.tables.resize_with(tables, Rows::default);
         for rows in &mut self.tables {
@@ -140,7 +142,7 @@ impl Packer {
         mem::swap(&mut self.open, &mut self.tables[0]);
     }
 
-    /// Appends the keys of new rows to a top-level table that is packed.
+    /// Appends the keys of renewed rows to a packed top-level table, so that the node treats those rows as new.
     pub(super) fn name_renewed<'a>(&mut self, table: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) {
         let (rows, count) = (&mut self.tables[table], keys.clone().count() as u32);
         if count > 0 {
@@ -223,7 +225,7 @@ impl Packer {
             .for_each(|(to, from)| *to = *from);
     }
 
-    /// Writes the length of a blob, and returns the room for its bytes.
+    /// Writes a blob's length, and returns the buffer to fill with its bytes.
     pub(super) fn room(&mut self, at: At, mut len: usize) -> &mut [u8] {
         if len > BYTES_MAX {
             self.fault(at, ("is longer than 1 MiB", "; clients get it empty"));
@@ -260,7 +262,7 @@ impl Packer {
 }
 
 impl Rows {
-    /// Stores the bytes directly. `extend_from_slice` would call `memcpy` for each word in a module that is optimised for size.
+    /// Appends `N` bytes with a direct store. In a module optimised for size, `extend_from_slice` would call `memcpy` for each word.
     #[inline(always)]
     fn put<const N: usize>(&mut self, bytes: [u8; N]) {
         if let Some(room) = self.extend(N).first_chunk_mut() {

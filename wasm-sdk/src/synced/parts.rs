@@ -28,15 +28,15 @@ pub trait Part {
     #[doc(hidden)]
     fn round(&mut self, _rounder: &mut Rounder<'_>, _spot: &Spot<'_>) {}
 
-    /// Returns the value of a type whose shape is a byte.
+    /// Returns the value as a byte. Only meaningful for a type whose shape is `Shape::Byte`.
     #[doc(hidden)]
     fn byte(&self) -> u8 {
         0
     }
 }
 
-/// A key of a synced map: a [`Seat`], an integer or text. `#[derive(Synced)]` makes a key of a struct around one of them, and of an
-/// enum, which clients get as text.
+/// A key of a synced map: a [`Seat`], an integer or text. `#[derive(Synced)]` also implements it for a struct that wraps one of these, and
+/// for an enum, which clients get as text.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the key of a synced map",
     note = "a key is a `Seat`, an integer, a `String`, or an enum with `#[derive(Synced)]`"
@@ -49,7 +49,7 @@ pub trait Key {
     fn key(&self) -> RowKey<'_>;
 }
 
-/// Packs a field of a struct, and returns the place of the next one.
+/// Packs a struct's field, and returns the schema position of the next field.
 #[inline(always)]
 pub fn pack_field<T: Part + ?Sized>(value: &T, out: &mut Packer, at: At, plan: Plan) -> At {
     let at = At { form: plan.form, ..at };

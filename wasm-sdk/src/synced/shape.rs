@@ -15,13 +15,13 @@ pub enum Shape {
     Enum(&'static [&'static str]),
     Optional(&'static Shape),
     Struct(&'static [Field]),
-    /// Its members take their form from the field that holds the tuple.
+    /// A tuple, with its members' shapes. The members use the encoding of the field that holds the tuple.
     Tuple(&'static [&'static Shape]),
     List(&'static Shape),
     Map(KeyKind, &'static Shape),
-    /// The row of a viewer.
+    /// A `Viewer`: one row of the table that sets what each seat sees.
     Viewer(&'static Shape),
-    /// The row of a set.
+    /// A `Member`: the value type of a map that represents a set.
     Member,
 }
 
@@ -45,14 +45,14 @@ pub struct Field {
 #[derive(Debug, Clone, Copy)]
 pub enum Form {
     Plain,
-    /// Steps in a unit.
+    /// A fixed-point number, with this many steps per unit.
     Fixed(f64),
-    /// Bits.
+    /// An angle in radians, quantized to this many bits.
     Angle(u32),
     Bytes,
 }
 
-/// The attributes of a field.
+/// A field's `#[sync(..)]` attributes.
 #[derive(Debug, Clone, Copy)]
 pub struct How {
     pub(super) form: Form,
@@ -63,7 +63,7 @@ pub struct How {
     pub(super) is_manual: bool,
 }
 
-/// The rule of a table. Fields are named by paths with dots; an empty one means the key.
+/// A table's visibility rule. It refers to fields by dotted paths; an empty path means the row's key.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum See {
     Everyone,
@@ -81,15 +81,15 @@ pub(super) enum See {
 #[derive(Debug, Clone, Copy)]
 pub struct Plan {
     pub form: Form,
-    /// The field is no collection, but is a table because of its attributes.
+    /// Whether the field gets a table of its own because of its attributes, although it is not a collection.
     pub(super) is_wrapped: bool,
     pub(super) size: Size,
 }
 
-/// The room that a value takes in a schema.
+/// How many fields and tables a value occupies in the schema.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Size {
-    /// Fields of the row that holds it.
+    /// The number of fields that the value occupies in the row that holds it.
     pub(super) fields: usize,
     pub(super) tables: usize,
 }
@@ -180,7 +180,7 @@ impl How {
         }
     }
 
-    /// Returns the attributes that pass on to the values inside of a field.
+    /// Returns the attributes that the values inside a field inherit: all but the visibility rule, `history` and `manual`.
     pub(super) const fn of_values(self) -> How {
         How {
             see: See::Everyone,
@@ -258,7 +258,7 @@ impl Size {
 }
 
 impl Shape {
-    /// Returns the plan of a struct's field.
+    /// Returns the information needed to pack the struct's field at `position`.
     pub const fn plan(&self, position: usize) -> Plan {
         let Shape::Struct(fields) = self else {
             panic!("only a struct has fields")
@@ -266,7 +266,7 @@ impl Shape {
         fields[position].plan()
     }
 
-    /// Returns whether a value is one field that is always there.
+    /// Returns whether a value of this shape is a single, non-optional field in the schema.
     pub(super) const fn is_value(&self, form: Form) -> bool {
         match self {
             Shape::Bool | Shape::Member | Shape::Byte | Shape::Int | Shape::Wide => true,

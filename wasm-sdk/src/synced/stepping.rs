@@ -1,5 +1,5 @@
-//! [`Synced::step`](super::Synced::step): rounds a row to what its client has, and after the input rounds what that has changed. The other
-//! numbers get their exact values back.
+//! Implements [`Synced::step`](super::Synced::step). It rounds a row to the values that the client has, applies the input, and rounds the
+//! numbers that changed. The other numbers get their exact values back.
 
 use super::losses::{self, Losses, When};
 use super::packer::RowKey;
@@ -12,14 +12,14 @@ pub struct Spot<'a> {
     pub(super) form: Form,
     name: &'static str,
     above: Option<&'a Spot<'a>>,
-    /// A hash of the way to the value, with the keys of collections.
+    /// A hash of the value's path within the row, including the keys of collections.
     id: u64,
-    /// A hash of the way without them.
+    /// A hash of the value's path without the keys of collections, which identifies the field.
     pub(super) field: u64,
 }
 
 impl Spot<'_> {
-    /// Returns the spot of a struct's field, or of a tuple's member.
+    /// Returns the location of a field of this struct, or of a member of this tuple.
     #[inline]
     pub fn field(&self, name: &'static str, position: usize, form: Form) -> Spot<'_> {
         Spot {
@@ -31,7 +31,7 @@ impl Spot<'_> {
         }
     }
 
-    /// Returns the spot of an item of this collection.
+    /// Returns the location of an item of this collection.
     #[inline]
     pub(super) fn item(&self, key: RowKey<'_>) -> Self {
         let id = match key {
@@ -42,7 +42,7 @@ impl Spot<'_> {
         Spot { id, ..*self }
     }
 
-    /// Returns the names that lead here, with dots.
+    /// Returns the value's path as field names joined by dots.
     pub(super) fn path(&self) -> String {
         let above = self.above.map(Spot::path).unwrap_or_default();
         format!("{above}.{}", self.name).trim_matches('.').to_owned()
@@ -54,7 +54,7 @@ pub(super) fn mixed(hash: u64, more: u64) -> u64 {
     (hash.rotate_left(23) ^ more ^ 0x5555).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-/// A number as it was when the step began.
+/// A number's exact and rounded values from before the step applied its input.
 #[derive(Debug, Clone, Copy)]
 struct Held {
     id: u64,
@@ -66,9 +66,10 @@ struct Held {
 #[derive(Debug)]
 pub struct Rounder<'a> {
     held: Vec<Held>,
-    /// Where the next number is in `held`. None once a collection has changed: then `held` is sorted.
+    /// The index in `held` of the next number to visit. `None` once a collection has changed, after which `held` is sorted and searched by
+    /// id.
     next: Option<usize>,
-    /// None before the input.
+    /// The tracker of rounding losses. It is `None` in the pass before the input is applied.
     losses: Option<&'a mut Losses>,
 }
 
@@ -100,7 +101,7 @@ pub(super) fn step<T: Part + ?Sized, R>(row: &mut T, drive: impl FnOnce(&mut T) 
 }
 
 impl Rounder<'_> {
-    /// Returns what a field keeps that has `value`, of which clients get `rounded`.
+    /// Returns the value to store in a numeric field, given its current `value` and the `rounded` value that clients get.
     pub(super) fn number(&mut self, spot: &Spot<'_>, value: f64, rounded: f64) -> f64 {
         let value = if value.is_finite() { value } else { rounded };
         let held = if self.losses.is_some() {

@@ -1,4 +1,5 @@
-//! Decides when a match syncs and which tables it puts. The component and the mock host share it; each passes the rows on to its node.
+//! Decides when a match syncs its state, and which tables it sends to the node. The real component and the mock host share this code, and
+//! each passes the rows on in its own way.
 
 use std::ops::Index;
 
@@ -9,13 +10,13 @@ use super::packer::{At, Packer, RowKey};
 use super::shape::{Form, Shape};
 use crate::manifest::Manifest;
 
-/// The most lines that one sync logs, because a call with too many fails. The rest follow later.
+/// The maximum number of warnings that one sync logs, because a call that logs too many lines fails. The rest are logged later.
 const WARNINGS_MAX: usize = 4;
 
-/// The panic of a call that needs a synced state in a match without one.
+/// The panic message for a call that needs a synced state, in a match that has none.
 pub(crate) const NOT_SYNCED: &str = "the match has no synced state: name it in `export!(.., state = ..)`";
 
-/// The place of the synced state in a match of the type `M`. `export!` makes it.
+/// Describes the synced state of a match of type `M`: its shape, and how to pack it. `export!` creates it.
 pub struct Root<M> {
     pub shape: &'static Shape,
     pub pack: fn(&M, &mut Packer),
@@ -28,7 +29,7 @@ impl<M> Root<M> {
     }
 }
 
-/// Returns the shape of the state that `state` finds.
+/// Returns the shape of the synced state type `S`, which is inferred from the accessor function `_state`.
 pub const fn shape_of<M, S: Synced>(_state: fn(&M) -> &S) -> &'static Shape {
     assert!(
         matches!(S::SHAPE, Shape::Struct(_)),
@@ -46,25 +47,25 @@ pub fn pack_root<S: Synced>(state: &S, out: &mut Packer) {
     state.pack(out, At::ROOT);
 }
 
-/// The result of a sync, piece by piece.
+/// One item of a sync's output: a table's rows, or a warning.
 pub(crate) enum Packed<'a> {
     Rows(u32, &'a [u8]),
     Warning(&'a str),
 }
 
-/// The syncing of one match, from `start` or `load` on.
+/// Syncs one match's state, from its `start` or `load` onwards.
 #[derive(Debug)]
 pub(crate) struct Syncer {
     layout: Layout,
     packer: Packer,
     is_ticking: bool,
-    /// A bit for each table that the next sync puts even if it is manual.
+    /// A bit set of the tables that the next sync sends even if they are `manual`.
     touched: u64,
-    /// For each table, the tables that its wrong values hid when it was last put. Empty until there is one.
+    /// For each table, a bit set of the tables that its invalid values hid when it was last sent. Empty until the first such value.
     hid: Vec<u64>,
-    /// The tables and the keys, as they are put, of the rows that the next sync names as new ones.
+    /// The table index and encoded key of each row that the next sync marks as new.
     renewed: Vec<(usize, Vec<u8>)>,
-    /// The number of the packer's faults that are logged.
+    /// How many of the packer's faults have already been logged.
     told: usize,
 }
 
@@ -83,7 +84,7 @@ impl Syncer {
         }
     }
 
-    /// Ends a call. `is_due` says that it syncs even in a ticking match.
+    /// Syncs the state at the end of a call. A match with ticks syncs only if `is_due` is set.
     pub(crate) fn end_call(&mut self, is_due: bool, pack: &dyn Fn(&mut Packer), out: &mut dyn FnMut(Packed<'_>)) {
         if self.is_ticking && !is_due {
             return;
@@ -116,7 +117,7 @@ impl Syncer {
         }
     }
 
-    /// Packs the tables that are due, and returns a bit for each.
+    /// Packs the tables that are due to be sent, and returns them as a bit set.
     fn pack(&mut self, pack: &dyn Fn(&mut Packer)) -> u64 {
         let touched = std::mem::take(&mut self.touched);
         let (count, mut wanted) = (self.layout.tables.len(), self.due(touched | 1));
@@ -138,8 +139,10 @@ impl Syncer {
         }
     }
 
-    /// The tables that are put with these. The node keeps a manual table while the field that decides on it changes. So one is put when a
-    /// wrong value hides its rows, and again when that may be mended.
+    /// Extends the bit set `due` with all the tables that must be sent along with those in it.
+    ///
+    /// The node keeps a `manual` table unchanged even when the field that determines its visibility changes. So such a table is sent when
+    /// an invalid value hides its rows, and again when that value may have been fixed.
     fn due(&self, mut due: u64) -> u64 {
         loop {
             let before = due;
@@ -156,7 +159,7 @@ impl Syncer {
         }
     }
 
-    /// Has the next sync put a table, with the tables above it.
+    /// Includes a table and its ancestor tables in the next sync.
     ///
     /// # Panics
     /// When there is no such table.
@@ -168,10 +171,11 @@ impl Syncer {
         }
     }
 
-    /// Has the next sync name a row as a new one. The node drops all that is in the old row, so manual tables below are put too.
+    /// Marks a row as new in the next sync. The node drops everything nested in the old row, so the `manual` tables nested in it are sent
+    /// too.
     ///
     /// # Panics
-    /// When there is no such table, or it is no top-level map.
+    /// When there is no such table, or it is not a top-level map.
     pub(crate) fn renew(&mut self, name: &str, key: RowKey<'_>) {
         let (number, tables) = (self.find(name), &self.layout.tables);
         assert!(
@@ -190,7 +194,8 @@ impl Syncer {
         self.renewed.extend(key.bytes().map(|key| (number, key)));
     }
 
-    /// Looks a row up in the past. `past` gets the table's number and the key's bytes.
+    /// Looks up a row's past values for lag compensation. The callback `past` does the look-up, given the table's index and the key's
+    /// bytes.
     ///
     /// # Panics
     /// When there is no such table, or it has no history.

@@ -1,4 +1,4 @@
-//! The row of the table of viewers, which tells the node what a seat may see.
+//! Defines `Viewer`, a row of the viewers table, which tells the node what a seat may see.
 
 use std::collections::BTreeMap;
 
@@ -9,20 +9,20 @@ use super::parts::{Part, pack_field};
 use super::shape::{Field, How, Shape};
 use crate::types::Seat;
 
-/// The groups and eyes of seats, as a field at the top of the state. Clients never get it.
+/// Each seat's groups and point of view, which determine what it sees. Use it as a top-level field of the state. Clients never get it.
 pub type Viewers = BTreeMap<Seat, Viewer>;
 
 /// The point of view of one seat. A seat without a row has no groups, and looks from its own row in a table with `near`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Viewer {
-    /// The groups whose rows the seat sees, at most 64. An integer counts in decimal, and an enum by its name.
+    /// The groups whose rows the seat sees, at most 64. Write an integer group in decimal, and an enum by its variant's name.
     pub groups: Vec<String>,
-    /// The position that the seat looks from, with `y`.
+    /// The x coordinate of the position that the seat looks from.
     pub x: Option<f32>,
-    /// The position that the seat looks from, with `x`.
+    /// The y coordinate of the position that the seat looks from.
     pub y: Option<f32>,
-    /// Replaces the radius of every table.
+    /// Overrides the `near` radius of every table for this seat.
     pub radius: Option<f32>,
     /// Another seat whose view this one gets, its secrets included.
     pub follows: Option<Seat>,

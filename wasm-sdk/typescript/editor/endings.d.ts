@@ -1,4 +1,4 @@
-// The types of imported data files, by their endings.
+// Declares the types of imported data files, by file extension.
 
 declare module "*?raw" {
   const text: string;

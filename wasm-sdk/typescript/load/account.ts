@@ -1,4 +1,5 @@
-// A bot's account calls. They wait for the node's rate limit instead of failing, and a new bot takes over the guest of a stopped one.
+// Makes a bot's HTTP calls for its account. They wait out the node's rate limit instead of failing, and a new bot reuses the guest account
+// of a stopped one.
 
 import http from "node:http";
 import https from "node:https";
@@ -11,10 +12,10 @@ interface Answer {
 }
 
 const ANSWER_MS = 8000;
-/** A node closes connections in these ways when it has too many. */
+/** The error codes of a connection that a node closed because it has too many. */
 const CLOSED = ["ECONNRESET", "EPIPE", "ETIMEDOUT"];
 
-/** The tokens of guests that no bot uses. */
+/** The tokens of guest accounts that stopped bots have left for reuse. */
 const spare: string[] = [];
 let wasReached = false;
 
@@ -27,7 +28,7 @@ export class Account {
     this.#owner = owner;
   }
 
-  /** As much of `fetch` as the client uses. */
+  /** A minimal `fetch`, with only the features that the client uses. */
   readonly fetch = (async (url: string, request: RequestInit) => {
     const { status, text } = await this.#call(url, request).finally(() => turnOf(this.#owner));
     return { ok: status === 200, status, json: async () => JSON.parse(text) };
@@ -78,7 +79,7 @@ function explain(url: string, status: number, { code, message, details }: Return
   return `the node refuses guests (${why}). Bots are new guests: they need auth.registration = "open", and gates that let them in`;
 }
 
-/** Each call has a connection of its own, as with real players. A kept one would count against `limits.connections`. */
+/** Sends a POST on a connection of its own, as real players do. A keep-alive connection would count against `limits.connections`. */
 function post(url: string, { headers, body }: RequestInit): Promise<Answer> {
   return new Promise<Answer>((resolve, reject) => {
     const options = { method: "POST", headers: headers as Record<string, string>, agent: false, timeout: ANSWER_MS };

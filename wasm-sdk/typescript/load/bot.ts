@@ -1,4 +1,5 @@
-// One bot: a new guest, whose client is given to the author's `play`, as in `wasm-sdk/typescript/view/bot.html`.
+// Runs one bot: signs in as a new guest, and passes the client to the game author's `play` function, as in
+// `wasm-sdk/typescript/view/bot.html`.
 //
 // Each bot has its own instances of the author's files, so their variables are its own. The client, the SDK and packages are shared.
 
@@ -14,7 +15,7 @@ import { Seats } from "./seats.ts";
 import { Socket } from "./socket.ts";
 import { countShortage, fail } from "./tally.ts";
 
-/** The pause before a bot tries again, or plays another match. A bot that looks for the next match by itself has so long. */
+/** The delay before a bot retries or plays another match. A bot that looks for its next match by itself has this long to start doing so. */
 const AGAIN_MS = 2000;
 
 let made = 0;
@@ -28,7 +29,7 @@ export class Bot implements Owner {
   readonly #game: Rookery;
   readonly #inputs = new Inputs(this, () => this.seats.matches);
   #play: (game: Rookery) => unknown = () => {};
-  /** The timers that the top level of the author's files has set. */
+  /** The timers that the top-level code of the author's files has set. They are kept when `play` runs again. */
   #lasting = new Set<NodeJS.Timeout>();
   #phase: "starting" | "playing" | "returned" | "failed" = "starting";
   #hasArrived = false;
@@ -46,14 +47,14 @@ export class Bot implements Owner {
     this.seats = new Seats(this.#game, this, (match) => this.#watch(match));
   }
 
-  /** Whether the bot has its session and has got its first seat, or has asked for none. */
+  /** Whether the bot is connected, and has either got its first seat or not asked for one. */
   get isOnline(): boolean {
     const isConnected = this.#game.link === "online" && (this.#phase === "playing" || this.#phase === "returned");
     this.#hasArrived ||= isConnected && this.seats.calls.seat === 0;
     return isConnected && this.#hasArrived;
   }
 
-  /** Resolves when the bot has tried to sign in. It never rejects. */
+  /** Loads the author's files and signs in. Resolves after the first attempt to sign in, and never rejects. */
   async start(): Promise<void> {
     try {
       // Node.js runs with `--preserve-symlinks`, so each link is a folder of other modules.
@@ -81,7 +82,7 @@ export class Bot implements Owner {
     this.#account.release();
   }
 
-  /** Times a request that no match is involved in. */
+  /** Sends a ping, to measure the latency of a request that involves no match. */
   async ping(): Promise<void> {
     await turnOf(this);
     if (this.isOnline && !this.isStopped) this.#game.ping().catch(() => {});
@@ -117,7 +118,9 @@ export class Bot implements Owner {
     }
   }
 
-  /** Without this the load would fade as matches end. */
+  /**
+   * Runs `play` again after a delay, unless the bot has a seat or is asking for one by then. Otherwise the load would drop as matches end.
+   */
   #playAgainSoon(): void {
     setTimeout(() => {
       const { isSeated, calls } = this.seats;

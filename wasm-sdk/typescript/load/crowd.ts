@@ -1,8 +1,8 @@
 // A process of `rookery load game`, which runs bots in Node.js: `node --preserve-symlinks crowd.js SLOW_MS WAIT_MS URL…`.
 //
-// Each line of the standard input is the number of bots to have, and is answered with a line of JSON. The word `closing` follows the number
-// from the end of a measurement until its last answers have come. When the input ends, the bots leave.
-// `node/tools/src/script/bots.rs` writes the folder that this runs in, and `node/load/src/game/crowd.rs` gives the orders.
+// Each line of the standard input is the number of bots to have, and is answered with a line of JSON. Between the end of a measurement and
+// its last answers, the number is followed by the word `closing`. When the input ends, the bots leave. `node/tools/src/script/bots.rs`
+// writes the folder that this runs in, and `node/load/src/game/crowd.rs` gives the orders.
 
 import { performance } from "node:perf_hooks";
 import { createInterface } from "node:readline";
@@ -14,14 +14,14 @@ import { outstanding, setClosing } from "./requests.ts";
 import { SERVERS } from "./settings.ts";
 import { tally } from "./tally.ts";
 
-/** So many bots are loaded and signed in at once. */
+/** The most bots that are being loaded and signed in at once. */
 const STARTING_MAX = 8;
-/** On each beat a bot may start, and the lag is measured. */
+/** The period of the timer that starts one more bot if needed, and measures the event loop's lag. */
 const BEAT_MS = 10;
 const PING_EVERY_MS = 100;
-/** For the last frames to be written. */
+/** How long the process waits before it exits, so that the last frames get written. */
 const LEAVE_MS = 100;
-/** Thousands of bots that log would bury the progress. */
+/** The most lines of the bots' own logging that are shown. Thousands of bots that log would bury the progress output. */
 const LOG_LINES_MAX = 10;
 
 let bots: Bot[] = [];

@@ -1,28 +1,36 @@
-// Sorts what bots throw: the cluster's failures and the game's refusals are counted, and a fault of the bot ends the run.
+// Classifies the errors that bots throw. Failures of the cluster and refusals by the game are counted, and a bug in the bot ends the run.
 
 import { readFileSync } from "node:fs";
 import { SourceMap } from "node:module";
 import { RookeryError } from "../../../clients/typescript/src/index.ts";
 import { count, fail, tally } from "./tally.ts";
 
-/** What a player meets when a match or a wait ends. */
+/** The error codes that a player normally gets when a match or a wait ends. They are not counted. */
 const ORDINARY = ["match.closed", "match.not_joined", "queue.expired", "offline", "aborted"];
-/** Lasting refusals that depend on the number of players. */
+/** The error codes of non-retryable refusals that depend on the number of players. */
 const CROWDED = ["match.full", "match.too_many"];
-/** Refusals that the game's rules, or what other players do, explain. Every other error is a failure. */
+/**
+ * The error codes of refusals that are explained by the game's rules or by what other players do. Every other error counts as a failure.
+ */
 const REFUSALS = (
   "function.refused match.refused match.not_found name.taken queue.unknown queue.already_waiting party.not_found party.full " +
   "storage.conflict storage.not_found player.not_found group.not_found relation.full"
 ).split(" ");
 
-/** The `details` of the errors that are counted. The client keeps that object when it passes an error on as a new one. */
+/**
+ * The `details` objects of the errors that were already counted. They identify an error, because the client keeps that object when it
+ * passes the error on as a new one.
+ */
 const counted = new WeakSet<object>();
 
 export function isOrdinary(error: unknown): boolean {
   return error instanceof RookeryError && ORDINARY.includes(error.code);
 }
 
-/** Counts the error of a request once, and returns what it is. A full match is a failure only if the bot does not catch it. */
+/**
+ * Counts a request's error once, and returns whether it is a failure, a refusal or neither. A full match counts as a failure only if the
+ * bot does not catch the error.
+ */
 export function countAnswer(error: unknown): "failure" | "refusal" | undefined {
   if (!(error instanceof RookeryError) || isOrdinary(error) || CROWDED.includes(error.code)) return undefined;
   const isFailure = error.retry || !(REFUSALS.includes(error.code) || error.details.gate);
@@ -31,7 +39,10 @@ export function countAnswer(error: unknown): "failure" | "refusal" | undefined {
   return isFailure ? "failure" : "refusal";
 }
 
-/** `from` is `play` if the error has ended that function. */
+/**
+ * Counts an error that a bot has thrown, or ends the run if it shows a bug in the bot. `from` is `play` if the error ended the bot's
+ * `play` function.
+ */
 export function sort(error: unknown, from: "play" | "elsewhere"): void {
   if (!(error instanceof RookeryError)) fail(`the bot threw ${describe(error)}`);
   else if (isOrdinary(error)) return;
@@ -40,7 +51,7 @@ export function sort(error: unknown, from: "play" | "elsewhere"): void {
   else fail(`the bot's play ended with ${error.code}: ${[error.message, error.details.reason].filter(Boolean).join(": ")}`);
 }
 
-/** Returns the error with the places in the author's files. */
+/** Formats an error, with its stack frames mapped to positions in the author's source files. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const frames = [...(error.stack ?? "").matchAll(/^ +at .*\/([^/]+\.js):(\d+):(\d+)\)?$/gm)];

@@ -5,7 +5,7 @@ import type { Owner } from "./owners.ts";
 import { INPUT, TimedRequest } from "./requests.ts";
 import type { Tap } from "./socket.ts";
 
-/** An input without a number, and the answers to it. */
+/** Matches an outgoing input without a sequence number, as `match.latest` sends it. `ANSWER` matches the replies to such inputs. */
 const LATEST = /^\{"type":"match\.send","match":"(\w+)","data":.*"id":(\d+)\}$/s;
 const ANSWER = /^\{"type":"(match\.applied|error)","id":(\d+)/;
 
@@ -51,7 +51,7 @@ export class Inputs implements Tap {
     this.#latest.delete(id);
   }
 
-  /** Stops waiting for the answers to `match.latest`, which do not outlive their connection or seat. */
+  /** Stops waiting for the answers to the inputs of `match.latest`. None arrives after the connection or the seat is gone. */
   endLatest(): void {
     for (const request of this.#latest.values()) request.end();
     this.#latest.clear();

@@ -1,4 +1,4 @@
-// Gives each timer an owner, so that a bot's timers end with it, as they do with its frame in `rookery dev`.
+// Gives each timer an owner, so that a bot's timers are cleared when it stops, as happens when its iframe closes in `rookery dev`.
 //
 // The owner is the bot whose callback began the current turn of the event loop. Promises continue within that turn, so they need no
 // tracking; AsyncLocalStorage would slow each of them down.
@@ -12,7 +12,7 @@ export interface Owner {
 
 type Callback = (...values: unknown[]) => void;
 
-/** Timers that belong to nobody. */
+/** The original timer functions, for timers that belong to no bot. */
 export const unowned = { setTimeout, setInterval, clearTimeout };
 
 /** The bots whose files are being imported, by the URL of their folder. */
@@ -26,17 +26,22 @@ export function enter(owner: Owner | undefined): void {
   current = owner;
 }
 
-/** Resolves in a turn of its own, which belongs to `owner`. */
+/** Resolves in a new turn of the event loop, with `owner` as the current owner of new timers. */
 export function turnOf(owner: Owner | undefined): Promise<void> {
   return new Promise((resolve) => setImmediate(() => resolve(enter(owner))));
 }
 
-/** The first of a bot's files calls this, so that the top level of the others runs as that bot. */
+/**
+ * Makes the bot that is importing `file` the current owner of new timers. A bot's first file calls this, so that the top-level code of its
+ * other files runs as that bot.
+ */
 export function enterFolder(file: string): void {
   enter(importing.get(new URL(".", file).href));
 }
 
-/** Replaces the global timers, and adds what a bot that was written for a page may expect of them. */
+/**
+ * Replaces the global timer functions with ones that track their owner, and adds browser globals that a bot written for a page may expect.
+ */
 export function ownTimers(): void {
   const owned =
     (start: (callback: () => void, ms?: number) => NodeJS.Timeout, isOnce: boolean) =>

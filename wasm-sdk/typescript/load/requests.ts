@@ -1,6 +1,6 @@
 // Times the bots' requests and inputs, and counts them by kind, so that frequent quick ones do not hide a rare slow one.
 //
-// A measurement has every request that was under way during it, also if the answer comes after its end.
+// A measurement includes every request that was in flight during it, even if the answer arrives after its end.
 
 import { type Rookery, RookeryError } from "../../../clients/typescript/src/index.ts";
 import { countAnswer } from "./faults.ts";
@@ -14,7 +14,10 @@ const PING = "session.ping";
 /** At the end of a measurement, a request of this age counts as unanswered. */
 const PATIENCE_MS = Math.min(Math.max(SLOW_MS, 5000), 60_000);
 
-/** The client's methods that reach the server, with the kind of their request. All other methods call these. */
+/**
+ * The client's methods that send a request to the server, each with a function that names the request's kind. All other methods call
+ * these.
+ */
 const METHODS: Partial<Record<keyof Rookery, (...values: unknown[]) => string>> = {
   request: (type) => `${type}`,
   call: (module, name) => `function.call ${module}.${name}`,
@@ -25,7 +28,7 @@ const METHODS: Partial<Record<keyof Rookery, (...values: unknown[]) => string>> 
 };
 
 const open = new Set<TimedRequest>();
-/** The requests that a measurement still waits for. Undefined unless one is being closed. */
+/** The requests that were in flight when a measurement ended, and that it still waits for. Undefined at all other times. */
 let awaited: Set<TimedRequest> | undefined;
 
 export class TimedRequest {
@@ -33,7 +36,7 @@ export class TimedRequest {
   readonly #owner: Owner;
   readonly #dueAt: number;
 
-  /** `graceMs` is the time that does not count, such as the wait for a tick. */
+  /** Starts timing a request. `graceMs` is subtracted from its latency, for example for the wait until the next tick. */
   constructor(owner: Owner, kind: string, graceMs = 0) {
     this.kind = kind;
     this.#owner = owner;
@@ -79,12 +82,12 @@ export function timeRequests(game: Rookery, owner: Owner): void {
   }
 }
 
-/** While a measurement is being closed, only the requests from before its end are counted. */
+/** Begins or ends the closing phase of a measurement, during which only the requests sent before the measurement's end are counted. */
 export function setClosing(isClosing: boolean): void {
   awaited = isClosing ? (awaited ?? new Set(open)) : undefined;
 }
 
-/** Returns how many requests of the closing measurement may still be answered, and by kind those that are overdue. */
+/** For a measurement that has just ended, returns how many of its requests may still be answered, and how many of each kind are overdue. */
 export function outstanding(): { awaited: number; unanswered: Record<string, number> } {
   const found = { awaited: 0, unanswered: {} as Record<string, number> };
   for (const { kind, ageMs } of awaited ?? []) {

@@ -1,4 +1,4 @@
-// The seats of one bot: its matches, and how long it has waited for one.
+// Tracks one bot's seats: the matches that it is in, and how long it has waited for a seat.
 
 import type { Match, Rookery } from "../../../clients/typescript/src/index.ts";
 import type { WithReceiver } from "../../../clients/typescript/src/port.ts";
@@ -10,16 +10,16 @@ const NEVER = new Promise<never>(() => {});
 
 export class Seats {
   readonly matches = new Set<Match>();
-  /** The calls under way that wait for a seat, and for a queue. */
+  /** The number of pending calls that wait for a seat, and of those that wait in a matchmaking queue. */
   readonly calls = { seat: 0, queue: 0 };
-  /** Whether the bot has ever asked for a seat, and ever asked a queue. */
+  /** Whether the bot has ever asked for a seat. `hasQueued` is whether it has ever joined a matchmaking queue. */
   hasAsked = false;
   hasQueued = false;
   #wasSeated = false;
   /** When the bot began to ask for its next seat. A refusal or an expired ticket does not end the wait. */
   #askedAt: number | undefined;
 
-  /** `seated` is called with each match that the bot joins. */
+  /** Wraps the client's methods that join a match, to track the bot's seats. `seated` is called with each match that the bot joins. */
   constructor(game: Rookery, owner: Owner, seated: (match: Match) => void) {
     for (const name of ["quick", "join", "enter", "queue"] as const) {
       const join = game[name] as (...values: unknown[]) => Promise<Match>;
@@ -62,7 +62,10 @@ export class Seats {
     this.#askedAt ??= performance.now();
   }
 
-  /** Returns whether the match is new: `queue` and its own `join` both return it. */
+  /**
+   * Records that the bot has a seat in `match`. Returns whether the match is new: `queue` and the `join` that it calls both return the
+   * same match.
+   */
   #sit(match: Match): boolean {
     [this.#wasSeated, this.#askedAt] = [true, undefined];
     if (this.matches.has(match)) return false;

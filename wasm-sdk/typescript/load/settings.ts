@@ -1,4 +1,4 @@
-// The arguments of this process, which `node/load/src/game/crowd.rs` gives.
+// The command-line arguments of this process, which `node/load/src/game/crowd.rs` passes.
 
 const [slow, wait, ...servers] = process.argv.slice(2);
 

@@ -1,5 +1,5 @@
-// As much of a WebSocket as the client needs. That of Node.js costs more: here all sockets read into one buffer, and a frame
-// passes no stream and no EventTarget.
+// A minimal WebSocket with only what the client needs. It is cheaper than the one in Node.js: all sockets read into one buffer, and frames
+// pass through no stream and no EventTarget.
 
 import { randomBytes } from "node:crypto";
 import { writeSync } from "node:fs";
@@ -13,7 +13,7 @@ const LAST = 0x80;
 const SCRATCH = Buffer.allocUnsafe(64 << 10);
 const OUTGOING = Buffer.allocUnsafe(4 << 10);
 
-/** Sees the text frames of a socket. */
+/** Observes the text frames that a socket sends and receives. */
 export interface Tap {
   sent(frame: string): void;
   heard(frame: string): void;
@@ -22,7 +22,7 @@ export interface Tap {
 export class Socket {
   binaryType = "arraybuffer";
   onopen: (() => void) | undefined;
-  /** Bytes are valid only during the call. */
+  /** Called with each message. Binary data is valid only during the call, because the buffer is reused. */
   onmessage: ((event: { data: string | Uint8Array }) => void) | undefined;
   onclose: ((event: { code: number; reason: string }) => void) | undefined;
   onerror: unknown;
@@ -30,7 +30,7 @@ export class Socket {
   readonly #tap: Tap;
   readonly #socket: net.Socket;
   #phase: "connecting" | "open" | "closed" = "connecting";
-  /** The beginning of a frame, or of the handshake's answer. */
+  /** The bytes received so far of an incomplete frame or handshake response. */
   #rest: Buffer | undefined;
   /** The frames of a message that is not complete yet. */
   #message: { kind: number; parts: Buffer[] } | undefined;
@@ -82,7 +82,10 @@ export class Socket {
     if (written < size) this.#socket.write(Buffer.from(frame.subarray(written, size)));
   }
 
-  /** Writes past the stream if nothing waits in it, and returns how many bytes the system took. On Windows a socket has no descriptor. */
+  /**
+   * Writes directly to the socket's file descriptor if the stream has nothing queued, and returns how many bytes were written. On Windows
+   * a socket has no descriptor.
+   */
   #writeAtOnce(frame: Buffer, size: number): number {
     const socket: net.Socket & { encrypted?: boolean; _handle?: { fd?: number } } = this.#socket;
     const descriptor = socket._handle?.fd ?? -1;
@@ -114,7 +117,7 @@ export class Socket {
     return true;
   }
 
-  /** Returns where the frames begin, or 0 while the answer is incomplete. */
+  /** Parses the handshake response. Returns the offset at which the frames begin, or 0 while the response is incomplete. */
   #readHandshake(bytes: Buffer): number {
     const end = bytes.indexOf("\r\n\r\n");
     if (end < 0) return 0;

@@ -1,6 +1,6 @@
-// What the bots of this process have met since its start. `node/load/src/game/crowd.rs` reads it, and takes the differences.
+// Cumulative statistics of this process's bots since it started. `node/load/src/game/crowd.rs` reads them, and computes the differences.
 
-/** Upper bounds in seconds. */
+/** The upper bounds of the histogram's buckets, in seconds. */
 const BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.15, 0.25, 0.5, 1, 2.5, 5];
 
 export class Histogram {
@@ -12,7 +12,7 @@ export class Histogram {
     this.#counts[at] += 1;
   }
 
-  /** As in Prometheus, each bucket includes those below it. */
+  /** Serializes the histogram with cumulative buckets, as in Prometheus. */
   toJSON() {
     let count = 0;
     const buckets = BOUNDS.map((bound, at) => {
@@ -23,7 +23,7 @@ export class Histogram {
   }
 }
 
-/** How often each code came, with its last message. */
+/** For each error code, how often it occurred and its latest message. */
 type Errors = Record<string, { count: number; message: string }>;
 
 /** How many requests of a kind have ended, and how many of them failed or took longer than `--slow`. */
@@ -31,7 +31,7 @@ type Counts = { count: number; failed: number; slow: number };
 
 export const tally = {
   requests: {} as Record<string, Counts>,
-  /** The modules in whose matches bots have sat, and the most players that one of those had. */
+  /** The modules whose matches bots have joined. `match_size` is the most players that one of those matches had. */
   modules: [] as string[],
   match_size: 0,
   /** Whether bots get synced state as published values, because they do not call `sync`. */
@@ -48,11 +48,11 @@ export const tally = {
   failures: {} as Errors,
   /** Requests that the game refused. */
   refusals: {} as Errors,
-  /** Sockets that this machine had no file or no port for. */
+  /** Sockets that could not be opened, because this machine ran out of file descriptors or ports. */
   shortages: {} as Errors,
   /** How often a sign-in had to wait for the node's rate limit. */
   throttled: 0,
-  /** What ends the run. */
+  /** The message of the fatal error that ends the run, or null. */
   fault: null as string | null,
 };
 
@@ -69,7 +69,7 @@ export function fail(fault: string): void {
   tally.fault ??= fault;
 }
 
-/** Counts the error of a socket if this machine is its cause, and returns whether it is. */
+/** Counts a socket error if this machine ran out of file descriptors or ports, and returns whether that was the cause. */
 export function countShortage({ code = "", message }: NodeJS.ErrnoException): boolean {
   const isShortage = ["EMFILE", "ENFILE", "EADDRNOTAVAIL"].includes(code);
   if (isShortage) count(tally.shortages, { code, message });

@@ -1,37 +1,38 @@
-// What saving knows of packages with WebAssembly. Their memory does not reach a new version, so a pointer into it is saved only if the
-// package has an adapter, as Rapier has in rapier.ts. The package's other objects are saved like any object.
+// Defines the adapters through which objects of packages with WebAssembly are saved. Such a package's memory is not carried to a new
+// version, so a pointer into it is saved only if the package has an adapter, as Rapier has in rapier.ts. The package's other objects are
+// saved like any object.
 
 import { WASM } from "./facts.ts";
 
-/** Something in a package's memory that the match uses, and that a save lacks. */
+/** An object in a package's WebAssembly memory that the match uses, but that is missing from a save. */
 export interface Unsaved {
   pointer: object;
-  /** What it is, and the remedy. */
+  /** A message for the author: what is missing from the save, and how to fix that. */
   text: string;
 }
 
 export interface Adapter {
-  /** The package, as `memoryOwners` has it. */
+  /** The name of the adapted package, as listed in `memoryOwners`. */
   readonly owner: string;
   /** The build and its version, such as `rapier2d 0.21.0`. Only an adapter of the same name loads what this one has saved. */
   readonly name: string;
-  /** The package's classes, each as `World of ${name}`. */
+  /** The package's classes, under keys such as `World of ${name}`. */
   readonly classes: Record<string, { prototype: object }>;
-  /** For the pointers that these objects hold: data for `restore`, or a text that says why there is none. */
+  /** Maps each WebAssembly pointer that these objects hold to the data for `restore`, or to a message that says why it cannot be saved. */
   describe(objects: object[]): Map<object, object | string>;
-  /** Makes a pointer again. It must not use other objects of the save. */
+  /** Recreates a pointer from the data that `describe` returned. It must not use other objects of the save. */
   restore(data: unknown): unknown;
-  /** Runs a save. Returns its result, and what that lacks. */
+  /** Runs `save`. Returns its result, and the package's objects that are missing from it. */
   watchSave<Result>(save: () => Result): [Result, Unsaved[]];
-  /** Runs a load, and warns of what the author's own code has lost in it. */
+  /** Runs `load`, and warns about anything of the package that the author's own code has lost during it. */
   watchLoad<Result>(load: () => Result): Result;
-  /** Notes that the match has no more use for a pointer. */
+  /** Tells the adapter that the match no longer uses a pointer. */
   discard(pointer: object): void;
 }
 
 export const adapters: Adapter[] = [];
 
-/** The packages or files that have made an instance with a memory. */
+/** The packages or files that have created a WebAssembly instance with a memory. */
 export const memoryOwners: string[] = [];
 
 /** Whether an object is a wrapper of wasm-bindgen, or of Emscripten's embind or WebIDL binder. */
@@ -43,7 +44,7 @@ export function adaptedClasses(): Adapter["classes"] {
   return Object.assign({}, ...adapters.map(({ classes }) => classes));
 }
 
-/** A package with a memory and no adapter. */
+/** Returns a package that has a WebAssembly memory but no adapter to save it, if there is one. */
 export function unadaptedOwner(): string | undefined {
   return memoryOwners.find((owner) => !adapters.some((one) => one.owner === owner));
 }

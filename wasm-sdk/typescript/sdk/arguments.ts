@@ -1,8 +1,9 @@
-// Checks of what authors pass to awaited requests and commits. They throw in the call, so the error has the author's line.
+// Validates the arguments that authors pass to awaited requests and commits. The checks throw synchronously, so the error points to the
+// author's line.
 
 import { inspect } from "./inspect.ts";
 
-/** Returns a value as the node takes it. `what` names it in the error. */
+/** Validates an argument, and returns it in the form that the node expects. `what` names the argument in the error. */
 export type Check<V> = (what: string, value: unknown) => V;
 
 function wrong(what: string, wanted: string, value: unknown): TypeError {
@@ -35,7 +36,10 @@ export function natural(what: string, value: unknown): number {
   throw wrong(what, "a whole number from 0", value);
 }
 
-/** `undefined` is refused: it is nearly always a player who is missing, and would mean what all players share. */
+/**
+ * Validates an owner: a string, or null for data that all players share. `undefined` is refused, because it is nearly always a missing
+ * player, and would select the shared data.
+ */
 export function ownerOf(what: string, value: unknown): string | null {
   if (typeof value === "string" || value === null) return value;
   throw wrong(what, "a string, or null for the namespace's own", value);
@@ -48,12 +52,15 @@ export function oneOf(...choices: string[]): Check<string> {
   };
 }
 
-/** For the author's own data, which `toJson` checks. */
+/** Accepts any value. It is used for the author's own data, which `toJson` validates later. */
 export function any(_what: string, value: unknown): unknown {
   return value;
 }
 
-/** Returns the options that are set. One that `checks` lacks is refused, so that no condition is lost to a wrong spelling. */
+/**
+ * Validates an options object, and returns the options that are set. An option that is not in `checks` is refused, so that a typo cannot
+ * silently drop a condition.
+ */
 export function optionsOf<O>(method: string, given: unknown, checks: { [K in keyof O]: Check<O[K]> }): Partial<O> {
   const options: Partial<O> = {};
   if (given === undefined) return options;
@@ -69,7 +76,7 @@ export function optionsOf<O>(method: string, given: unknown, checks: { [K in key
 const { stringify } = JSON;
 const { toString: kindOf } = Object.prototype;
 
-/** As `JSON.stringify`, but it refuses what that would turn into `null` or `{}`. */
+/** Like `JSON.stringify`, but throws for values that `JSON.stringify` would turn into `null` or `{}`. */
 export function toJson(what: string, value: unknown): string {
   if (typeof value === "boolean" || value === null) return `${value}`;
   const replace = (key: string, item: unknown): unknown => {

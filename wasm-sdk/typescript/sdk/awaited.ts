@@ -1,28 +1,34 @@
-// Requests whose answers are promises. What waits for them is in the match's memory, so it survives an undo, a move and a take-over, but no
-// `save` and `load`.
+// Tracks the requests whose answers are promises. The waiting code is in the match's memory, so it survives an undo, a move and a
+// take-over, but not `save` and `load`.
 
 import type { Payload } from "./host.ts";
 import { RequestError } from "./request-error.ts";
 
-/** Numbers below are those of the author's own requests. */
+/** The first request number that the SDK uses for awaited requests. Lower numbers belong to the requests that the author numbers. */
 export const FIRST_AWAITED = 2 ** 31;
 
-/** Added to the number of a commit that nothing awaits. So a match that was loaded meanwhile knows that no code misses the answer. */
+/**
+ * Added to the request number of a commit that nothing awaits. A match that was loaded before the answer arrives can then tell that no
+ * code was waiting for it.
+ */
 export const UNAWAITED = 2 ** 30;
 
-/** The number of all requests about the recording, for which nothing waits. Its bytes spell "mark". */
+/** The request number of all requests about the match's recording, whose answers nothing waits for. Its bytes spell "mark". */
 export const RECORDING_REQUEST = 0x6d61726b;
 
 export type EntryRow = [key: string, data: Payload, version: string];
 
-/** Entries, or the word of an error. */
+/** The answer to a request: its entries, or an error code. */
 export type Answer = EntryRow[] | string;
 
 export class Awaited {
   readonly #waiting = new Map<number, (answer: Answer) => void>();
-  /** Requests that are held until the call settles, since a commit among them can still be changed. */
+  /** Requests that are held back until the current call and its promise jobs end, since a commit among them can still be changed. */
   #held: (() => void)[] | undefined;
-  /** How many numbers were given out. It is saved with the fields; a `save` of the author's leaves it unknown. */
+  /**
+   * How many request numbers have been issued. It is saved with the match's fields, and is undefined after loading what the author's own
+   * `save` wrote.
+   */
   count: number | undefined = 0;
 
   constructor(private readonly draw: () => number) {}
@@ -32,8 +38,8 @@ export class Awaited {
   }
 
   /**
-   * Makes a request, after those that are held. The promise has what `read` returns or throws. A `RequestError` gets the stack of `origin`,
-   * since none of the author's code runs when the answer comes.
+   * Sends a request, after any that are held back. The promise settles with what `read` returns or throws. A `RequestError` gets the stack
+   * of `origin`, since none of the author's code is running when the answer arrives.
    */
   ask<V>(send: (request: number) => void, read: (answer: Answer) => V, origin?: Error): Promise<V> {
     // Requests from before the save may still be under way. They are at most 256 of 2^30 numbers, and are answered within moments.
@@ -65,7 +71,7 @@ export class Awaited {
     for (const send of held) send();
   }
 
-  /** Returns whether anything has waited for this answer. */
+  /** Delivers the answer to the request `sent`. Returns whether anything was waiting for it. */
   answer(sent: number, answer: Answer): boolean {
     const request = FIRST_AWAITED + (sent % UNAWAITED);
     const take = this.#waiting.get(request);

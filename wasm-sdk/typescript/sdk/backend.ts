@@ -1,4 +1,5 @@
-// The backend of one instance of a script. Only a script that uses the backend evaluates this module and those that it alone imports.
+// Connects one instance of a script to the backend. This module, and those that only it imports, are evaluated only if the script uses the
+// backend.
 
 import { text } from "./arguments.ts";
 import { type Answer, type Awaited, RECORDING_REQUEST } from "./awaited.ts";
@@ -15,7 +16,7 @@ import { report, UNLOGGED } from "./trouble.ts";
 
 const ALONE_KEYS = ["name", "version", "cpuMs"];
 
-/** The classes that stand in for a match. */
+/** The placeholder match classes that `standInFor` has made for scripts with only functions. */
 const standIns = new WeakSet<object>();
 
 export class Backend {
@@ -44,7 +45,7 @@ export class Backend {
     };
   }
 
-  /** Takes the answer to a commit that nothing awaited, and that was made before the match was loaded. Only a failure is trouble. */
+  /** Handles the answer to a commit that was made before the match was loaded, and that nothing awaited. Only a failure is reported. */
   answerEarlierCommit(answer: Answer): void {
     try {
       resultOf("a commit from before the match was loaded", answer);
@@ -54,7 +55,7 @@ export class Backend {
     }
   }
 
-  /** The declarations for the manifest. */
+  /** Returns the script's backend declarations as JSON, for the module's manifest. */
   describe(logic: MatchClass): string {
     const { declared } = this;
     const json: Record<string, unknown> = {};
@@ -66,14 +67,17 @@ export class Backend {
     return JSON.stringify({ ...json, match: standIns.has(logic) ? false : undefined });
   }
 
-  /** Called at the end of each call but `save`, after the jobs of its promises. */
+  /**
+   * Sends the requests that were held back, and tells the current function invocation that the call has settled. Called at the end of each
+   * call except `save`, after its promise jobs.
+   */
   settled(): void {
     this.awaited.release();
     this.invocation.settled();
   }
 }
 
-/** The class for a script that has functions alone. */
+/** Returns a placeholder match class for a script that has only functions and no match. */
 export function standInFor({ manifest = { name: NAME } }: Script): MatchClass {
   const odd = Object.keys(Object(manifest)).find((key) => !ALONE_KEYS.includes(key));
   if (odd) throw new TypeError(`the manifest of functions without a match has no \`${odd}\`, only ${ALONE_KEYS.join(", ")}`);

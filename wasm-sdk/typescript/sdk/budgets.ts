@@ -1,4 +1,4 @@
-// Holds the calls of a match in a test against a node's default budgets (docs/reference/matches.md), and warns of what a node would have done.
+// Checks a match's calls in a test against a node's default budgets (docs/reference/matches.md), and warns of what a node would have done.
 
 import { engine, type Host } from "./host.ts";
 import type { MockLedger } from "./mock-trouble.ts";
@@ -13,7 +13,7 @@ const BYTES = 1 << 20;
 const LOG_LINES = 100;
 
 export class Budgets {
-  /** The mock's host, which counts what it is asked. */
+  /** The mock host, wrapped so that the calls made to it are counted. */
   readonly host: Host;
   #used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
 
@@ -34,7 +34,7 @@ export class Budgets {
     });
   }
 
-  /** The runner, with each call and the jobs of its promises measured. */
+  /** Wraps the runner, so that each call is measured together with its promise jobs. */
   around(runner: Runner): Runner {
     return intercepted(runner, (name, call) => {
       this.#used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
@@ -78,7 +78,7 @@ export class Budgets {
   }
 }
 
-/** Outside of a match the node's clock is the CPU time of the tests. */
+/** Returns the CPU time that the tests have used. Outside a match, the host's clock returns that time. */
 function cpuMs(): number {
   return engine.host.now();
 }
@@ -87,7 +87,7 @@ function bytesOf(value: unknown): number {
   return typeof value === "string" ? engine.encode(value).length : value instanceof Uint8Array ? value.length : 0;
 }
 
-/** The object, with each call of a method made by `through`. */
+/** Returns a proxy of `target` that passes every method call through `through`. */
 function intercepted<T extends object>(target: T, through: (name: string, call: () => unknown, values: unknown[]) => unknown): T {
   return new Proxy(target, {
     get(_, key): unknown {

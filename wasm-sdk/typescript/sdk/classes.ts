@@ -1,8 +1,8 @@
-// Which classes can have their objects saved, and which class of a later version such an object gets.
+// Decides which classes can have their objects saved, and which class such an object gets when a later version loads it.
 //
-// A class is known by its name in `static classes`, or else as a constant is: by its file and its variable (constants.ts). The first is the
-// author's word that its properties are all that an object has. Without that word, whatever suggests more is a reason to refuse.
-// An adapter gives that word for the classes of its package, and a class with `defineSave` needs none.
+// A class is identified by its name in `static classes`, or else like a constant: by its file and its variable (constants.ts). Listing a
+// class in `static classes` is the author's promise that its objects have no state beyond their properties. An unlisted class is refused
+// at any sign of more state. An adapter makes that promise for the classes of its package, and a class with `defineSave` needs none.
 
 import { adaptedClasses, adapters, isPointer } from "./adapters.ts";
 import { arrow, arrowFields } from "./arrows.ts";
@@ -24,7 +24,10 @@ import { HIDING } from "./facts.ts";
 
 export type Classes = Record<string, { prototype: object }>;
 
-/** The place of its name, whether another file has a variable of that name, and a hash of the classes of packages that it is or extends. */
+/**
+ * A class as a save records it: the index of its name, whether another file has a variable of that name, and a hash of the source of the
+ * package classes that it is or extends.
+ */
 export type SavedClass = [place: number, hasNamesake: 0 | 1, hash: number];
 
 type ViewClass = { new (buffer: ArrayBuffer, offset?: number, length?: number): ArrayBufferView; prototype: object };
@@ -37,7 +40,7 @@ export const VIEWS: Record<string, ViewClass> = {
 /** The prototypes of the built-in classes that a saved class may extend. */
 export const BASES = new Set<object>([Object, Array, Map, Set, Date, RegExp, ...Object.values(VIEWS)].map((kind) => kind.prototype));
 
-/** A private member of a class as the bundler prints it, or as a compiler has replaced it. */
+/** Matches a private member in a class's source, as the bundler prints it or as a compiler has transpiled it. */
 const PRIVATE = /^\t+(?:(?:async|get|set) )?\*?#[\p{ID_Continue}$]+(?: =|;|\()|\b_+(?:classPrivate|privateAdd)/mu;
 
 const sourceOf = (one: unknown): string => Function.prototype.toString.call(one);
@@ -45,12 +48,12 @@ const fileOf = (one: object): string => String(Reflect.get(one, "fileName"));
 const ownValue = (holder: object, key: PropertyKey): unknown => Object.getOwnPropertyDescriptor(holder, key)?.value;
 const packageOf = (code: object): string | undefined => /^(.*\/)?node_modules\/(@[^/]+\/)?[^/]+/.exec(fileOf(code))?.[0];
 
-/** A prototype with those that it inherits from. */
+/** A prototype chain, up to the built-in class that it extends. */
 class Lineage {
   readonly prototypes: object[] = [];
-  /** For each of them its constructor, or else a method. */
+  /** For each of `prototypes`, its constructor, or else one of its methods. */
   readonly code: object[] = [];
-  /** One of `BASES`. */
+  /** The built-in prototype at which the chain ends: one of `BASES`. */
   readonly base: object = Object.prototype;
 
   constructor(prototype: object) {
@@ -70,7 +73,7 @@ class Lineage {
     return this.code.some((code) => PRIVATE.test(sourceOf(code)));
   }
 
-  /** The engine and the SDK keep more in their objects than properties. */
+  /** Whether the chain has a proxy, or a class of the engine or the SDK. Their objects have more state than their properties. */
   get isBuiltIn(): boolean {
     const isOurs = (code: object): boolean => sourceOf(code).endsWith("[native code]\n}") || fileOf(code).startsWith("rookery:");
     return this.prototypes.some(isProxy) || this.code.some(isOurs);
@@ -84,15 +87,15 @@ class Lineage {
   }
 }
 
-/** How the objects of a class are written. */
+/** How the class of an object is recorded in a save. */
 export interface Kind {
   name: string;
   base: object;
-  /** Its place among the saved classes; none if `static classes` names it. */
+  /** The class's index among the saved classes. Undefined if `static classes` names it. */
   index?: number;
 }
 
-/** The classes that one save uses. */
+/** Collects the classes that one save uses, and checks that their objects can be saved. */
 export class ClassWriter {
   readonly #listed: Map<object, string>;
   readonly #adapted = adaptedClasses();
@@ -105,7 +108,7 @@ export class ClassWriter {
     this.#listed = new Map(Object.entries({ ...this.#adapted, ...listed }).map(([name, { prototype }]) => [prototype, name]));
   }
 
-  /** Returns a text, such as `a Promise`, for an object that cannot be saved. */
+  /** Returns how to record the object's class. For an object that cannot be saved, returns a description instead, such as `a Promise`. */
   kindOf(object: object, prototype: object): Kind | string {
     const kind = this.#kinds.get(prototype) ?? this.#judge(object, prototype);
     if (typeof kind === "string") return kind;
@@ -158,14 +161,14 @@ function listing(name: string): string {
   return `If it can do without that in a new version, write \`static classes = { ${name} }\`. Otherwise call \`defineSave\``;
 }
 
-/** A class of this version. */
+/** The class that this version of the script has for a saved object. */
 export interface Found {
   prototype: object;
-  /** Gives an object the arrow functions that it lacks, as it gets new methods. None if the class has none. */
+  /** Adds the class's arrow function fields that a loaded object lacks, just as it gets new methods. Undefined if the class has none. */
   complete: ((object: object) => void) | undefined;
 }
 
-/** Finds the classes of a save in this version. */
+/** Resolves the classes that a save refers to, in the version of the script that loads it. */
 export class ClassReader {
   readonly #found = new Map<string | number, Found>();
   private readonly listed: Classes;
@@ -174,20 +177,26 @@ export class ClassReader {
     listed: Classes,
     private readonly saved: SavedClass[],
     private readonly names: Name[],
-    /** What `names` mean. */
+    /** The value that each of `names` refers to in this version of the script. */
     private readonly named: unknown[],
   ) {
     this.listed = { ...adaptedClasses(), ...listed };
   }
 
-  /** `base` is the prototype that the object has so far. A text says why there is no class for it. */
+  /**
+   * Finds the class for a saved object, or returns a message that says why there is none. `base` is the prototype that the object has so
+   * far.
+   */
   find(name: string, index: number | undefined, base: object): Found | string {
     const found = this.#found.get(index ?? name) ?? this.#search(name, index, base);
     if (typeof found !== "string") this.#found.set(index ?? name, found);
     return found;
   }
 
-  /** The prototype of a class, whatever that class is like in this version. A text says why there is none. */
+  /**
+   * Finds the prototype of a saved class, without checking that the class is still compatible. Returns a message instead if this version
+   * lacks it.
+   */
   prototypeOf(name: string, index: number | undefined): object | string {
     const listed = Object.hasOwn(this.listed, name) ? this.listed[name] : undefined;
     const kind = index === undefined ? (listed ?? onlyClassNamed(name)) : (this.#atTopLevel(index) ?? listed);
@@ -231,19 +240,22 @@ export class ClassReader {
   }
 }
 
-/** Why this version cannot load something that an adapter has saved. */
+/** Builds the error message for something that an adapter saved with another version of its package, and that this version cannot load. */
 export function ofAnotherBuild(what: string): string {
   const ours = adapters.map(({ name }) => name).join(" and ") || "no such package";
   return `${what}, and this version has ${ours}. Only the same version of the package can load it`;
 }
 
-/** For a version that has dropped `static classes`. */
+/**
+ * Returns the top-level class of this name, if there is exactly one. This is the fallback for a version that no longer lists it in `static
+ * classes`.
+ */
 function onlyClassNamed(name: string): unknown {
   const candidates = variablesNamed(name).filter((one) => typeof one === "function");
   return candidates.length === 1 ? candidates[0] : undefined;
 }
 
-/** Whether the classes of an object put something into this field that they do not get from `Found.complete`. */
+/** Whether the object's classes assign the field `key`, other than as an arrow function that `Found.complete` would add. */
 export function assignsOtherwise(object: object, key: string): boolean {
   const { prototypes, code } = new Lineage(Object.getPrototypeOf(object));
   if (prototypes.some((one) => Object.hasOwn(arrowFields.get(one) ?? {}, key))) return false;

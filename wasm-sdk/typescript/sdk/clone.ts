@@ -1,4 +1,4 @@
-// `structuredClone`, as the HTML standard has it. It does not recurse, so a list of any length can be cloned.
+// Implements `structuredClone` as the HTML standard defines it. It does not recurse, so a linked list of any length can be cloned.
 
 type Fields = Record<string, unknown>;
 type ViewClass = new (buffer: ArrayBufferLike, offset: number, length: number) => object;
@@ -36,7 +36,7 @@ export function structuredClone<V>(root: V, options?: { transfer?: Iterable<unkn
   return clone;
 }
 
-/** An object of the same kind, without the objects that it holds. */
+/** Creates a copy of `value` of the same kind, but still without the objects that it holds. */
 function shell(value: object, copyOf: (value: unknown) => unknown): object {
   if (Array.isArray(value)) return value.length === 0 ? [] : Object.assign([], { length: value.length });
   if (Object.getPrototypeOf(value) === Object.prototype) return {};

@@ -1,5 +1,5 @@
-// Whether a function in a field can be left out of a save. Nothing can read the variables that a function has captured, so this goes by
-// its source, as the bundler prints it.
+// Decides whether a function in a field can be left out of a save. The variables that a function has captured cannot be read, so this
+// analyzes its source, as the bundler prints it.
 
 import { recipeOf } from "./arrows.ts";
 import { isVariable } from "./constants.ts";
@@ -10,17 +10,20 @@ export type Captured = "nothing" | "values" | "state";
 const NAME = /[A-Za-z_$][\w$]*/g;
 const KEYWORDS = /^(async|await|case|delete|else|function|in|new|of|return|super|throw|typeof|void|yield)$/;
 
-/** A variable, with what stands before it, the properties after it, and an assignment or a call after these. */
+/**
+ * Matches a use of a variable in source text. It captures a prefix (`++`, `--` or `delete`), the name, the property accesses after it, and
+ * an assignment or a call after those.
+ */
 const USE =
   /(\+\+|--|delete )?(?<![\w$.#])([A-Za-z_$][\w$]*)(?=((?:\??\.#?[\w$]+|\[(?:[^[\]]|\[[^\]]*\])*\])*)\s*(\+\+|--|(?:[-+*/%^|&?]{0,2}|<<|>>>?)=(?![=>])|\(\)?)?)/g;
 
-/** Methods that are taken to leave their object as it is. */
+/** Matches the names of methods that are assumed not to modify their object. */
 const READS =
   /\.(at|call|apply|concat|entries|every|filter|find\w*|flatMap|forEach|get|has|includes|indexOf|join|keys|map|parse|reduce|safeParse|slice|some|test|to[A-Z]\w*|values)$/;
 
 const sourceOf = (one: unknown): string => Function.prototype.toString.call(one);
 
-/** Judges a function that the constructor of `game` has put into the field `key`. */
+/** Works out what a function has captured. `one` is the function that the constructor of `game` put into the field `key`. */
 export function capturedBy(one: { name: string }, key: string, game: object): Captured {
   const recipe = recipeOf(one);
   if (recipe?.kind === "arrow" && recipe.owner === game) return "nothing";
@@ -53,7 +56,10 @@ export function capturedBy(one: { name: string }, key: string, game: object): Ca
   return captured;
 }
 
-/** Whether the match assigns this field when it has been loaded: in `load` or `signal`, in a method that these call, or if it is unset. */
+/**
+ * Whether the match assigns the field `key` again after a load: in `load` or `signal`, in a method that these call, or lazily when the
+ * field is unset.
+ */
 export function isMadeAnew(key: string, game: object): boolean {
   const field = `this\\.${key.replace(/[^\w]/g, "\\$&")}`;
   // The build has moved these out of their classes.
@@ -72,7 +78,7 @@ export function isMadeAnew(key: string, game: object): boolean {
   return false;
 }
 
-/** Without running a getter. */
+/** Returns an own or inherited property of `game`, without running a getter. */
 function methodOf(game: object, name: string): unknown {
   for (let holder = game; holder; holder = Object.getPrototypeOf(holder)) {
     if (Object.hasOwn(holder, name)) return Object.getOwnPropertyDescriptor(holder, name)?.value;
@@ -85,13 +91,13 @@ function sourceOfClasses(game: object): string {
   return sources.join("\n");
 }
 
-/** Source without the text of its strings. */
+/** Returns the source without the text of its string literals. */
 function codeOf(source: string): string {
   const strings = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`|\.\.\./gs;
   return source.replace(strings, (text) => (text[0] === "`" ? `[${text.match(/(?<=\$\{)[^}]*/g) ?? ""}]` : " "));
 }
 
-/** The names of parameters and variables. Default values may add some. */
+/** Returns the names of the parameters and variables that `code` declares. Names in default values may be included too. */
 function declaredIn(code: string): Set<string> {
   const parameters = /\(([^()]*)\) =>|([\w$]+) =>|(?:\bfunction\b[\w$ *]*|\bcatch |^[\w$ *]+)\(([^()]*)\)|\bfunction\*? ([\w$]+)/g;
   const lists = [...code.matchAll(parameters)].map((found) => found.slice(1).join(" "));

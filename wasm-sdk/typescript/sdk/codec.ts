@@ -1,4 +1,4 @@
-// Values as payloads.
+// The codecs that convert between a script's values and message payloads: JSON and binary.
 
 import { engine, type Payload } from "./host.ts";
 
@@ -24,7 +24,7 @@ export const CODECS: Record<"json" | "binary", Codec> = {
   },
 };
 
-/** Data that another module wrote need not be JSON: then it stays text. */
+/** Decodes data that another module may have written. If it is not JSON, it is returned undecoded. */
 export function decodeForeign(decode: Codec["decode"], data: Payload): unknown {
   try {
     return decode(data);

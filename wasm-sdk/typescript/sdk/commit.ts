@@ -1,4 +1,4 @@
-// Commits as authors write them. Each operation is checked and copied when it is added.
+// The builder with which authors write commits to the backend. Each operation is validated and copied when it is added.
 
 import { any, flag, natural, oneOf, optionsOf, ownerOf, text, toJson, whole } from "./arguments.ts";
 import { type Answer, UNAWAITED } from "./awaited.ts";
@@ -28,14 +28,14 @@ const COMMIT = { strict: flag };
 
 const { stringify } = JSON;
 
-/** The commit of a function, and the part of a match's that collects. */
+/** Collects the operations of a commit. A function's commit uses it directly, and a match's commit extends it. */
 export class Operations implements Commit {
   readonly #requests: Requests;
-  /** JSON texts with commas between them. */
+  /** The operations so far, as comma-separated JSON. */
   #json = "";
   #count = 0;
   #once: string | undefined;
-  /** Why it can no longer be changed. */
+  /** Set once the commit is closed: the error message that any further change throws. */
   #closed: string | undefined;
 
   constructor(requests: Requests) {
@@ -94,7 +94,10 @@ export class Operations implements Commit {
     return this;
   }
 
-  /** Ends the changes. Returns the fields `once` and `ops` as JSON after a comma, or nothing if it has neither. */
+  /**
+   * Closes the commit, so that further changes throw `why`. Returns its `once` and `ops` fields as JSON with a leading comma, or an empty
+   * string if it has neither.
+   */
   close(why: string): string {
     this.#closed ??= why;
     if (this.#once !== undefined) return `,"once":${stringify(this.#once)},"ops":[${this.#json}]`;
@@ -119,13 +122,16 @@ function placeOf(op: string, owner: unknown, collection: unknown, key: unknown):
   };
 }
 
-/** The commit of a match. It is sent when the call settles, in its place among the awaited requests. */
+/** A commit made by a match. It is sent when the current call and its promise jobs end, in order with the other awaited requests. */
 export class CommitOfMatch extends Operations implements MatchCommit {
   readonly #name: string;
   readonly #outcome: Promise<Committed>;
   #isAwaited = false;
 
-  /** `given` are the arguments of `ctx.commit`. A key that is `undefined` is refused: its author counts on it. */
+  /**
+   * `given` are the arguments of `ctx.commit`. An explicit `undefined` key is refused, because the author relies on that key to make the
+   * commit idempotent.
+   */
   constructor(requests: Requests, host: Host, given: unknown[]) {
     super(requests);
     const key = given.length > 0 && stringify(text("the key of a commit", given[0]).toWellFormed());

@@ -1,4 +1,4 @@
-// What modules of CommonJS and ES modules need of each other, in a match and in a page. `src/link.rs` writes the calls.
+// Runtime helpers for interop between CommonJS and ES modules, in a match and in a page. `src/link.rs` generates the calls to them.
 
 interface Module {
   exports: unknown;
@@ -6,7 +6,9 @@ interface Module {
   loaded?: boolean;
 }
 
-/** Runs a module's code unless it has begun to run. One that has thrown runs again. */
+/**
+ * Runs a CommonJS module's code unless it has already started, and returns its exports. A module that threw runs again at the next call.
+ */
 export function load(module: Module, code: (exports: unknown, module: Module) => void): unknown {
   if (module.isBegun) return module.exports;
   module.isBegun = true;
@@ -27,12 +29,15 @@ export function unknown(name: unknown): never {
   return missing(`${String(name)} is not in the build: \`require\` finds only what a string literal names`);
 }
 
-/** Code that was compiled from an ES module says so, and has its default export in a property. */
+/**
+ * Returns the default export of a CommonJS module: `exports.default` if it is marked as compiled from an ES module, and otherwise
+ * `exports` itself.
+ */
 export function defaultOf(exports: { __esModule?: unknown; default?: unknown } | undefined): unknown {
   return exports?.__esModule ? exports.default : exports;
 }
 
-/** What `import *` gets of CommonJS. */
+/** Builds the namespace object that `import *` returns for a CommonJS module. */
 export function namespaceOf(exports: unknown, main: unknown): object {
   const source: object = typeof exports === "object" || typeof exports === "function" ? (exports ?? {}) : {};
   return forward(Object.create(Object.getPrototypeOf(source), { default: { value: main, enumerable: true } }), source);
@@ -40,7 +45,7 @@ export function namespaceOf(exports: unknown, main: unknown): object {
 
 const required = new Map<object, object>();
 
-/** What `require` gets of an ES module. */
+/** Builds the object that `require` returns for an ES module. */
 export function exportsOf(namespace: object): object {
   const exports = required.get(namespace) ?? forward(Object.defineProperty({}, "__esModule", { value: true }), namespace);
   required.set(namespace, exports);

@@ -1,4 +1,4 @@
-// `console`, as the Console standard has it. Every method writes the match's log.
+// Implements `console` as the Console standard defines it. Every method writes to the match's log.
 
 import { LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
@@ -25,7 +25,7 @@ function line(values: unknown[]): string {
   return [filled, ...rest.map(text)].join(" ");
 }
 
-/** `now` is the match's time, which stands still within a call. */
+/** Creates a `console` that writes to `log`. `now` returns the match's time, which does not advance within a call. */
 export function consoleOf(log: (level: number, line: string) => void, now: () => number): Record<string, Method> {
   const [counts, timers] = [new Map<unknown, number>(), new Map<unknown, number>()];
   let depth = 0;

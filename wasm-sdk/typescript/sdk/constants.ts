@@ -1,21 +1,31 @@
-// The objects, functions and symbols that the script's top level holds, each with a name that later versions can look up: the file, the
-// variable, and the keys from there. With these names a field that refers to a constant refers to it again after `load`.
+// Names the objects, functions and symbols that the script's top level holds, so that later versions can look them up. A name consists of
+// the file, the variable, and the path of keys from there. With these names, a field that refers to a constant refers to it again after
+// `load`.
 //
-// Everything is listed before the first match begins, with what it held then. So a save can tell whether the match has changed it, and all
-// matches share the lists.
+// Everything is listed before the first match begins, with its contents at that time. So a save can tell whether the match has changed a
+// constant, and all matches share the lists.
 
 import { contentsOf, entriesIn, isProxy } from "./contents.ts";
 
-/** The place of its holder's name among the names of a save (-1 for a file), and its key there. Items of lists have a hash of their content. */
+/**
+ * How a save names a top-level value: the index of its container's name among the save's names (-1 for a file), and its key in that
+ * container. Items of lists also have a hash of their content.
+ */
 export type Name = [holder: number, key: string | number, hash?: number];
 
-/** A number of a package or of a class that the match has changed: the place of its holder's name, its key and its value. */
+/**
+ * A numeric property of a package or a class that the match has changed, such as an id counter: the index of its object's name, its key
+ * and its value.
+ */
 export type Counter = [place: number, key: string, value: number];
 
-/** Keys and values that are remembered. That many take about 2 MiB, and half a second of the top level's time. */
+/**
+ * The most keys and values of top-level objects that are remembered. That many take about 2 MiB, and half a second of the top level's
+ * time.
+ */
 const CONTENTS_MAX = 200_000;
 
-/** Numbers of packages and classes that are watched. Each save looks at all of them. */
+/** The most numeric properties of packages and classes that are watched for changes. Each save checks all of them. */
 const COUNTERS_MAX = 1_000;
 
 /** How many keys and values of an item its hash covers. */
@@ -30,22 +40,28 @@ const numbers = new Map<unknown, number>();
 const things: unknown[] = [];
 const holders: number[] = [];
 const keys: (string | number)[] = [];
-/** Where its part of `contents` ends. It begins where that of the number before ends, and is empty for what was too large. */
+/**
+ * For each entry of `things`, where its part of `contents` ends. The part begins where the previous one ends, and is empty for an object
+ * that was too large.
+ */
 const ends: number[] = [];
 const contents: unknown[] = [];
 const tooLarge = new Set<number>();
 const hashes = new Map<number, number>();
-/** Numbers of holders, and the places of keys in `contents`, in turn. */
+/** The watched numeric properties, as a flat list of pairs: the object's index in `things`, and the key's index in `contents`. */
 const counters: number[] = [];
 let room = CONTENTS_MAX;
 
 /** The `WeakMap`s and `WeakSet`s of the top level. */
 export const weakOnes: { has(key: object): boolean }[] = [];
 
-/** By file: a line `Class.field line:column` for each field of its classes. */
+/** For each file, the positions of its classes' fields, as lines of the form `Class.field line:column`. */
 const fieldPlaces: Record<string, string> = {};
 
-/** The bundler ends each of the author's files with a call of this. */
+/**
+ * Registers a file's top-level variables, which `read` returns, and the positions of its classes' fields. The bundler appends a call of
+ * this to each of the author's files.
+ */
 export function declare(file: string, read: () => object, fields?: string): void {
   declared.push([file, read]);
   if (fields) fieldPlaces[file] = fields;
@@ -60,7 +76,7 @@ export function placeOfField(kind: object, field: string): string | undefined {
   }
 }
 
-/** Lists what was declared since the last call, breadth first. */
+/** Names everything that the files declared since the last call hold at their top level, breadth first, and remembers its contents. */
 export function listTopLevel(): void {
   for (const [file, read] of declared.splice(0)) {
     try {
@@ -107,7 +123,7 @@ function add(thing: unknown, holder: number, key: string | number): void {
   if (prototype === WeakMap.prototype || prototype === WeakSet.prototype) weakOnes.push(thing as WeakSet<object>);
 }
 
-/** What it holds, if there is room for that. */
+/** Returns the keys and values of a top-level object, and charges them to `CONTENTS_MAX`. Undefined if they do not fit. */
 function remembered(thing: unknown): unknown[] | undefined {
   if (typeof thing === "symbol") return [];
   if (thing === globalThis) return undefined;
@@ -122,7 +138,10 @@ function remembered(thing: unknown): unknown[] | undefined {
   return held;
 }
 
-/** Every function has a name and a length, and most have a prototype without methods. */
+/**
+ * Whether a function's property is worth listing. It skips what nearly every function has: `name`, `length`, and a `prototype` without
+ * methods.
+ */
 function isWorthNaming(owner: object, key: unknown): boolean {
   if (key !== "prototype") return key !== "name" && key !== "length";
   return Reflect.ownKeys(Object(Reflect.get(owner, key))).length > 1;
@@ -132,7 +151,7 @@ function heldAtFirst(number: number): unknown[] {
   return contents.slice(ends[number - 1] ?? 0, ends[number]);
 }
 
-/** All that the top level holds, as keys. */
+/** A map whose keys are all the objects, functions and symbols that the script's top level holds. */
 export const topLevel: ReadonlyMap<unknown, number> = numbers;
 export const isTopLevel = numbers.has.bind(numbers);
 
@@ -141,7 +160,7 @@ export function isVariable(name: string): boolean {
   return [...files.values()].some((variables) => Object.hasOwn(variables, name));
 }
 
-/** The different things that the author's files hold in variables of this name. */
+/** Returns the distinct values of the top-level variables of this name in the author's files. */
 export function variablesNamed(name: string | number): unknown[] {
   const having = [...files.values()].filter((variables) => Object.hasOwn(variables, name));
   return [...new Set(having.map((variables) => Reflect.get(variables, name)))];
@@ -152,20 +171,20 @@ export function keyOf(thing: unknown): string | number | undefined {
   return keys[numbers.get(thing) ?? -1];
 }
 
-/** The file and the variable with which a name begins. */
+/** Returns the file and the top-level variable at the root of the name at index `place`. */
 export function rootOf(names: Name[], place: number): [file: string, variable: string | number] {
   let at = place;
   while (names[names[at][0]][0] >= 0) at = names[at][0];
   return [names[names[at][0]][1] as string, names[at][1]];
 }
 
-/** Whether this version has the variable of a name in the same file. */
+/** Whether this version of the script still has the root variable of the name at index `place` in the same file. */
 export function isInItsFile(names: Name[], place: number): boolean {
   const [file, variable] = rootOf(names, place);
   return Object.hasOwn(files.get(file) ?? {}, variable);
 }
 
-/** Whether an object of the top level holds something else than before the match began. */
+/** Whether a top-level object's contents have changed since before the match began. */
 export function hasChanged(object: object): boolean {
   const number = numbers.get(object) as number;
   if (tooLarge.has(number)) return true;
@@ -173,7 +192,7 @@ export function hasChanged(object: object): boolean {
   return before.length !== now.length || before.some((held, at) => !Object.is(held, now[at]));
 }
 
-/** A hash of what something held at first, by which it is found after its list has changed. */
+/** Hashes the initial contents of `things[number]`. A later version finds a list item by this hash after the list has changed. */
 function hashOf(number: number): number {
   let hash = hashes.get(number);
   if (hash !== undefined) return hash;
@@ -191,14 +210,14 @@ function hashOf(number: number): number {
   return hash;
 }
 
-/** The names that one save uses. */
+/** Collects the names of the top-level values that one save refers to. */
 export class NameWriter {
   readonly names: Name[] = [];
   readonly #places = new Map([[-1, -1]]);
 
   /**
-   * The numbers that the match has changed in a class, or beside the functions of a package. Both count the ids of their objects there, as
-   * matter-js does, and would give out those of saved objects again.
+   * Returns the numbers that the match has changed on a class, or on an object with a package's functions. Such numbers are often id
+   * counters, as in matter-js. Unless they are saved, the ids of saved objects would be issued again.
    */
   changedCounters(): Counter[] {
     const changed: Counter[] = [];
@@ -211,7 +230,7 @@ export class NameWriter {
     return changed;
   }
 
-  /** The place among `names` of something for which `isTopLevel` holds. */
+  /** Returns the index in `names` of a top-level value, and adds its name if needed. `isTopLevel(thing)` must be true. */
   placeOf(thing: unknown): number {
     const wanted = numbers.get(thing) as number;
     const missing: number[] = [];
@@ -226,7 +245,7 @@ export class NameWriter {
   }
 }
 
-/** What the names of a save mean in this version; undefined for those that it lacks. */
+/** Resolves the names of a save to the top-level values of this version of the script. A name that this version lacks gives undefined. */
 export function lookUp(names: Name[]): unknown[] {
   const found: unknown[] = [];
   const tables = new Map<unknown, Map<unknown, unknown>>();
@@ -261,14 +280,14 @@ export function lookUp(names: Name[]): unknown[] {
   return found;
 }
 
-/** Sets the counters that this version has too. */
+/** Restores the saved numeric properties of classes and packages, where this version still has them. */
 export function setCounters(names: Name[], saved: Counter[]): void {
   const holders = saved.length > 0 ? lookUp(names) : [];
   for (const [place, key, value] of saved)
     if (typeof Object(holders[place])[key] === "number") Reflect.set(holders[place] as object, key, value);
 }
 
-/** A name for people, such as `WEAPONS.sword of match.ts`. */
+/** Formats the name at index `place` for messages, such as `WEAPONS.sword of match.ts`. */
 export function nameAt(names: Name[], place: number): string {
   const path: (string | number)[] = [];
   for (let at = place; at >= 0; at = names[at][0]) path.push(names[at][1]);

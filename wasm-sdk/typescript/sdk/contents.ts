@@ -1,4 +1,4 @@
-// What an object holds, read without running its getters or traps.
+// Reads the contents of objects without running their getters or proxy traps.
 
 import { OWNER } from "./arrows.ts";
 import { engine } from "./host.ts";
@@ -6,7 +6,7 @@ import { engine } from "./host.ts";
 // The language has no test for a proxy, and a copy of one would lack its traps.
 export const { isProxy } = engine;
 
-/** Listing the keys of a typed array makes a string of each index, so only short ones are searched for further properties. */
+/** The longest typed array that is searched for extra properties. Listing its keys creates a string for each index. */
 const VIEW_SEARCHED_MAX = 256;
 
 /** An object's own keys, without the indices of a typed array. */
@@ -15,7 +15,10 @@ export function propertiesOf(object: object): (string | symbol)[] {
   return length > VIEW_SEARCHED_MAX ? [] : Reflect.ownKeys(object).slice(length);
 }
 
-/** Keys and values in turn: entries, then properties. An accessor counts as its getter. */
+/**
+ * Returns an object's keys and values, alternating in one flat list: the entries of a collection first, then the properties. An accessor's
+ * value is its getter.
+ */
 export function contentsOf(object: object): unknown[] {
   const contents: unknown[] = [];
   if (isProxy(object)) return contents;
@@ -48,7 +51,10 @@ export function entriesIn(object: object): number {
   }
 }
 
-/** The objects that `roots` are or lead to, except through those in `seen` or for which `isEnd` holds. It adds them to `seen`. */
+/**
+ * Returns the objects that are reachable from `roots`, including the roots, and adds them to `seen`. The search stops at objects that are
+ * already in `seen` or for which `isEnd` is true.
+ */
 export function reachable(roots: unknown[], seen: Set<unknown>, isEnd: (object: object) => boolean): object[] {
   const found: object[] = [];
   const visit = (held: unknown): void => {
@@ -62,12 +68,12 @@ export function reachable(roots: unknown[], seen: Set<unknown>, isEnd: (object: 
   return found;
 }
 
-/** Steps of a path that are shown at its beginning, and at its end. */
+/** How many steps of a long path are shown at its beginning, and how many at its end. */
 const STEPS_SHOWN = 8;
 
 /**
- * The shortest path from `root` to a value, such as `.rooms[3].door`. It leads through none of `avoided`. `savedAs` has the data that
- * stands for some objects.
+ * Returns the shortest path from `root` to `wanted`, such as `.rooms[3].door`, that passes through none of `avoided`. `savedAs` maps some
+ * objects to the data that is saved in their place.
  */
 export function pathTo(root: unknown, wanted: unknown, avoided: object[], savedAs?: Map<unknown, unknown>): string {
   const steps = new Map<unknown, [holder: unknown, step: string]>([[root, [undefined, ""]]]);

@@ -1,4 +1,4 @@
-// The `Context` that match logic gets, on top of a host.
+// Builds the `Context` that match logic gets, on top of the host's interface.
 
 import { flag, optionsOf, text } from "./arguments.ts";
 import { entriesOf } from "./awaited.ts";
@@ -72,12 +72,12 @@ export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => s
   };
 }
 
-/** Stands for the methods that a match with a schema gets from synced.ts. */
+/** Throws. It is the placeholder for the context methods that only a match with a schema gets, from synced.ts. */
 function needSchema(): never {
   throw new TypeError("sync, touch and asSeen need `static schema = t.struct({ … })` in the class of the match");
 }
 
-/** Stands for the methods that a match with a backend gets from backend.ts. */
+/** Throws. It is the placeholder for the context methods that only a match with a backend gets, from backend.ts. */
 function needBackend(): never {
   throw new TypeError("this module was built without the backend: say `backend: true` in its manifest");
 }

@@ -1,16 +1,20 @@
-// The fields that decide who sees rows, and what a wrong value in one of them hides. engine/state.c does the hiding.
+// Finds the fields of synced state that decide who sees which rows, and what an invalid value in such a field hides. engine/state.c does
+// the hiding.
 
 import type { Reference, Tables } from "./tables.ts";
 
-/** What depends on a field. */
+/** How a field of synced state affects which rows clients see. */
 export interface Decides {
-  /** The tables whose rows are left out, in the field's own row or below it. For a viewer it is its own table, and stands for its eye. */
+  /**
+   * The tables whose rows are hidden if the field is invalid, in the field's own row or below it. For a viewer's field this is the
+   * viewers' table, and means that the viewer's position is invalid.
+   */
   tables: number[];
-  /** The field names a seat or a group, so a number that is rounded or clamped would name another one. */
+  /** Whether the field identifies a seat or a group. Rounding or clamping its number would then identify another one. */
   isLabel: boolean;
 }
 
-/** A viewer's fields begin with `x`, `y` and `radius`, and `follows` is the next. */
+/** The number of a viewer's leading fields that give its area of view: `x`, `y` and `radius`. The next field is `follows`. */
 const EYE_FIELDS = 3;
 
 export function decidesOf({ tables, eyes }: Tables, index: number, field: number): Decides {
@@ -25,7 +29,7 @@ export function decidesOf({ tables, eyes }: Tables, index: number, field: number
   return { tables: isPosition ? [index] : labelled, isLabel: labelled.length > 0 };
 }
 
-/** A bit for each of these tables and for all below them, as two words. */
+/** Returns a bit set, as two 32-bit words, of the tables in `hidden` and all tables nested below them. */
 export function bitsOf({ tables }: Tables, hidden: number[]): number[] {
   const words = [0, 0];
   const has = (at: number | undefined): boolean => at !== undefined && (hidden.includes(at) || has(tables[at].parent));

@@ -1,11 +1,12 @@
-// Which exports of a script declare a backend, and whether it uses one. The node checks the declarations' names and values.
+// Finds the exports with which a script declares its backend, and decides whether it uses one. The node validates the declarations' names
+// and values.
 
 import { BACKEND_USE } from "./facts.ts";
 import { engine, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import type { Script } from "./rookery.d.ts";
 
-/** The exports that hold functions, by the `kind` of a call. */
+/** Maps the `kind` of a call to the name of the script's export that holds such functions. */
 export const CALLED = { function: "functions", job: "jobs", hook: "hooks", gate: "gates" } as const;
 
 type Table = Record<string, unknown>;
@@ -17,7 +18,7 @@ const isBoard = (value: unknown): boolean =>
   isObject(value) && (Object.keys(value).length === 0 || ["keep", "order", "period", "initial"].some((key) => key in value));
 const isSchedule = (value: unknown): boolean => isObject(value) && ("cron" in value || "job" in value);
 
-/** For each export what its entries look like, and an example. */
+/** For each backend export: a test that an entry has the right shape, and an example for error messages. */
 const SHAPES: Record<keyof Declarations, [fits: (entry: unknown) => boolean, example: string]> = {
   functions: [isFunction, "{ async buy(ctx, item) { … } }"],
   jobs: [isFunction, "{ async tidy(ctx, data) { … } }"],
@@ -27,7 +28,7 @@ const SHAPES: Record<keyof Declarations, [fits: (entry: unknown) => boolean, exa
   schedules: [isSchedule, '{ nightly: { cron: "0 3 * * *", job: "tidy" } }'],
 };
 
-/** None if the script does without the backend. */
+/** Collects and checks the script's backend declarations. Undefined if the script does not use the backend. */
 export function declarationsOf(script: Script): Declarations | undefined {
   const wish = script.default?.manifest?.backend;
   if (wish === false) return undefined;

@@ -11,10 +11,10 @@ export function parseDeep(text: string): unknown {
   }
 }
 
-/** For text that `JSON.stringify` wrote: commas and colons are not checked. */
+/** Parses JSON without recursion. The text must come from `JSON.stringify`, because commas and colons are not checked. */
 function parseWithoutRecursion(text: string): unknown {
   const token = /[\s,:]*([[\]{}]|"[^"\\]*(?:\\.[^"\\]*)*"|[^\s,:[\]{}"]+)/y;
-  /** The values of each open bracket; those of an object are keys and values in turn. */
+  /** A stack with the values parsed so far in each open bracket. For an object, keys and values alternate. */
   const open: unknown[][] = [];
   let values: unknown[] = [];
   for (let found = token.exec(text); found; found = token.exec(text)) {

@@ -1,19 +1,24 @@
-// Brings a state that an earlier version has saved up to this version's schema: what it lacks gets its default. Nothing is removed or converted.
+// Updates a state that an earlier version saved to this version's schema, by giving missing fields their defaults. Nothing is removed or
+// converted.
 //
-// An upgrade must not show rows that a wrong value has hidden. So a field that decides who sees them stays `undefined` if it was, and one
-// that names a seat or a group does not get its `default()`: nothing tells a new field from one that a row has always lacked.
+// An upgrade must not reveal rows that an invalid value has hidden. So a field that decides who sees rows stays `undefined` if it was, and
+// a field that identifies a seat or a group does not get its `default()`: a new field cannot be told from one that a row has always
+// lacked.
 
 import { type Decides, decidesOf } from "./deciding.ts";
 import type { Row, Type } from "./schema.ts";
 import { Tables } from "./tables.ts";
 
-/** The fields that decide on sight, by the names that lead to them. Maps and lists add no name. */
+/** A tree of the fields that decide who sees rows, keyed by the field names that lead to them. Maps and lists add no level. */
 interface Deciding {
   decides?: Decides;
   below: Map<string, Deciding>;
 }
 
-/** `fresh` is the state that this version's constructor has made, which is preferred to the schema's default. */
+/**
+ * Gives the missing fields of a loaded `state` their defaults. A value in `fresh`, the state that this version's constructor made, is
+ * preferred to the schema's default.
+ */
 export function addDefaults(root: Type, state: unknown, fresh?: unknown): void {
   add(root, state, fresh, decidingOf(new Tables(root)));
 }
@@ -44,7 +49,7 @@ function add(type: Type, value: unknown, fresh: unknown, deciding: Deciding | un
   }
 }
 
-/** Takes the `default()` of seats and groups out of a struct that was made whole. */
+/** In a struct that was newly created from defaults, unsets the fields that identify a seat or a group and have a `default()`. */
 function withhold({ parts }: Type, made: unknown, deciding: Deciding | undefined): void {
   if (!deciding || typeof made !== "object" || made === null) return;
   for (const [name, field] of parts.fields ?? []) {

@@ -1,8 +1,9 @@
-// `defineSave`, by which a class says how its objects are saved. Pages import this file too, where the call has no effect.
+// Implements `defineSave`, which sets how a class's objects are saved and loaded. Pages import this file too, where the call has no
+// effect.
 
 import type { SaveDefinition } from "./rookery.d.ts";
 
-/** By the prototype of a class. */
+/** The definitions that were registered with `defineSave`, by the prototype of their class. */
 export const definedSaves = new Map<object, SaveDefinition<object, unknown>>();
 
 export function defineSave<T extends object, Data>(kind: { prototype: T }, definition: SaveDefinition<T, Data>): void {

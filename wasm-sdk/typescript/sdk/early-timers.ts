@@ -1,10 +1,13 @@
-// The timers that are set while the top level runs. None of them fires, because no time passes in the build. Loaders set one as a deadline
-// and clear it again, which is fine. One that is left fails the build.
+// Tracks the timers that are set while the script's top level runs. None of them fires, because no time passes during the build. Loaders
+// often set one as a timeout and clear it again, which is fine. A timer that is still set at the end fails the build.
 
-/** Above the ids of a match's timers, so that clearing an old id there clears nothing else. */
+/**
+ * The first id of the timers that the top level sets. It is above the ids of a match's timers, so that clearing such an id in a match
+ * cannot clear another timer.
+ */
 export const FIRST_EARLY_TIMER = 2 ** 32;
 
-/** As many as a match may have. */
+/** The most timers that the top level may have set at once. A match has the same limit. */
 const TIMERS_MAX = 1024;
 
 const REFUSAL = "no match runs while the script is evaluated: set timers in `start`";
@@ -29,7 +32,7 @@ export function leftTimer(): Error | undefined {
   return Array.from(waiting.values()).at(-1);
 }
 
-/** Called when the top level has run. */
+/** Refuses further timers outside a match, and throws if one is still set. Called when the script's top level has finished. */
 export function closeEarlyTimers(): void {
   isOpen = false;
   const left = leftTimer();

@@ -1,4 +1,4 @@
-// `TextEncoder` and `TextDecoder`, as the Encoding standard has them, for UTF-8, UTF-16 and Latin 1.
+// Implements `TextEncoder` and `TextDecoder` as the Encoding standard defines them, for UTF-8, UTF-16 and Latin 1.
 
 import { engine } from "./host.ts";
 
@@ -10,10 +10,13 @@ const LABELS: Record<string, RegExp> = {
     /^(windows-1252|(x-)?cp1252|l(atin)?1|(us-)?ascii|iso[-_]?8859-?1(:1987)?|(cp|ibm)819|csisolatin1|iso-ir-100|ansi_x3\.4-1968)$/,
 };
 
-/** The bytes from 0x80 to 0x9f of windows-1252. */
+/** The characters of the bytes 0x80 to 0x9f in windows-1252. */
 const WINDOWS = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
 
-/** Text, whether a fault was replaced in it, and how many bytes at the end begin a character that is not whole yet. */
+/**
+ * The result of decoding: the text, whether invalid bytes were replaced in it, and how many trailing bytes belong to an incomplete
+ * character.
+ */
 type Decoded = [text: string, isFaulty: boolean, waiting: number];
 
 export class TextEncoder {

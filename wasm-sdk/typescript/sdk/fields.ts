@@ -1,7 +1,7 @@
-// The object of a match: how it is made, and how its fields are saved and loaded.
+// Constructs the object of a match's class, and saves and loads its fields.
 //
-// A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
-// numbers or the time, those that the constructor got are saved, and the next one gets the same.
+// A function that the constructor puts into a field is not saved: the constructor recreates it on load. If it may have captured random
+// numbers or the time, the values that the constructor read are saved, and are replayed to the constructor on load.
 
 import { adapters, isPointer, type Unsaved, unadaptedOwner, watchUse } from "./adapters.ts";
 import { recipeOf } from "./arrows.ts";
@@ -23,16 +23,21 @@ import type { MethodTimer, Timeouts } from "./timeouts.ts";
 import { report } from "./trouble.ts";
 import { type Constant, type Fields, unpack } from "./unpack.ts";
 
-/** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
+/**
+ * The prefix of a saved state that holds the match's fields, as opposed to what the match's own `save` returned. The number is the
+ * format's version.
+ */
 export const FIELDS = '{"rookery.fields":1,';
 
 /**
- * The timers of `ctx.after` and `ctx.every` are packed as a field of this name, so that they share objects with the others. The fields are
- * then of the kind `["timed", fields, text]`, which a version without such timers refuses with that text.
+ * The name of the extra field in which the timers of `ctx.after` and `ctx.every` are saved, so that they share objects with the other
+ * fields. The fields are then saved as `["timed", fields, text]`, which a version without such timers refuses with that text.
  */
 const TIMERS = "rookery.timers";
 
-/** Everything but the first two is left out when there is none. */
+/**
+ * The JSON form of a match's saved fields. The properties other than `timeouts` and `fields` are omitted when there is nothing to store.
+ */
 interface SavedFields {
   timeouts: number;
   fields: unknown;
@@ -44,12 +49,12 @@ interface SavedFields {
   counters?: Counter[];
   /** Fields that the constructor makes, and that the match has deleted. */
   deleted?: string[];
-  /** Fields whose functions may depend on `draws`. */
+  /** The fields whose functions may depend on `draws`: the random numbers and times that the constructor read. */
   drawn?: string[];
   draws?: number[];
 }
 
-/** What the object is made for. */
+/** The parts of the runner that saving and loading a match's object need. */
 interface Owner {
   readonly host: Host;
   readonly timeouts: Timeouts;
@@ -58,14 +63,17 @@ interface Owner {
 
 const REMEDY = "Keep what it is made of in other fields, and make it anew in `load`";
 
-/** An object as its constructor has left it. */
+/** A match's object right after its constructor has run. */
 export interface Constructed extends Tape {
   game: Match;
-  /** For each field its key, and then its value if that is a function. */
+  /** A flat list of pairs: each field's key, and then its value if that is a function, or else undefined. */
   fields: unknown[];
 }
 
-/** Every match runs this, and pays a page of memory for each built-in object that it touches. So it calls none. */
+/**
+ * Constructs the match's object, and records the random numbers and times that its constructor reads, or replays those in `given`. It
+ * calls no built-in object, because every match runs it and pays a page of memory for each one that it touches.
+ */
 export function construct(logic: MatchClass, given?: number[]): Constructed {
   const made: Constructed = { draws: undefined, given, game: logic as Match, fields: [] };
   setTape(made);
@@ -90,7 +98,7 @@ function functionAt(game: Fields, key: string): unknown {
   }
 }
 
-/** Packs, and names a timer's argument where a refusal has its path. */
+/** Runs `packAll`. If that refuses an argument of a timer, rewrites the path in the error message so that it names the timer's method. */
 function namingTimers(methods: Map<number, MethodTimer>, packAll: () => unknown): unknown {
   try {
     return packAll();
@@ -102,7 +110,7 @@ function namingTimers(methods: Map<number, MethodTimer>, packAll: () => unknown)
   }
 }
 
-/** A message about a field, with the place of that field's declaration if the build knows it. */
+/** Appends the source position of the field's declaration to an error message about a field, if the build knows it. */
 export function withPlace(logic: MatchClass, message: string): string {
   const field = /^cannot (?:save|load) this\.([\w$]+)/.exec(message)?.[1];
   const place = field && placeOfField(logic, field);
@@ -118,16 +126,19 @@ function placingErrors<Result>(logic: MatchClass, run: () => Result): Result {
   }
 }
 
-/** Saves and loads the fields of one object. */
+/** Saves and loads the fields of one match's object. */
 export class GameObject {
   readonly game: Match;
   readonly #keys: string[] = [];
   /** The functions that the constructor has put into fields. */
   readonly #made = new Map<string, unknown>();
   readonly #draws: number[];
-  /** What `capturedBy` and `isMadeAnew` have said of each field. */
+  /** Caches the results of `capturedBy` and `isMadeAnew` for each field. */
   #verdicts: Map<string, Captured | boolean> | undefined;
-  /** From `load` until `misfit`: the pointers that the constructor made for fields that then got saved ones. */
+  /**
+   * The WebAssembly pointers that the constructor made for fields which were then overwritten with saved values. Set by `load`, and
+   * cleared by `misfit`.
+   */
   #replaced: object[] = [];
 
   constructor(
@@ -145,7 +156,10 @@ export class GameObject {
     }
   }
 
-  /** Makes the object from what `save` wrote. Returns it with the saved fields, or why this version cannot take them. */
+  /**
+   * Recreates the match's object from what `save` wrote. Returns it with the saved fields, or a message that says why this version cannot
+   * load them.
+   */
   static load(logic: MatchClass, owner: Owner, ctx: Context, text: string): [GameObject, unknown] | string {
     const saved = parseDeep(text) as SavedFields;
     const {
@@ -197,7 +211,10 @@ export class GameObject {
     return [object, state];
   }
 
-  /** Why the loaded match cannot go on: a new field has a body of the constructor's world, say. The author's `load` could have mended that. */
+  /**
+   * Returns why the loaded match cannot continue, or undefined if it can. For example, a new field may hold a physics body of the
+   * constructor's world, which the saved world has replaced. The author's `load` could have fixed that.
+   */
   misfit(ctx: Context): string | undefined {
     const replaced = new Set(this.#replaced.splice(0));
     const orphan = replaced.size > 0 && reachable([this.game], new Set([ctx]), isTopLevel).find((one) => replaced.has(one));
@@ -211,7 +228,10 @@ export class GameObject {
     return withPlace(this.logic, `cannot load this${pathTo(this.game, orphan, [ctx])}: ${why}`).toWellFormed();
   }
 
-  /** For a match that has called WebAssembly: throws if a save may lack some of those memories, unless the author has allowed that. */
+  /**
+   * Throws if a save may miss state in a package's WebAssembly memory, unless the author has allowed that in `static transient`. It is
+   * meant for a match that has called WebAssembly.
+   */
   checkMemories(unsaved: Unsaved[], ctx: Context): void {
     const [owner, transient = []] = [unadaptedOwner(), this.logic.transient];
     if (!transient.includes("WebAssembly")) {
@@ -230,7 +250,7 @@ export class GameObject {
     }
   }
 
-  /** Throws if a field would not come back as it is. */
+  /** Serializes the match's fields. Throws if a field could not be restored exactly. */
   save(ctx: Context): string {
     // Made anew, the function of another object would belong to a second one beside that in the fields.
     const borrowed = [...this.#made.values()].filter((one) => (recipeOf(one)?.owner ?? this.game) !== this.game);
@@ -242,7 +262,10 @@ export class GameObject {
     return placingErrors(this.logic, () => this.#save(ctx, []));
   }
 
-  /** `borrowed` are functions of the constructor that are saved with their objects. */
+  /**
+   * Serializes the match's fields. `borrowed` are functions that the constructor put into fields but whose `this` is another object. They
+   * are saved with that object.
+   */
   #save(ctx: Context, borrowed: unknown[]): string {
     const { game, logic } = this;
     const drawn: string[] = [];
@@ -268,7 +291,10 @@ export class GameObject {
     return FIELDS + JSON.stringify(saved).slice(1);
   }
 
-  /** False for what the next object has anyway. Adds the key to `drawn` if that needs the constructor's draws. */
+  /**
+   * Whether the field `key` must be saved. False if a loaded object gets the same value anyway. Adds the key to `drawn` if that depends on
+   * the random numbers or times that the constructor read.
+   */
   #isSaved(key: string | symbol, made: Map<unknown, string>, borrowed: unknown[], drawn: string[]): boolean {
     const { value, enumerable, writable, set } = Object.getOwnPropertyDescriptor(this.game, key) as PropertyDescriptor;
     const unfit = (what: string): TypeError => new TypeError(`cannot save this.${String(key)}, which ${what}`);

@@ -1,14 +1,15 @@
-// Which values fit a type, for defaults and for inputs, and that in words. Pages import this file too.
+// Checks whether a value fits a schema type, for defaults and for inputs, and describes the valid values for error messages. Pages import
+// this file too.
 
 import type { Parts, Type } from "./schema.ts";
 
 export const WORD_MAX = 2 ** 31 - 1;
 export const FLOAT_MAX = 3.4028234663852886e38;
 
-/** A test, and what passes it. */
+/** A validator: a predicate, and a description of the values that it accepts. */
 export type Fit<V = unknown> = [fits: (value: V) => boolean, wanted: string];
 
-/** For a boolean, a number, a text or an enum. `lengthMax` holds for a text without `max()`. */
+/** Returns the validator of a boolean, number, text or enum type. `lengthMax` limits a text that has no `max()`. */
 export function fitOf(parts: Parts, lengthMax = Infinity): Fit {
   const { kind, values = [], min, max } = parts;
   if (kind === "bool") return [(value) => typeof value === "boolean", "true or false"];
@@ -26,14 +27,17 @@ export function fitOf(parts: Parts, lengthMax = Infinity): Fit {
   return [(value) => typeof value === "number" && value >= least && value <= most, range ? `a number${range}` : "a finite number"];
 }
 
-/** The least and the greatest value of a number. */
+/** Returns the minimum and the maximum value of a number type. */
 export function rangeOf({ kind, scale = 1, min, max }: Parts): [least: number, most: number] {
   const isWord = kind === "int" || kind === "fixed";
   const limit = isWord ? WORD_MAX / scale : kind === "float" ? FLOAT_MAX : Number.MAX_VALUE;
   return [Math.max(min ?? -Infinity, isWord ? ~WORD_MAX / scale : -limit), Math.min(max ?? Infinity, limit)];
 }
 
-/** For the length of a text, of bytes or of a collection. The words follow a noun. */
+/**
+ * Returns the validator for the length of a text, of bytes or of a collection. Its description is written to follow a noun, as in "a text
+ * of up to 8 characters".
+ */
 export function lengthOf({ min = 0, max }: Parts, lengthMax: number, unit: string): Fit<number> {
   const most = max ?? Math.max(lengthMax, min);
   const words = most < Infinity ? ` of ${min > 0 ? `${min} to` : "up to"} ${most} ${unit}` : min > 0 ? ` of ${min} or more ${unit}` : "";
@@ -44,7 +48,10 @@ export function listed(names: readonly string[]): string {
   return names.map((name) => JSON.stringify(name)).join(", ");
 }
 
-/** Returns a function that makes this value anew, so that no two rows share a part of it. Throws if the value does not fit the type. */
+/**
+ * Returns a function that creates a fresh copy of `value`, so that no two rows share a part of it. Throws if the value does not fit the
+ * type.
+ */
 export function makerOf(type: Type, value: unknown, where = "the default"): () => unknown {
   const { kind, fields, item, key, isOptional } = type.parts;
   const need = (holds: boolean, wanted: string): void => {
@@ -86,7 +93,10 @@ export function makerOf(type: Type, value: unknown, where = "the default"): () =
   return () => value;
 }
 
-/** The fields to which an object gives values. */
+/**
+ * Returns the fields of a struct type that the object `given` sets, each with its type and value. Throws for a field that the struct
+ * lacks.
+ */
 export function givenFields({ parts }: Type, given: unknown, where: string): [name: string, type: Type, value: unknown][] {
   if (typeof given !== "object" || given === null || Array.isArray(given)) throw new TypeError(`${where} must be an object`);
   const types = new Map(parts.fields);

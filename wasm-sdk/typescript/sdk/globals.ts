@@ -1,4 +1,5 @@
-// What scripts expect beyond the language, and chance that is the match's. This module runs before the author's.
+// Installs the globals that scripts expect beyond the language, such as `console` and timers, and makes `Math.random` use the match's
+// generator. This module runs before the author's code.
 
 import { structuredClone } from "./clone.ts";
 import { consoleOf } from "./console.ts";
@@ -24,15 +25,15 @@ interface Current {
   rounding: Rounding;
 }
 
-/** None while the script is evaluated. */
+/** The match or function invocation that the globals belong to. Undefined while the script's top level is evaluated. */
 let current: Current | undefined;
 
-/** Makes the globals those of this match, or of this run of a function. */
+/** Binds the globals (timers, log, clock and random numbers) to this match or function invocation. */
 export function enter(running: Current): void {
   current = running;
 }
 
-/** The match or the run of a function that was entered last. */
+/** Returns the match or function invocation that was last passed to `enter`. */
 export const running = (): Current | undefined => current;
 
 const log = (level: number, line: string): void => (current ?? engine).host.log(level, line);
@@ -120,7 +121,10 @@ installLocale((line) => log(LEVELS.warn, line));
 const roundingAtTheTop = new Rounding(engine.host);
 engine.largeInteger = (digits, reviver) => (current?.rounding ?? roundingAtTheTop).note(digits, reviver);
 
-/** The engine's message when the top level cannot go on (engine/exports.c). A timer that is left is the likely cause. */
+/**
+ * The engine's message when the top level awaits something that never happens (engine/exports.c). The likely cause is a timer that is
+ * still set.
+ */
 const STALLED = "the script awaits something that does not happen while it is evaluated";
 
 engine.explain = (thrown) => `uncaught ${inspect((thrown === STALLED && leftTimer()) || thrown)}`.toWellFormed();

@@ -1,4 +1,4 @@
-// The module `rookery`, in a match, in a page and in Node.js. It needs nothing of the engine.
+// The entry point of the module `rookery`, in a match, in a page and in Node.js. It does not depend on the engine.
 
 export { defineSave } from "./define-save.ts";
 export { elo } from "./elo.ts";

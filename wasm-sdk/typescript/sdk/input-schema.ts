@@ -1,5 +1,6 @@
-// The types of `static inputs` that clients pack and the node checks: those of numbers, booleans, enums and structs of these. Inputs of
-// the other types stay JSON. docs/reference/protocol.md has the format, and protocol/state/src/inputs/declared.rs the limits.
+// Declares the types of `static inputs` that clients send in packed form and that the node validates: those made of numbers, booleans,
+// enums and structs of these. Inputs of other types stay JSON. docs/reference/protocol.md has the format, and
+// protocol/state/src/inputs/declared.rs the limits.
 
 import { FLOAT_MAX, rangeOf } from "./fitting.ts";
 import { engine } from "./host.ts";
@@ -11,19 +12,22 @@ const JSON_BYTES_MAX = 990;
 const VALUE_BYTES = 24;
 const STEPS_LIMIT = 2 ** 30;
 
-/** A struct for engine/input_records.c: an object with the properties of a checked one in their order, and its fields. */
+/**
+ * Describes an input struct to engine/input_records.c: a sample object with the properties of a validated input in their order, and the
+ * description of each field.
+ */
 export type RecordStruct = [sample: Row, fields: RecordField[]];
 type RecordField = [choices: readonly unknown[] | undefined, struct: RecordStruct | undefined, ifMissing: unknown];
 
 interface Declared {
-  /** For the manifest. */
+  /** The descriptions of the struct's fields, for the manifest. */
   fields: Row[];
   struct: RecordStruct;
-  /** The most that the fields take as JSON. */
+  /** The most bytes that the fields take as JSON. */
   bytes: number;
 }
 
-/** Returns the schema for the manifest, and the same types for the engine. */
+/** Returns the schema of the input types that can be packed: as JSON for the manifest, and as structs for the engine. */
 export function declareInputs(variants: [tag: string | number, type: Type][]): [text: string, structs: RecordStruct[]] {
   const [types, structs]: [Row[], RecordStruct[]] = [[], []];
   let textBytes = 1;
@@ -40,7 +44,7 @@ export function declareInputs(variants: [tag: string | number, type: Type][]): [
   return [JSON.stringify(types), structs];
 }
 
-/** Rounds a number in the range of a `rounded()` field, as clients and the node do. */
+/** Returns a function that rounds a valid number of a `rounded()` field exactly as clients and the node do. */
 export function rounderOf(parts: Parts): (value: number) => number {
   const [{ scale = 1, unit = 1 }, [least, most]] = [gridOf(parts), rangeOf(parts)];
   return (value) => {

@@ -1,5 +1,6 @@
-// Checks clients' inputs against `static inputs`, and copies the fields that it names. No input makes it throw: it goes only as deep as the
-// schema, and looks at the length of a collection before its items. Only `rounded()` numbers are rounded, as a page does before it predicts.
+// Validates clients' inputs against `static inputs`, and copies the fields that the schema names. No input makes it throw: it recurses
+// only as deep as the schema, and checks a collection's length before its items. Only `rounded()` numbers are rounded, as a page does
+// before it predicts.
 
 import { fitOf, lengthOf, listed } from "./fitting.ts";
 import type { Host } from "./host.ts";
@@ -7,17 +8,23 @@ import { declareInputs, type RecordStruct, rounderOf } from "./input-schema.ts";
 import type { Parts, Row, Type } from "./schema.ts";
 import { report, UNLOGGED } from "./trouble.ts";
 
-/** The limits of a field without `max()`. */
+/**
+ * The maximum length of a text or of bytes in a field without `max()`. `ITEMS_MAX` is the limit for a collection without `max()`, and
+ * `KEY_MAX` for a map's text keys.
+ */
 const TEXT_MAX = 4_096;
 const ITEMS_MAX = 1_024;
 const KEY_MAX = 256;
 
-/** How far a number may miss a bound of 1: two steps of a 32-bit float, in which many clients compute. */
+/**
+ * The tolerance by which a number may exceed a bound of 1, scaled up for larger bounds. It is two steps of a 32-bit float, in which many
+ * clients compute.
+ */
 const ROUNDING = 2 ** -22;
 
 const TEXT_SHOWN_MAX = 40;
 
-/** Returns the checked copy of a value of JSON, or `MISFIT`. */
+/** Validates a parsed JSON value. Returns a copy of it, or `MISFIT` if it does not fit the schema. */
 type Check = (value: unknown) => unknown;
 
 export const MISFIT = Symbol();
@@ -25,10 +32,10 @@ export const MISFIT = Symbol();
 export class Inputs {
   /** Why the last input that was dropped did not fit. */
   reason = "";
-  /** The types of input that are packed, for the manifest and for the engine. */
+  /** The schema of the input types that are sent packed, as JSON for the manifest. `records` has the same types for the engine. */
   readonly schema: string;
   readonly records: RecordStruct[];
-  /** The field that did not fit. Its name is made of the schema's words alone, so no player can add to `#told`. */
+  /** The path of the field that did not fit. It is built only from names in the schema, so a player cannot make `#told` grow. */
   #place = "";
   #told: Set<string> | undefined;
   readonly #check: Check;
@@ -41,7 +48,10 @@ export class Inputs {
     [this.schema, this.records] = declareInputs((type.parts.variants ?? []).map(([key, variant]) => [tagsOf(key)[0], variant]));
   }
 
-  /** None unless the class has a `t.tagged` in `static inputs`: it may use that name for something else. */
+  /**
+   * Creates the validator for a match class. Undefined unless its `static inputs` is a `t.tagged`, since a class may use that name for
+   * something else.
+   */
   static of(logic: object, codec: string, host: Pick<Host, "log">): Inputs | undefined {
     const type = Reflect.get(logic, "inputs") as Type | undefined;
     if (type?.parts?.kind !== "tagged") return undefined;
@@ -49,7 +59,7 @@ export class Inputs {
     return new Inputs(type, host);
   }
 
-  /** Returns what `message` gets, or `MISFIT`. */
+  /** Validates a seat's input. Returns the copy to pass to the match's `message` method, or reports the input and returns `MISFIT`. */
   check(seat: number, input: unknown): unknown {
     const checked = this.#check(input);
     if (checked === MISFIT) this.#tell(seat);
@@ -151,7 +161,7 @@ export class Inputs {
     };
   }
 
-  /** Lists, sets and bytes are arrays in JSON. */
+  /** Builds the validator of a list, a set or bytes, all of which are arrays in JSON. */
   #listOf({ parts }: Type, place: string): Check {
     const { kind, item } = parts;
     const [fits, length] = item ? lengthOf(parts, ITEMS_MAX, "items") : lengthOf(parts, TEXT_MAX, "bytes");
@@ -170,7 +180,7 @@ export class Inputs {
     };
   }
 
-  /** Maps are objects in JSON. */
+  /** Builds the validator of a map, which is an object in JSON. */
   #mapOf({ parts }: Type, place: string): Check {
     const [fits, length] = lengthOf(parts, ITEMS_MAX, "keys");
     const hasTexts = parts.key === "text";
@@ -192,14 +202,17 @@ export class Inputs {
   }
 }
 
-/** The `min` or `max` that a number misses only by rounding. */
+/** Returns the `min` or `max` that `value` exceeds only by a rounding error, or undefined. */
 function boundNear({ kind, min, max }: Parts, value: unknown): number | undefined {
   if (kind === "int" || typeof value !== "number") return undefined;
   const bound = min !== undefined && value < min ? min : max;
   return bound !== undefined && Math.abs(value - bound) <= ROUNDING * Math.max(1, Math.abs(bound)) ? bound : undefined;
 }
 
-/** The values of `type` that a key of `t.tagged` stands for. The key of a numeric enum's member cannot be told from a text of digits. */
+/**
+ * Returns the values of an input's `type` that match a key of `t.tagged`. A numeric key matches both the number and the string, because a
+ * numeric enum's member cannot be told from a string of digits.
+ */
 function tagsOf(key: string): (string | number)[] {
   return String(Number(key)) === key && Number.isFinite(Number(key)) ? [Number(key), key] : [key];
 }
@@ -208,7 +221,7 @@ function isObject(value: unknown): value is Row {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A player's value for the log: short, on one line, and without characters that a terminal would obey. */
+/** Formats a value that a player sent for the log: short, on one line, and with control characters escaped. */
 function shown(value: unknown): string {
   if (value === undefined) return "missing";
   if (Array.isArray(value)) return `an array of ${value.length}`;

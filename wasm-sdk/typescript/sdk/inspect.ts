@@ -1,4 +1,4 @@
-// Values as text for people: in the log, and in the messages of tests.
+// Formats values as readable text, for the log and for the messages of tests.
 
 import { stackOf } from "./origins.ts";
 
@@ -35,7 +35,7 @@ function some<I>(items: Iterable<I>, show: (item: I) => string): string {
   return shown.join(", ");
 }
 
-/** With the author's own frames. */
+/** Formats an error with its stack trace, without the SDK's frames and native frames. */
 function withStack(error: Error): string {
   const frames = stackOf(error).split("\n");
   return [String(error), ...frames.filter((frame) => frame && !frame.includes("(rookery:") && !frame.endsWith("(native)"))].join("\n");

@@ -1,5 +1,5 @@
-// One run of a function, a job, a hook or a gate. A node gives each run a fresh instance, which copies each page that the run writes to. So
-// the run's objects are made beforehand, in the build.
+// Runs one invocation of a backend function, job, hook or gate. A node gives each invocation a fresh instance, which copies each memory
+// page that is written to. So the invocation's objects are created in advance, during the build.
 
 import { any, flag, optionsOf, text, toJson } from "./arguments.ts";
 import type { Awaited } from "./awaited.ts";
@@ -15,7 +15,7 @@ import type { CallContext, Identity, Values } from "./rookery.d.ts";
 import { Rounding } from "./rounding.ts";
 import { LIST, LIST_LIMIT } from "./storage.ts";
 
-/** The JSON of the signal `rookery.call`. */
+/** The request to run a function, job, hook or gate: the JSON payload of the signal `rookery.call`. */
 export interface Call {
   kind: keyof typeof CALLED;
   name: string;
@@ -29,7 +29,7 @@ export interface Call {
   body?: string;
 }
 
-/** The part of a host that a function has. */
+/** The subset of `Host` that a backend function can use. */
 export type CallHost = Pick<Host, "ask" | "now" | "unix" | "bits" | "below" | "unit" | "log">;
 
 const CREATE = { module: text, params: any, name: text, private: flag };
@@ -44,13 +44,16 @@ const NO_TIMERS: Timers = {
 const { parse, stringify } = JSON;
 
 export class Invocation {
-  /** With `host`, for the globals. */
+  /**
+   * The timers behind the global `setTimeout` and `setInterval`, which throw in a function. The globals use this field together with
+   * `host`.
+   */
   readonly timeouts = NO_TIMERS;
   readonly rounding: Rounding;
   readonly #commit: Operations;
   readonly #ctx: CallContext & Pick<Call, "player" | "attempt" | "due" | "headers" | "body">;
   #call: Call | undefined;
-  /** The request that ends the run. */
+  /** The JSON of the `return` or `refuse` request that ends the invocation. Set when the function has finished. */
   #last: string | undefined;
 
   constructor(
@@ -93,7 +96,10 @@ export class Invocation {
     };
   }
 
-  /** What the function throws is a rejection without a handler, which fails the call. */
+  /**
+   * Starts the function that `json` (a `Call`) names. Anything that it throws, other than a `Refusal`, becomes an unhandled rejection,
+   * which fails the call.
+   */
   async begin(json: string): Promise<void> {
     enter(this);
     const call: Call = this.rounding.hold(() => parse(json));
@@ -118,14 +124,17 @@ export class Invocation {
     }
   }
 
-  /** Called at the end of each call of the instance, after the jobs of its promises. */
+  /**
+   * Sends the result if the function has finished, and throws if it awaits a promise that nothing can settle. Called at the end of each
+   * call into the instance, after its promise jobs.
+   */
   settled(): void {
     if (!this.#call) return;
     if (this.#last !== undefined) this.host.ask(0, this.#last);
     else if (this.awaited.isIdle) throw new Error(`the ${this.#call.kind} ${this.#call.name} awaits a promise that nothing can settle`);
   }
 
-  /** The field `data` as JSON after a comma, or nothing. */
+  /** Serializes a function's return value as the JSON field `data` with a leading comma. Returns an empty string if there is no value. */
   #dataOf({ kind, name }: Call, answer: unknown): string {
     // `(ctx) => ctx.commit.add(…)` returns the commit.
     if (answer === undefined || answer === this.#commit) return "";

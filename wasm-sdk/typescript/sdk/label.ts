@@ -1,4 +1,5 @@
-// A match's label as the node takes it. Players type its texts, so the limits are checked here, where a `catch` sees the error.
+// Converts a match's label to the form that the node takes. Its texts often come from players, so the limits are checked here, where the
+// script can catch the error.
 
 import { engine } from "./host.ts";
 import { inspect } from "./inspect.ts";
@@ -7,7 +8,7 @@ import type { Context } from "./rookery.d.ts";
 const KEYS_MAX = 16;
 const BYTES_MAX = 256;
 
-/** Names and values in turn. */
+/** Validates a label, and returns its names and values as strings, alternating in one flat list. */
 export function labelTexts(label: Parameters<Context["setLabel"]>[0]): string[] {
   const pairs = Array.isArray(label) ? label : Object.entries(label);
   if (pairs.length > KEYS_MAX) throw new RangeError(`a label has at most ${KEYS_MAX} keys, not ${pairs.length}`);

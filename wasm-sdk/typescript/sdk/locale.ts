@@ -1,5 +1,6 @@
-// The methods with `locale` in their names, for one locale: American English in UTC. The engine has no tables of `Intl`, and its own methods
-// ignore their arguments. These warn of each argument that they cannot honour, and so does the build where it sees one.
+// Implements the methods with `locale` in their names for one locale: American English in UTC. The engine has no `Intl` data, and its own
+// methods ignore their arguments. These replacements warn about each argument that they cannot honour, and so does the build where it sees
+// one.
 
 import { GLOBALS, LOCALE_CALLS, type LocaleCall } from "./facts.ts";
 import { caller, withOrigins } from "./origins.ts";
@@ -10,19 +11,19 @@ type Options = Record<string, unknown> | undefined;
 const SORTS_ALIKE = /^(en|de|fr|it|nl|pt|id|ms|ga|ca|sw|und)(-(?!CA$)[A-Z]{2})?$|^en-CA$/i;
 const ENGLISH = /^en(-US)?$/i;
 
-/** What comes before digits and letters, in the order of Unicode's collation. Those before the backtick are punctuation. */
+/** The characters that sort before digits and letters, in Unicode collation order. Those before the backtick are punctuation. */
 const SIGNS = "\t\n\v\f\r _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$";
 const PUNCTUATION_LEN = SIGNS.indexOf("`");
 
 /** The common accents in the order of Unicode's collation. */
 const ACCENTS = "\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0338\u0327\u0328\u0304\u0335";
 
-/** Letters that sort as others with a mark, although Unicode does not decompose them. */
+/** Letters that sort as base letters with an accent, although Unicode does not decompose them. */
 const LETTERS: Record<string, string> = {
   ...{ ß: "s\u036fs", æ: "a\u036fe", œ: "o\u036fe", ø: "o\u0338", ł: "l\u0335", đ: "d\u0335", ħ: "h\u0335", ð: "d\u036f", ς: "σ" },
 };
 
-/** Numbers to compare one after the other: of the letters, of their accents, and of their case. */
+/** A collation key: the weights of a string's letters, of their accents and of their case, which are compared in that order. */
 type Key = [letters: number[], accents: number[], cases: number[]];
 
 function keyOf(text: string, options: Options): Key {
@@ -72,7 +73,10 @@ function compare(one: string, other: string, options: Options): number {
   );
 }
 
-/** Rounds half away from zero, by the decimal digits that `String` shows. */
+/**
+ * Formats a number as `toLocaleString` does in American English. It rounds half away from zero, based on the decimal digits that `String`
+ * shows.
+ */
 function formatNumber(value: number | bigint, options: Options): string {
   const sign = value < 0 || Object.is(value, -0) ? "-" : "";
   if (typeof value === "number" && !Number.isFinite(value)) return Number.isNaN(value) ? "NaN" : `${sign}∞`;
@@ -101,7 +105,9 @@ const day = (date: Date): string => `${date.getUTCMonth() + 1}/${date.getUTCDate
 const time = (date: Date): string =>
   `${date.getUTCHours() % 12 || 12}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())} ${date.getUTCHours() < 12 ? "AM" : "PM"}`;
 
-/** The locales that a method honours, and its options, each with its only values if not all are. */
+/**
+ * The locales and the options that a method supports. Each option has a list of its supported values, which is empty if all are supported.
+ */
 type Honoured = [locales: RegExp, options: Record<string, unknown[]>];
 
 const COLLATION = { numeric: [], sensitivity: [], caseFirst: [], ignorePunctuation: [], localeMatcher: [], usage: ["sort"] };
@@ -121,7 +127,7 @@ function ignoredOf([supported, known]: Honoured, locale: unknown, options: Optio
   return ignored;
 }
 
-/** What is wrong with a call that the build has found, if anything. */
+/** Describes what a locale call that the build has found would ignore or fail at. Undefined if it is fully supported. */
 function faultOf([name, locale, options]: LocaleCall): string | undefined {
   // The script may have brought its own.
   if (name.startsWith("Intl")) return "Intl" in globalThis ? undefined : `${name} throws when it runs`;
@@ -134,10 +140,13 @@ function faultOf([name, locale, options]: LocaleCall): string | undefined {
     return `${name} may ignore its ${locale === null ? "locale" : "options"}, which the build cannot see`;
 }
 
-/** How many of the author's calls are named. */
+/** The most locale calls in the author's files that get a warning of their own. */
 const CALLS_SHOWN_MAX = 10;
 
-/** A line for each of the author's calls that may give another result than in a browser, and one for each package that has any. */
+/**
+ * Returns the build's warnings about locale calls that may give a different result than in a browser: one for each call in the author's
+ * files, and one for each package with such calls.
+ */
 export function localeWarnings(): string[] {
   const [own, packages] = [[] as string[], new Map<string, [first: string, count: number]>()];
   for (const [place, inPackage, ...call] of LOCALE_CALLS) {
@@ -152,7 +161,7 @@ export function localeWarnings(): string[] {
   return [...own, ...packages.values().map(([first, count]) => `${first}${count > 1 ? ` (and ${count - 1} more)` : ""}: ${ONLY_ENGLISH}`)];
 }
 
-/** Replaces the engine's methods. */
+/** Replaces the engine's locale methods, such as `localeCompare` and `toLocaleString`, with those of this file. */
 export function installLocale(warn: (line: string) => void): void {
   const warned = new Set<string>();
 

@@ -1,49 +1,61 @@
-// Warns of a field whose changes `Row.step` keeps rounding away. They cannot be kept, since a page that predicts the row does not have them.
-// One loss means nothing: it takes a run of them in one direction. Pages import this file too.
+// Warns about a field whose changes `Row.step` keeps rounding away. The exact values cannot be kept, since a page that predicts the row
+// does not have them. A single loss is normal, so the warning needs a streak of losses in one direction. Pages import this file too.
 
-/** A number in the rows of a struct. */
+/** A numeric field of a struct, whose rounding losses are tracked. */
 export interface Loss {
   name: string;
-  /** Steps in a unit; 0 for a float. */
+  /** The number of rounding steps per unit, or 0 for a float. */
   scale: number;
 }
 
-/** The step function's own change is lost, or one from between two steps. */
+/** Where a change that was rounded away was made: within the step function, or between two steps. */
 type When = "within" | "between";
 
 interface Run {
-  /** Below 0 for losses downwards. */
+  /** The number of consecutive rounding losses in one direction. Negative for losses of downward changes. */
   length: number;
   atStep: number;
-  /** It was told, or is no fault. */
+  /** Whether tracking has ended, because the warning was given or the losses proved harmless. */
   isOver: boolean;
 }
 
 const RUN = 30;
-/** A run ends after so many steps, of any rows, without a loss. So the odd place at which a row is put for each round makes none. */
+/**
+ * A streak of rounding losses ends after this many steps, of any rows, without a loss. So placing a row at an inexact position once per
+ * round causes no warning.
+ */
 const GAP = 500;
-/** A smaller part of a step is the noise of arithmetic. */
+/** A loss below this fraction of a rounding step is floating-point noise, and is ignored. */
 const NOISE = 1e-6;
 
-/** Stands for no suspect, since a row may be `undefined`. */
+/** The value of `stepped.suspect` when no row is suspected of rounding losses. `undefined` cannot serve, since a row may be `undefined`. */
 const NONE = Symbol();
 
-/** `row` is the one that is stepped, and `suspect` one whose next step is `observed`. engine/rows.c knows their order. */
+/**
+ * The state of stepping: the count of steps, the `row` being stepped, and a `suspect` row whose next step runs through `observed`.
+ * engine/rows.c depends on the order of these properties.
+ */
 export const stepped: { steps: number; row: unknown; suspect: unknown } = { steps: 0, row: undefined, suspect: NONE };
 
 let runs: Map<Loss, Record<When, Run>> | undefined;
-/** The field of the suspect. `isRead` is known once its step has run. No other field takes its place before `untilStep` is over. */
+/**
+ * The field of the suspect row that is being examined. `isRead` is set once that row's step has run, to whether the step read the field
+ * before writing it. No other field is examined until the step count passes `untilStep`.
+ */
 let probe: { run: Run; holder: object; key: string; untilStep: number; isRead?: boolean } | undefined;
 
-/** A match replaces `warn`, to report trouble. */
+/** Holds the function that gives warnings about rounding losses. A match replaces `warn`, to report them to the node as trouble. */
 export const losses = { warn: (_place: string, line: string): void => console.warn(line) };
 
-/** For tests, in which one match follows another. */
+/** Resets the tracking of rounding losses. Tests need this, because they run one match after another. */
 export function forgetLosses(): void {
   if (runs) [runs, probe, stepped.suspect] = [undefined, undefined, NONE];
 }
 
-/** Notes that `wanted` became `rounded`. With `holder` and `key` the number is a property of a struct. */
+/**
+ * Records that rounding turned `wanted` into `rounded`, and warns after a streak of such losses. `holder` and `key` are given if the
+ * number is a property of a struct.
+ */
 export function lose(field: Loss, when: When, wanted: number, rounded: number, holder?: object, key?: string): void {
   runs ??= new Map();
   let both = runs.get(field);

@@ -1,4 +1,4 @@
-// The check of a script's default export. The node checks the ranges of the manifest's values.
+// Validates a script's default export and its manifest. The node checks the ranges of the manifest's values.
 
 import { definedSaves } from "./define-save.ts";
 import { inspect } from "./inspect.ts";
@@ -37,7 +37,7 @@ const WATCH_DELAY_MS_MAX = 900_000;
 const DAY_MS = 86_400_000;
 const U32_MAX = 2 ** 32 - 1;
 
-/** In the order of match.wit. */
+/** The allowed values of the manifest's enum fields, in the order in which match.wit has them. */
 const CHOICES: Record<string, unknown[]> = {
   codec: ["json", "binary"],
   joinsAwait: ["start", "requests", "nothing"],
@@ -76,7 +76,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   return { ...DEFAULTS, ...Object.fromEntries(given) };
 }
 
-/** The node checks the rate too, but a test on the mock host should fail first. */
+/** Validates the manifest's `pace`. The node checks the rate too, but a test on the mock host should already fail. */
 function checkPace({ pace = false, tickHz = 0 }: Manifest): void {
   if (pace === false) return;
   const { hz = tickHz, except = [], ...rest } = pace === true ? {} : { ...pace };
@@ -90,7 +90,10 @@ function checkPace({ pace = false, tickHz = 0 }: Manifest): void {
   }
 }
 
-/** Nothing outside of a class can read them, so they would be lost without a word. The bundler writes each field on a line of its own. */
+/**
+ * Throws if a class or a superclass has `#private` fields. Nothing outside the class can read them, so a save would lose them silently.
+ * The check relies on the bundler printing each field on a line of its own.
+ */
 function refusePrivateFields(kind: unknown): void {
   if (typeof kind !== "function" || definedSaves.has(kind.prototype)) return;
   const field = /^\t+(#[\p{ID_Continue}$]+)( =|;)/mu.exec(Function.prototype.toString.call(kind))?.[1];
@@ -98,7 +101,10 @@ function refusePrivateFields(kind: unknown): void {
   refusePrivateFields(Object.getPrototypeOf(kind));
 }
 
-/** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
+/**
+ * Flattens the manifest into the list that engine/exports.c reads: the values in the order of `DEFAULTS`, then the number of extra
+ * entries, then their keys and values.
+ */
 export function manifestRow(whole: Required<Manifest>): unknown[] {
   const {
     extra: own,

@@ -17,20 +17,20 @@ export interface MockBackendOptions {
   /** The backend of another module, whose values, counters and boards this one shares. */
   namespace?: MockBackend<Script>;
   seed?: number;
-  /** When the test begins. */
+  /** The time at which the mock backend's clock starts, in milliseconds since 1970. */
   unixMs?: number;
 }
 
 export interface CallOptions {
-  /** A player's id, which is also their name. Without it an operator calls. */
+  /** The id of the calling player, which is also their name. Without it, the caller is an operator. */
   player?: string;
-  /** A repeat with the same key counts once, and gets the first answer. */
+  /** An idempotency key. A repeated call with the same key is applied once, and gets the first answer. */
   key?: string;
-  /** For a hook. */
+  /** The HTTP headers of the request, when a hook is called. */
   headers?: Record<string, string>;
-  /** For a hook: the request's text, in place of the data. Default: the data as JSON. */
+  /** The HTTP body of the request when a hook is called, which replaces the data. Default: the data as JSON. */
   body?: string;
-  /** Runs once, after the function has read and before it commits: for a conflict, change what it has read. */
+  /** Runs once, after the function's reads and before its commit. To provoke a conflict, change here what the function has read. */
   meanwhile?: () => void;
 }
 
@@ -41,24 +41,30 @@ type AnswerOf<F> = F extends (...values: never[]) => infer R ? globalThis.Awaite
 interface Job {
   module: string;
   name: string;
-  /** JSON. */
+  /** The job's data, as JSON. */
   data: string;
   due_ms: number;
 }
 
-/** The first answer under a key: a function's JSON or its reason, or neither if a match has used the key. */
+/**
+ * The first answer recorded under an idempotency key: a function's result as JSON, or the reason for its refusal. It has neither if a
+ * match used the key.
+ */
 interface Receipt {
   data?: string;
   refused?: string;
 }
 
-/** The backend of a script: `new MockBackend(script)` after `import * as script`. What a function throws or refuses is thrown to the test. */
+/**
+ * An in-memory backend for testing a script: `new MockBackend(script)` after `import * as script`. A function's exceptions and refusals
+ * are thrown to the test.
+ */
 export class MockBackend<S extends Script = Script> {
   /** @internal */
   readonly store: MockStore;
   /** @internal */
   readonly declared: Declarations;
-  /** Draws random numbers and keeps the log. */
+  /** The mock host on which functions run. It generates their random numbers and keeps their log. */
   readonly #node: Recorder;
   /** @internal Keeps its jobs and the keys of its calls apart from those of other modules. */
   readonly module = String(next());
@@ -75,8 +81,8 @@ export class MockBackend<S extends Script = Script> {
   }
 
   /**
-   * Calls a function, a job or a hook, and returns its answer. A floor, a ceiling or a version that refuses its commit is a `Refusal`. The
-   * schedules of a job that is called here fire no more.
+   * Calls a function, a job or a hook, and returns its answer. Throws a `Refusal` if its commit violates a floor, a ceiling or a version
+   * condition. Once a job has been called here, its schedules no longer fire.
    */
   call<K extends string & keyof Named<S>>(name: K, data?: unknown, options: CallOptions = {}): AnswerOf<Named<S>[K]> {
     const kinds = options.player === undefined ? (["function", "job", "hook"] as const) : (["function"] as const);
@@ -97,7 +103,7 @@ export class MockBackend<S extends Script = Script> {
     return this.#call({ kind: "function", name, data, caller: "read" }, {}) as AnswerOf<Field<S, "functions">[K]>;
   }
 
-  /** Asks a gate as the node does, and returns what it has changed. */
+  /** Calls a gate as the node does, and returns the changes that the gate returned. Throws a `Refusal` if the gate refuses. */
   gate<K extends keyof Gates>(name: K, data: Parameters<Required<Gates>[K]>[1], options: Pick<CallOptions, "player"> = {}): unknown {
     if (!this.declared.gates?.[name]) throw new Error(`the script has no gate ${name}`);
     const answer = this.#call({ kind: "gate", name, data, caller: "gate" }, options);
@@ -105,7 +111,10 @@ export class MockBackend<S extends Script = Script> {
     return answer;
   }
 
-  /** Lets time pass: schedules fire, and each job runs at its moment. What a job throws is thrown to the test, and it is not tried again. */
+  /**
+   * Advances the clock: schedules fire, and each job runs when it is due. A job's exception is thrown to the test, and the job is not
+   * retried.
+   */
   advance(ms: number): void {
     const { store } = this;
     const untilMs = Math.min(store.nowMs + Math.max(ms, 0), Number.MAX_SAFE_INTEGER);
@@ -122,7 +131,9 @@ export class MockBackend<S extends Script = Script> {
     this.#order({ hold: null });
   }
 
-  /** Commits from outside, as to fill a purse: `backend.commit((commit) => commit.add("ana", "gold", 50))`. */
+  /**
+   * Makes a commit directly from the test, for example to give a player gold: `backend.commit((commit) => commit.add("ana", "gold", 50))`.
+   */
   commit(write: (commit: Commit) => unknown): Committed["results"] {
     const operations = new Operations(new Requests(this.#node, new Awaited(Math.random), this.declared));
     write(operations);
@@ -136,7 +147,7 @@ export class MockBackend<S extends Script = Script> {
     this.#order({ content: [collection, key, JSON.stringify(value)] });
   }
 
-  /** Has `ctx.http` for this endpoint answered by a function. */
+  /** Mocks an HTTP endpoint: `serve` answers the `ctx.http` requests to the endpoint `name`. */
   endpoint(name: string, serve: MockEndpoint): void {
     this.store.endpoints.set(name, serve);
   }
@@ -145,7 +156,7 @@ export class MockBackend<S extends Script = Script> {
     return this.store.read({ op: "counter", owner, name });
   }
 
-  /** `undefined` if there is none. */
+  /** Returns a stored value, or `undefined` if there is none. */
   value(owner: Owner, collection: string, key: string): unknown {
     return this.store.read<Fields | null>({ op: "get", owner, collection, key })?.value;
   }
@@ -179,7 +190,7 @@ export class MockBackend<S extends Script = Script> {
     return this.store.applied("webhook");
   }
 
-  /** All signals. A `MockHost` on this backend gets those for its `id`. */
+  /** The signals that all commits so far have sent to matches. A `MockHost` on this backend receives those addressed to its `id`. */
   get signals(): { match: string; data?: unknown }[] {
     return this.store.applied("signal");
   }
@@ -189,7 +200,7 @@ export class MockBackend<S extends Script = Script> {
     return [...this.store.created];
   }
 
-  /** How often a function ran again, since what it had read was changed. */
+  /** How many times a function was retried, because data that it had read was changed before its commit. */
   get conflicts(): number {
     return this.store.conflicts;
   }
@@ -234,7 +245,10 @@ export class MockBackend<S extends Script = Script> {
     return receipt.data === undefined ? undefined : JSON.parse(receipt.data)[0];
   }
 
-  /** Returns the request that has ended the run. `made` has the answers that later runs get again. */
+  /**
+   * Runs one attempt of a function, and returns the `return` or `refuse` request that ended it. `made` caches the answers of HTTP requests
+   * and match creations, which retries get again.
+   */
   #run(run: number, json: string, made: Map<string, string>, caller: Call["caller"]): Fields {
     const node = this.#node;
     const awaited = new Awaited(() => node.unit());
@@ -268,7 +282,10 @@ export class MockBackend<S extends Script = Script> {
   }
 }
 
-/** A call as a node writes it. The data of a hook is its body, digit for digit, or that as a string if it is no JSON. */
+/**
+ * Serializes a call as a node does. A hook's data is its body verbatim, so that numbers keep all their digits, or the body as a string if
+ * it is not JSON.
+ */
 function jsonOf(call: Call): string {
   if (call.body === undefined) return JSON.stringify(call);
   const text = call.body.replace(/^\uFEFF/, "");

@@ -1,10 +1,10 @@
-// The gate `join` before a mock match, if the match's backend has one.
+// Runs the backend's `join` gate, if it has one, before a player joins a mock match.
 
 import { CODECS } from "./codec.ts";
 import type { MockBackend } from "./mock-backend.ts";
 import type { Joining, Manifest, Script } from "./rookery.d.ts";
 
-/** Returns the data that `join` gets. Throws what the gate throws. */
+/** Runs the `join` gate, and returns the data to pass to the match's `join` method. Throws what the gate throws. */
 export function passGate(backend: MockBackend<Script>, player: string, codec: Manifest["codec"], joining: Joining): unknown {
   if (!backend.declared.gates?.join) return joining.data;
   const isBinary = codec === "binary";
@@ -18,7 +18,7 @@ export function passGate(backend: MockBackend<Script>, player: string, codec: Ma
   return Uint8Array.from(atob(replaced), (letter) => letter.charCodeAt(0));
 }
 
-/** Nothing for no bytes. */
+/** Encodes a binary payload as base64. Returns undefined for an empty payload. */
 function toBase64(data: unknown): string | undefined {
   const bytes = CODECS.binary.decode(CODECS.binary.encode(data)) as Uint8Array;
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) || undefined;

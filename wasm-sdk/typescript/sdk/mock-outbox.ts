@@ -1,4 +1,4 @@
-// The requests of a mock match, as the mock backend performs them.
+// Performs a mock match's requests on the mock backend.
 
 import type { Answer, EntryRow } from "./awaited.ts";
 import { LEVELS, SCAN } from "./host.ts";
@@ -7,7 +7,7 @@ import { answerOf, scanned } from "./mock-store.ts";
 import type { Asked, Fields, Recorder } from "./recorder.ts";
 import { RequestError } from "./request-error.ts";
 
-/** A value as it leaves and enters the sandbox. */
+/** A stored value in the JSON form in which it crosses the sandbox's boundary. Bytes are an array of numbers. */
 type Row = [key: string, data: string | number[], version: string];
 
 /** Performs a match's request, and returns its answer. */

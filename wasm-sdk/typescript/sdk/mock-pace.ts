@@ -1,4 +1,5 @@
-// The inputs that wait for a tick in a mock match whose manifest has a pace. A node also holds some back against jitter; a test has none.
+// Queues inputs until their tick, in a mock match whose manifest sets `pace`. A node also buffers some inputs against jitter, which a test
+// does not have.
 
 import type { Manifest, Seat } from "./rookery.d.ts";
 
@@ -20,7 +21,7 @@ export class MockPace {
     else this.#waiting.set(seat, [...waiting, { isStep, apply }]);
   }
 
-  /** Applies the inputs of one tick, of the seats that still play. Another seat begins each time. */
+  /** Applies one tick's queued inputs, for the seats that are still playing. The seat that goes first rotates with each tick. */
   tick({ pace, tickHz }: Required<Manifest>, plays: (seat: Seat) => boolean): void {
     const seats = [...this.#waiting.keys()].sort((one, other) => one - other);
     const turns = seats.length * (pace === false || pace === true ? 1 : (pace.hz ?? tickHz) / tickHz);

@@ -1,4 +1,4 @@
-// What a mock match has said about its recording, within the bounds of protocol/rules/src/recording.rs.
+// Keeps the marks and the retention that a mock match has set for its recording, within the limits of protocol/rules/src/recording.rs.
 
 import { engine } from "./host.ts";
 
@@ -9,10 +9,10 @@ type Note = { op: "mark"; at: number; text: string } | { op: "keep_recording"; d
 
 export class MockRecording {
   readonly marks: { at: number; text: string }[] = [];
-  /** The last argument of `keepRecording`. */
+  /** The number of days that the match last passed to `ctx.keepRecording`. */
   keptDays: number | undefined;
 
-  /** Returns why the request is dropped, if it is. */
+  /** Applies a request about the recording. Returns the reason if the request is dropped. */
   take(note: Note): string | undefined {
     if (note.op === "mark") return this.#mark(note.at, note.text);
     this.keptDays = note.days ?? Infinity;

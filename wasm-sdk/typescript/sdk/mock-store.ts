@@ -1,12 +1,12 @@
-// The namespace of the mock backend. Its rows, jobs and rules are outside of the sandbox, in the code that nodes use:
-// node/tools/src/script/mock_backends.rs takes the orders. Here is only what a test mocks or looks at.
+// Holds the data of one namespace of the mock backend. Its rows, jobs and rules live outside the sandbox, in the code that nodes use:
+// node/tools/src/script/mock_backends.rs executes the commands. This file keeps only what a test mocks or inspects.
 
 import { engine, SCAN } from "./host.ts";
 import type { Fields } from "./recorder.ts";
 import { RequestError } from "./request-error.ts";
 import type { HttpAnswer, HttpRequest } from "./rookery.d.ts";
 
-/** Stands for a service. An object as `body` is sent as JSON. For a failure, throw `new RequestError("timeout")`. */
+/** A mock of an HTTP service. An object as `body` is sent as JSON. To simulate a failure, throw `new RequestError("timeout")`. */
 export type MockEndpoint = (request: HttpRequest) => Partial<Omit<HttpAnswer, "body">> & { body?: unknown };
 
 interface MockCommitted {
@@ -18,21 +18,21 @@ interface MockCommitted {
 
 let serial = 0;
 
-/** A number above all before. */
+/** Returns a serial number that is higher than all earlier ones. */
 export function next(): number {
   return ++serial;
 }
 
 export class MockStore {
   readonly endpoints = new Map<string, MockEndpoint>();
-  /** The matches that take signals, by their ids. */
+  /** For each mock match's id, the function that delivers a signal to it. */
   readonly matches = new Map<string, (data: unknown) => void>();
   /** The match that has claimed each name. */
   readonly names = new Map<string, string>();
-  /** What runs the jobs of each module. */
+  /** For each module, the function that runs one of its jobs. */
   readonly modules = new Map<string, (name: string, data: unknown, due: number) => void>();
   readonly created: { match: string }[] = [];
-  /** How often a function ran again. */
+  /** How many times a function was retried after a conflict. */
   conflicts = 0;
   /** The operations of applied commits. */
   readonly #applied: Fields[] = [];
@@ -41,7 +41,10 @@ export class MockStore {
 
   constructor(public nowMs: number) {}
 
-  /** Returns the result of an order, or throws a `RequestError`. node/runtime/src/wasm/preinit.rs says how two imports carry it. */
+  /**
+   * Sends a command to the mock backend outside the sandbox, and returns its result or throws a `RequestError`. Two host imports are
+   * reused to carry it, as node/runtime/src/wasm/preinit.rs explains.
+   */
   order<V>(order: Fields, module = ""): V {
     const answer = new Uint8Array(engine.host.addBot(JSON.stringify([this.#number, Math.floor(this.nowMs), module, order])) ?? 0);
     engine.host.finish(answer);
@@ -50,12 +53,15 @@ export class MockStore {
     return ok;
   }
 
-  /** Returns the result of any request but a commit, or throws a `RequestError`. The commit of the `run` then depends on it. */
+  /**
+   * Performs any request other than a commit, and returns its result or throws a `RequestError`. If `run` is given, that function
+   * attempt's commit conflicts when the data read has changed.
+   */
   read<V>(request: Fields, run?: number): V {
     return request.op === "http" ? (this.#http(request) as V) : this.order({ read: [JSON.stringify(request), run] });
   }
 
-  /** Applies a match's request `commit`. */
+  /** Applies a `commit` request of a match. */
   commit(module: string, match: string, request: Fields): MockCommitted {
     const committed = this.order<MockCommitted>({ commit: [match, JSON.stringify(request)] }, module);
     if (!committed.repeat) this.note(request.ops);
@@ -71,7 +77,7 @@ export class MockStore {
     return this.#applied.filter(({ op }) => op === kind).map(({ op: _, ...fields }) => fields as V);
   }
 
-  /** Hands the signals of commits to the matches that take them. */
+  /** Delivers the signals of newly applied commits to the mock matches that they address. */
   signal(): void {
     while (this.#signalled < this.#applied.length) {
       const { op, match, data } = this.#applied[this.#signalled++];
@@ -87,7 +93,7 @@ export class MockStore {
   }
 }
 
-/** The entry's data with which a node answers a request. */
+/** Runs `perform`, and encodes its result or its `RequestError` as the JSON with which a node answers a backend request. */
 export function answerOf(perform: () => unknown): string {
   try {
     return JSON.stringify({ ok: perform() });
@@ -97,14 +103,14 @@ export function answerOf(perform: () => unknown): string {
   }
 }
 
-/** The page of a scan, and its cursor if more remain. */
+/** Returns one page of a scan over `all`, and a cursor if more entries remain. */
 export function scanned<V>(all: [string, V][], { prefix, limit, cursor }: Fields): [page: [string, V][], cursor: string | undefined] {
   const found = all.filter(([key]) => key.startsWith(prefix) && (cursor === undefined || compareKeys(key, cursor) > 0));
   const page = found.sort(([one], [other]) => compareKeys(one, other)).slice(0, Math.min(limit, SCAN.max));
   return [page, found.length > page.length ? page.at(-1)?.[0] : undefined];
 }
 
-/** Keys are ordered by their bytes in UTF-8. */
+/** Compares two keys by their UTF-8 bytes. */
 function compareKeys(one: string, other: string): number {
   const [ours, theirs] = [engine.encode(one), engine.encode(other)];
   const at = ours.findIndex((byte, index) => byte !== theirs[index]);

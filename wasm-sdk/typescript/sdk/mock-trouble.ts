@@ -1,8 +1,8 @@
-// Counts the trouble of mock matches as a node does. `rookery test` prints what a test has not looked at.
+// Counts the trouble (errors and warnings) of mock matches, as a node does. `rookery test` prints the trouble that a test has not read.
 
 import { MARK } from "./trouble.ts";
 
-/** All trouble of one kind at one place, with its first example. */
+/** The count of a match's errors or warnings of one kind at one place, with the first example. */
 export interface Trouble {
   kind: string;
   count: number;
@@ -21,7 +21,7 @@ export class MockLedger {
     unseen.add(entry);
   }
 
-  /** Counts a log line that reports trouble, and returns its example. */
+  /** If a log line is a trouble report (an error or a warning for the node to count), counts it and returns its message. */
   hear(line: string): string | undefined {
     if (!line.startsWith(MARK)) return undefined;
     const [kind, place, ...example] = line.slice(MARK.length).split("\t");
@@ -30,7 +30,7 @@ export class MockLedger {
     return example.join("\t");
   }
 
-  /** The entries, or those of one kind, for a test that expects them. */
+  /** Returns the counted errors and warnings, or those of one kind, and marks them as read, so that `rookery test` does not print them. */
   look(kind?: string): Trouble[] {
     const entries = this.#entries.filter((entry) => kind === undefined || entry.kind === kind);
     for (const entry of entries) unseen.delete(entry);
@@ -38,7 +38,7 @@ export class MockLedger {
   }
 }
 
-/** A line for each entry that has grown since anybody looked. */
+/** Returns a line for each kind and place of trouble that has occurred since a test last read it, and marks them all as read. */
 export function takeUnseen(): string[] {
   const lines = [...unseen].map(({ kind, count, example, place }) => `${count} × ${kind}${place ? ` at ${place}` : ""}: ${example}`);
   unseen.clear();

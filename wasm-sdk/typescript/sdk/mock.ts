@@ -1,4 +1,4 @@
-// Plays one match without a node.
+// Implements `MockHost`, which runs one match in a test without a node.
 
 import { FIRST_AWAITED } from "./awaited.ts";
 import { Backend } from "./backend.ts";
@@ -28,11 +28,11 @@ export interface MockOptions {
   name?: string;
   invited?: Invitee[];
   seed?: number;
-  /** When the match begins. */
+  /** The time at which the match begins, in milliseconds since 1970. */
   unixMs?: number;
   /**
-   * The script's backend, with its boards, jobs and gate `join`. It then also answers the numbered requests for storage, content and
-   * names. Default: an empty one, which answers only what is awaited.
+   * The script's mock backend, with its leaderboards, jobs and `join` gate. If given, it also answers the numbered requests for storage,
+   * content and names. Default: an empty backend, which answers only awaited requests.
    */
   backend?: MockBackend<Script>;
   /** The other modules of the match's namespace or world, which `accepts: "namespace"` lets in. */
@@ -55,7 +55,10 @@ export interface MessageOptions {
   seenAtMs?: number;
 }
 
-/** A match that has started. What it throws or refuses is thrown to the test, and not undone. What a node would cut is a warning. */
+/**
+ * Runs a match in a test, without a node. Constructing it starts the match. The match's exceptions and refusals are thrown to the test,
+ * and are not undone. A call that exceeds a node's budgets gives a warning.
+ */
 export class MockHost<M extends object, V = unknown, C = unknown> {
   /** The match's id: `mock`, and `mock-2` for the second one on a backend. */
   readonly id: string;
@@ -74,10 +77,12 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #sights = new Map<Seat, Sight>();
   /** The ids of the players whose seats are reserved. */
   readonly #awaited: Set<string>;
-  /** The players in the seats, and by their ids those whose grace period has run out. */
+  /**
+   * The name and team of the player in each seat. `#lapsed` maps the id of each player whose grace period has run out to their old seat.
+   */
   readonly #players = new Map<Seat, { name: string; team: number | undefined }>();
   readonly #lapsed = new Map<string, Seat>();
-  /** Who has had each seat, spectators too. */
+  /** The name of whoever has or had each seat, including spectators. */
   readonly #names = new Map<Seat, string>();
   #runner: Runner;
   #tickedMs = 0;
@@ -87,7 +92,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   #hasAwaited = false;
   #isHeld = false;
   #isServing = false;
-  /** The data of signals from commits. */
+  /** The data of the signals that commits have sent to the match, and that wait to be delivered. */
   readonly #signals: unknown[] = [];
 
   constructor(
@@ -125,17 +130,20 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     refuse(this.#call((runner) => runner.start(this.#setup)));
   }
 
-  /** The match's own object. */
+  /** The instance of the match's class. */
   get game(): M {
     return this.#runner.game as M;
   }
 
-  /** What the match has finished with; none while it runs. */
+  /** The result that the match passed to `ctx.finish`. Undefined while it runs. */
   get result(): TypesOf<M>["result"] | undefined {
     return this.#node.finished?.result as TypesOf<M>["result"];
   }
 
-  /** What the match has dropped or swallowed, or a node would have cut it off for. `rookery test` warns of trouble that no test has read. */
+  /**
+   * The match's errors and warnings: what it dropped or swallowed, and the calls that a node would have aborted. `rookery test` warns
+   * about trouble that no test has read.
+   */
   get trouble(): Trouble[] {
     return this.#node.ledger.look();
   }
@@ -146,7 +154,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return this.#misfits;
   }
 
-  /** What the match has set and logged, and who sits in it. */
+  /** The match as the node sees it: its seats, label, joinability, backfill request, log lines and time. */
   get node(): Readonly<Pick<Recorder, "seats" | "label" | "isJoinable" | "backfill" | "lines" | "nowMs">> {
     return this.#node;
   }
@@ -200,7 +208,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     if (this.#node.seats.delete(seat)) this.#call((runner) => runner.leave(seat, LEAVE_REASONS.indexOf(reason)));
   }
 
-  /** Sends an input. With a `pace` in the manifest, a step waits for its tick: `advance` to it. */
+  /** Sends an input from a seat. If the manifest sets `pace`, a paced input waits for its tick, so call `advance` to apply it. */
   message(from: Seat, input: InputOf<C, TypesOf<M>["input"]>, { seenAtMs }: MessageOptions = {}): void {
     if (!this.#node.seats.has(from)) throw new Error(`nobody has seat ${from}`);
     const n = (this.#inputs.get(from) ?? 0) + 1;
@@ -214,7 +222,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     });
   }
 
-  /** Lets time pass, with each timer and tick at its moment. */
+  /** Advances the match's time by `ms`, and runs each timer and tick when it is due. */
   advance(ms: number): void {
     const node = this.#node;
     const untilMs = node.nowMs + ms;
@@ -236,8 +244,8 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   }
 
   /**
-   * Lets the match sleep for this long. It is saved and loaded, and wakes for each timer at its moment. Ticks and repeating timers pause.
-   * Throws if it could not sleep on a node.
+   * Lets the match sleep for `ms`. It is saved and loaded, and wakes whenever a timer is due. Ticks and repeating timers pause. Throws if
+   * the match could not sleep on a node.
    */
   sleep(ms = 0): void {
     if (!this.#runner.manifest.sleepAfterMs) throw new Error("the manifest has no `sleepAfterMs`");
@@ -257,12 +265,12 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     } while (node.nowMs < untilMs && !this.#isOver);
   }
 
-  /** What was sent to a seat since it was last asked. */
+  /** Returns the messages that were sent to a seat since the last call of `heard` for it. */
   heard(seat: Seat): TypesOf<M>["data"][] {
     return (this.#node.heard.get(seat)?.splice(0) ?? []) as TypesOf<M>["data"][];
   }
 
-  /** The value of a key for everybody, or the one for this seat alone. */
+  /** Returns the value published under `key` for everybody, or with `seat` the value published to that seat alone. */
   published<K extends string & keyof StateOf<TypesOf<M>>>(key: K, seat: Seat = 0): StateOf<TypesOf<M>>[K] | undefined {
     return this.#node.published.get(`${seat} ${key}`) as StateOf<TypesOf<M>>[K] | undefined;
   }
@@ -273,12 +281,12 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return this.#sightOf(seat).view() as V;
   }
 
-  /** What the match has asked for since the last time. */
+  /** Returns the requests that the match has made since the last call of this method. */
   takeRequests(): Request[] {
     return this.#node.requests.splice(0);
   }
 
-  /** Answers a request with entries, or with the word of an error. */
+  /** Answers a request with entries, or with an error code. */
   answer(request: number, outcome: Entry[] | string): void {
     const rowOf = ({ key, data, version }: Entry): [string, Payload, string] => [key, this.#payload(data), version];
     this.#call((runner) => {
@@ -301,7 +309,10 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return this.join(name, { data, role, team: this.#players.get(seat)?.team, transferredFrom: this.id });
   }
 
-  /** Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a cursor if more remain. */
+  /**
+   * Answers a scan as a node would if `stored` were the whole collection: with the entries that the scan asks for, and a cursor if more
+   * remain.
+   */
   answerScan(request: number, stored: Entry[]): void {
     const scan = this.#node.scans.get(request);
     if (!scan) throw new Error(`request ${request} is no scan`);
@@ -337,7 +348,10 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     });
   }
 
-  /** Delivers mail from a match of this `module`, by default the match's own. Throws a `Refusal` if the manifest does not accept it. */
+  /**
+   * Delivers mail from the match `sender`, whose module is `module` or by default this match's own. Throws a `Refusal` if the manifest
+   * does not accept mail from that module.
+   */
   receive(sender: string, data: unknown, module?: string): void {
     const accepted = this.#accepted(module);
     this.#call((runner) => runner.receive(sender, this.#payload(data), accepted));
@@ -365,7 +379,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     this.#reload(this.logic, "restored");
   }
 
-  /** Answers the open requests, and then has each seat leave. */
+  /** Empties a consistent zone before it ends: answers the open requests, and then calls `leave` for each seat. */
   #vacate(): void {
     const wasServing = this.#isServing;
     [this.#isEnding, this.#isServing] = [true, false];
@@ -392,7 +406,10 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     }
   }
 
-  /** Calls `save`, and takes back what that has said by the timers. */
+  /**
+   * Calls `save`, which marks timers for the node by setting and cancelling them, and then restores the timers. Returns the saved state,
+   * the timers that pause during sleep, and whether a timer's callback could not be saved.
+   */
   #saveForSleep(): { saved: Payload; pausing: number[]; hasUnsaved: boolean } {
     const { timers } = this.#node;
     const before = new Map(timers);
@@ -474,7 +491,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return result;
   }
 
-  /** Performs the match's requests in their order, and brings it the answers and the signals of commits. */
+  /** Performs the match's requests in order, and delivers their answers and the signals of commits to the match. */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;

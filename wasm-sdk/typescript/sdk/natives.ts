@@ -1,10 +1,11 @@
-// How a schema finds the engine's own `create`, `step` and `stepRows` (engine/rows.c). Pages import this file too, and have no engine.
+// Gives schemas access to the engine's native `create`, `step` and `stepRows` (engine/rows.c). Pages import this file too, and have no
+// engine.
 
 import type { lose, stepped } from "./losses.ts";
 import type { Row } from "./schema.ts";
 import type { hold, Plan, release } from "./stepping.ts";
 
-/** What the engine leaves to the SDK. */
+/** The SDK's functions and state that the engine's native schema methods use. */
 interface Helpers {
   stepped: typeof stepped;
   lose: typeof lose;
@@ -16,11 +17,17 @@ interface Helpers {
 }
 
 export interface Natives {
-  /** Replaces the methods in the prototype of types. Its stand-ins for maps inherit from `usedRows`. */
+  /**
+   * Replaces `create`, `step` and `stepRows` on `types`, the prototype of schema types, with native versions. The objects that these use
+   * in place of maps inherit from `usedRows`.
+   */
   install(types: object, usedRows: object, helpers: Helpers): void;
-  /** Makes a struct known to those methods. They hand any other type to the methods that they have replaced. */
+  /**
+   * Registers a struct type with the native `create`, `step` and `stepRows`. For any other type, they fall back to the JavaScript methods
+   * that they replaced.
+   */
   adopt(type: object, parts: { step: Plan; rows: Plan; blank: Row; names: string[]; hasMade: boolean }): void;
 }
 
-/** Set by globals.ts. */
+/** Holds the engine's native schema methods, which globals.ts sets. Empty in a page. */
 export const natives: { engine?: Natives } = {};

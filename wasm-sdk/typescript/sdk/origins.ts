@@ -1,4 +1,5 @@
-// Places in stack traces. The engine names the line of the file that was read; if a bundler made that file, its source map leads further.
+// Maps the positions in stack traces to the original sources. The engine reports a line of the file that it read. If a bundler made that
+// file, its source map leads to the original.
 
 import { DEEPEST, NEED_NODE, ORIGINS, WASM } from "./facts.ts";
 
@@ -14,7 +15,10 @@ export const NAME_ITS_FILE: string =
 const BYPASS_LOADER =
   'If a loader needs this to get its .wasm, write `import module from "./node_modules/PACKAGE/NAME.wasm"`, and pass that to the loader or to `WebAssembly.instantiate`';
 
-/** An error's stack by the original files, without the frames that link CommonJS, and with what the build knows about its cause. */
+/**
+ * Returns an error's stack trace with positions in the original files, without the frames of the CommonJS glue, and with the build's hints
+ * about the cause.
+ */
 export function stackOf(error: Error): string {
   const stack = String(error.stack ?? "");
   // Only the parser overflows without a frame.
@@ -31,7 +35,7 @@ export function stackOf(error: Error): string {
   return chain ? `${frames}\n  \`${global}\` is a global of Node.js, which a match does not have${chain}` : frames;
 }
 
-/** The text with each `file:line:column` as it is in the file's sources. */
+/** Replaces each `file:line:column` in the text with the position in that file's original sources. */
 export function withOrigins(text: string): string {
   let mapped = text;
   for (const [file, [origins, table]] of Object.entries(ORIGINS)) {
@@ -45,14 +49,14 @@ export function withOrigins(text: string): string {
   return mapped;
 }
 
-/** An error that says what has failed, and has the frames of what was thrown. */
+/** Wraps `thrown` in an error whose message begins with `what`, and which keeps the original stack trace. */
 export function failure(what: string, thrown: unknown): TypeError {
   const error = new TypeError(`${what}: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
   if (thrown instanceof Error) error.stack = thrown.stack;
   return error;
 }
 
-/** Where the author's code, or a package's, has called the SDK. */
+/** Returns the source position at which the author's code, or a package's, has called the SDK. */
 export function caller(): string | undefined {
   const frames = String(new Error().stack).split("\n");
   const frame = frames.find((line) => /:\d+\)?$/.test(line) && !line.includes("rookery:"));

@@ -1,6 +1,8 @@
-// The values of a save that a function makes, such as the `load` of `defineSave`. Until the rest is unpacked, a `Pending` takes their place.
+// Resolves the values of a save that a function has to create, such as the `load` of `defineSave`. Until the rest is unpacked, a `Pending`
+// placeholder stands for each.
 //
-// The author's code never sees one. Where it could, the holder is guarded: reading the place makes the value, or throws within a cycle.
+// The author's code never sees a placeholder. Where it could, the object that holds one gets an accessor: reading it creates the value, or
+// throws if there is a cycle.
 
 import { contentsOf, propertiesOf, reachable } from "./contents.ts";
 
@@ -10,21 +12,21 @@ export class Pending {
 
   constructor(
     readonly name: string,
-    /** The place of its data among the pieces. */
+    /** The index of this value's saved data in the resolver's `pieces`. */
     readonly piece: number,
     readonly make: (data: unknown) => unknown,
-    /** Whether `make` is the author's, and so may read all that the data leads to. */
+    /** Whether `make` is the author's code, and so may read anything that is reachable from the data. */
     readonly isAuthors = false,
   ) {}
 }
 
-/** Makes the pending values of one load, and puts them into their places. */
+/** Creates the pending values of one load, and replaces their placeholders with them. */
 export class Resolver {
   /** The objects that hold a `Pending`. */
   readonly holders = new Set<object>();
-  /** The first one whose `make` has thrown. */
+  /** The first pending value whose `make` has thrown. */
   failed: Pending | undefined;
-  /** By holder: removes its guards. */
+  /** For each object that has temporary accessors for its pending values, the function that removes them. */
   readonly #guarded = new Map<object, () => void>();
   readonly #seen: Set<unknown>;
 
@@ -35,7 +37,7 @@ export class Resolver {
     this.#seen = new Set(known);
   }
 
-  /** `all` are in the order in which they were met. */
+  /** Creates all pending values, and replaces their placeholders. `all` must be in the order in which unpacking met them. */
   resolve(all: Pending[]): void {
     try {
       // What an object holds is mostly met after it, so this order needs few guards and no deep recursion.
@@ -101,7 +103,10 @@ export class Resolver {
     this.holders.delete(holder);
   }
 
-  /** All entries are put in again, so that they keep their order. A class may have replaced the methods. */
+  /**
+   * Replaces the placeholders in a Map or a Set. All entries are reinserted, so that they keep their order. It uses the built-in methods,
+   * since a subclass may override them.
+   */
   #settleEntries(holder: Map<unknown, unknown> | Set<unknown>): void {
     const [{ entries, clear }, put] = holder instanceof Map ? [Map.prototype, Map.prototype.set] : [Set.prototype, Set.prototype.add];
     const settled = [...entries.call(holder)].map((entry) => entry.map((held) => this.valueOf(held)));

@@ -1,20 +1,24 @@
-// What the parts of the adapter for Rapier share. They go by the names of exports and properties, which minified builds keep.
+// Types and helpers that the parts of the Rapier adapter share. They rely only on the names of exports and properties, which minified
+// builds keep.
 
 /** Rapier's exports, or one of its objects. */
 // biome-ignore lint/suspicious/noExplicitAny: the SDK cannot import the types of a package that a project may lack.
 export type Rapier = any;
 
-/** Saves what the objects of one class have in Rapier's memory. */
+/** Saves and loads the state that the objects of one Rapier class have in Rapier's WebAssembly memory. */
 export interface Carrier {
-  /** The keys that lead from such an object to each of its pointers. */
+  /** The property paths from an object of this class to each of its WebAssembly pointers. */
   paths: string[][];
-  /** Returns data for `load`, or a text that says why there is none. The object must go on as if it had not been saved. */
+  /**
+   * Returns data for `load`, or a message that says why the object cannot be saved. Saving must not change how the object behaves
+   * afterwards.
+   */
   save(object: Rapier): object | string;
-  /** Returns a new object, of which only the pointers are used. */
+  /** Creates an object from the saved data. Only its WebAssembly pointers are used. */
   load(data: Rapier): Rapier;
 }
 
-/** Replaces a method, if this version has it. `call` runs the original. */
+/** Replaces a method with `by`, if this version of Rapier has it. `by` can run the original through `call`. */
 export function wrap(holder: Rapier, name: string, by: (self: Rapier, call: () => Rapier, args: Rapier[]) => unknown): void {
   const original = holder[name];
   if (!original) return;
@@ -23,7 +27,10 @@ export function wrap(holder: Rapier, name: string, by: (self: Rapier, call: () =
   };
 }
 
-/** Has `hook` run first in a method of up to three parameters, if this version has it. Unlike `wrap`, a call allocates nothing. */
+/**
+ * Makes `hook` run before a method of up to three parameters, if this version of Rapier has it. Unlike with `wrap`, a call allocates
+ * nothing.
+ */
 export function before(holder: Rapier, name: string, hook: (self: Rapier, first: Rapier) => unknown): void {
   const original = holder[name];
   if (!original) return;
@@ -33,12 +40,15 @@ export function before(holder: Rapier, name: string, hook: (self: Rapier, first:
   };
 }
 
-/** An object of Rapier's own class with the same pointers, on which no method of a subclass runs. */
+/**
+ * Returns a shallow copy of `object` as an instance of Rapier's own class `kind`. It has the same pointers, but none of a subclass's
+ * methods.
+ */
 export function asPlain(kind: Rapier, object: Rapier): Rapier {
   return Object.assign(Object.create(kind.prototype), object);
 }
 
-/** A saved result of a getter, as Rapier returns it: a vector is a new object, or is written into `target`. */
+/** Returns a getter's saved result in the way that Rapier would: a vector is copied to a new object, or into `target`. */
 export function answer(saved: Rapier, target?: object): unknown {
   if (Object(saved) !== saved || "handle" in saved) return saved;
   const copy = target ?? Object.create(Object.getPrototypeOf(saved));

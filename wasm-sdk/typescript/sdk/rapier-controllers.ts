@@ -1,16 +1,16 @@
-// Saves Rapier's controllers, of which a snapshot has none. Their settings are read and set again. The results of their last computation have
-// no setters, so a loaded controller answers with the saved ones until it computes again.
+// Saves Rapier's controllers, which a world's snapshot does not include. Their settings are read on save and set again on load. The
+// results of their last computation have no setters, so a loaded controller returns the saved results until it computes again.
 
 import { answer, type Carrier, type Rapier, wrap } from "./rapier-api.ts";
 
-/** By getter: its result, or for one that takes an index a list of them. */
+/** The result of each of a controller's getters, by name. A getter that takes an index has a list of results. */
 type Readings = Record<string, Rapier>;
 
 const CHARACTER_SETTINGS = ["offset", "normalNudgeFactor", "slideEnabled", "maxSlopeClimbAngle", "minSlopeSlideAngle"];
 const CHARACTER_RESULTS = ["computedMovement", "computedGrounded", "numComputedCollisions"];
 
 const ofWheel = (names: string): string[] => names.split(" ").map((name) => `wheel${name}`);
-/** The arguments of `addWheel`. */
+/** The names of the wheel getters whose results are the arguments of `addWheel`, in order. */
 const WHEEL_SHAPE = ofWheel("ChassisConnectionPointCs DirectionCs AxleCs SuspensionRestLength Radius");
 const WHEEL_SETTINGS = [
   ...ofWheel("MaxSuspensionTravel SuspensionStiffness SuspensionCompression SuspensionRelaxation MaxSuspensionForce"),
@@ -22,14 +22,20 @@ const WHEEL_RESULTS = ofWheel(
 
 const setterOf = (getter: string): string => `set${getter[0].toUpperCase()}${getter.slice(1)}`;
 
-/** Calls those of the getters that this version has. With `count` they take an index. */
+/**
+ * Calls each of `getters` that this version of Rapier has, and returns the results by name. With `count`, each is called for the indices
+ * from 0 to `count - 1`.
+ */
 function read(controller: Rapier, getters: string[], count?: number): Readings {
   const resultOf = (name: string): unknown =>
     count === undefined ? controller[name]() : Array.from({ length: count }, (_, index) => controller[name](index));
   return Object.fromEntries(getters.filter((name) => controller[name]).map((name) => [name, resultOf(name)]));
 }
 
-/** Returns a map from the pointer of a controller to the results that its getters give until `compute` is called. */
+/**
+ * Patches the getters so that a loaded controller returns its saved results until the method `compute` is called. Returns the map that
+ * holds those results, by the controller's pointer.
+ */
 function keptResults(prototype: Rapier, getters: string[], compute: string): WeakMap<object, Readings> {
   const kept = new WeakMap<object, Readings>();
   for (const name of getters) {
@@ -69,7 +75,10 @@ export function characters({ KinematicCharacterController: Controller, VectorOps
 
 export function vehicles({ DynamicRayCastVehicleController: Controller }: Rapier): Carrier {
   const kept = keptResults(Controller.prototype, ["currentVehicleSpeed", ...WHEEL_RESULTS], "updateVehicle");
-  /** How far the wheels had turned before they were loaded. That is for drawing, and moves nothing. */
+  /**
+   * For each loaded vehicle controller, how far its wheels had rotated before the load. That matters only for drawing, not for the
+   * physics.
+   */
   const turned = new WeakMap<object, number[]>();
   wrap(Controller.prototype, "wheelRotation", (one, call, [wheel]) => {
     const before = turned.get(one.raw)?.[wheel];
@@ -104,7 +113,10 @@ interface PidHistory {
   calls: Map<string, [method: string, ...args: number[]]>;
 }
 
-/** A PID controller has no getters at all. */
+/**
+ * Returns the carrier that saves and loads PID controllers. They have no getters, so it records how each was created and configured, and
+ * replays those calls.
+ */
 export function pids({ PidController, World }: Rapier): Carrier {
   const histories = new WeakMap<object, PidHistory>();
   wrap(World.prototype, "createPidController", (_, call, args) => {

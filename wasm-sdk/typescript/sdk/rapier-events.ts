@@ -1,5 +1,5 @@
-// Saves Rapier's event queues. Reading an event removes it, and none can be put back. So a save moves the events that wait into a backlog,
-// which the queue's methods serve first, in the saved match as in the loaded one.
+// Saves Rapier's event queues. Reading an event removes it, and it cannot be put back. So a save moves the queued events into a backlog,
+// which the queue's methods then drain first, both in the match that was saved and in the one that is loaded.
 
 import { answer, before, type Carrier, type Rapier } from "./rapier-api.ts";
 
@@ -7,22 +7,22 @@ const FORCE_GETTERS = ["collider1", "collider2", "totalForce", "totalForceMagnit
 
 interface Habits {
   autoDrain: boolean;
-  /** Early versions clear only the collisions. */
+  /** Whether the queue's `clear` also removes contact force events. Early versions of Rapier clear only the collisions. */
   clearsForces: boolean;
 }
 
 interface Backlog extends Habits {
-  /** The arguments of the callback. */
+  /** The queued collision events, each as the arguments for the callback of `drainCollisionEvents`. */
   collisions: unknown[][];
-  /** The results of `FORCE_GETTERS`. */
+  /** The queued contact force events, each as the results of `FORCE_GETTERS`. */
   forces: unknown[][];
-  /** These stay pointers, and cannot be saved. */
+  /** The queued tear events of soft bodies. They remain WebAssembly pointers, and cannot be saved. */
   tears: Rapier[];
 }
 
 export function eventQueues(rapier: Rapier): Carrier {
   const { EventQueue } = rapier;
-  /** By the pointer of a queue. */
+  /** The events that a save has moved out of each queue, by the queue's pointer. */
   const backlogs = new WeakMap<object, Backlog>();
   const clear = (backlog: Backlog | undefined): unknown =>
     backlog && Object.assign(backlog, { collisions: [], forces: backlog.clearsForces ? [] : backlog.forces, tears: [] });
@@ -66,7 +66,10 @@ export function eventQueues(rapier: Rapier): Carrier {
   };
 }
 
-/** No getter tells how a queue behaves. So this puts events into the empty queue, and sees which outlast a step, and `clear`. */
+/**
+ * Finds out how an event queue clears itself, for which there is no getter. It puts events into the empty queue, and checks which of them
+ * survive a step, and which survive `clear`.
+ */
 function habitsOf({ World, RigidBodyDesc, ColliderDesc, ActiveEvents }: Rapier, queue: Rapier): Habits {
   const world = new World({ x: 0, y: -10, z: 0 });
   world.createCollider(ColliderDesc.ball(1).setActiveEvents(ActiveEvents.COLLISION_EVENTS | ActiveEvents.CONTACT_FORCE_EVENTS));

@@ -1,9 +1,13 @@
-// After each step, Rapier 0.21 compares every body and collider with its JavaScript object, in case a soft body has torn. That takes
-// longer than the physics of a small world. Without soft bodies it is enough to count them.
+// Speeds up `world.step` in Rapier 0.21 for worlds without soft bodies. After each step, that version compares every body and collider
+// with its JavaScript object, in case a soft body has torn. That takes longer than the physics of a small world. Without soft bodies it is
+// enough to compare their counts.
 
 import type { Rapier } from "./rapier-api.ts";
 
-/** Another `version` may do more in that method, so it is left alone. */
+/**
+ * Patches `World.mapNewSoftBodies` to skip its full comparison when there are no soft bodies. Only Rapier 0.21 gets the shortcut, since
+ * other versions may do more in that method.
+ */
 export function shortenSteps({ World }: Rapier, version: () => string): void {
   const compareAll = World.prototype.mapNewSoftBodies;
   if (!compareAll) return;

@@ -1,5 +1,5 @@
-// Saves Rapier's worlds as snapshots, and notices the two ways in which one would be lost in silence: no field holds it, or the author's
-// own code restores a snapshot without the `userData` that the world had.
+// Saves Rapier's worlds as snapshots, and detects the two ways in which their state would be lost silently: no field holds a world, or the
+// author's own code restores a snapshot without the `userData` that the world had.
 
 import type { Unsaved } from "./adapters.ts";
 import { running } from "./globals.ts";
@@ -15,14 +15,20 @@ const PARTS = [...SETS, ...PIPELINES, "integrationParameters", "islands", "broad
 /** The properties that Rapier itself gives to the members of `SETS`. */
 const OWN = ["handle", "rawSet", "colliderSet", "bodySet", "bodies", "colliders", "_parent", "_shape"];
 
-/** By a set and a property of the author, as in `bodies.userData`: the handles of the members that have it. */
+/**
+ * The properties that the author has added to a world's objects. Maps a set and a property, such as `bodies.userData`, to the handles of
+ * the objects that have it.
+ */
 type Extras = Record<string, number[]>;
 
-/** The author's snapshot ends with its `Extras` as JSON, their length and this number, if there are any. Rapier reads no further than its own part. */
+/**
+ * The magic number at the end of a snapshot that the author takes during a save, if `Extras` were appended. They precede it as JSON,
+ * followed by their length. Rapier ignores what follows its own data.
+ */
 const EXTRAS_MARK = 0x6b6f_6f72;
 
 interface Use {
-  /** The pointer to a world's bodies stands for the world. */
+  /** Identifies the world, by the WebAssembly pointer of its set of bodies. */
   pointer: WeakRef<Rapier>;
   match: unknown;
   place: string | undefined;
@@ -33,7 +39,7 @@ export class Worlds implements Carrier {
   readonly #takeSnapshot: () => Uint8Array;
   readonly #used = new WeakSet<object>();
   #uses: Use[] = [];
-  /** While a save runs: the worlds that it has, as in `Use`. */
+  /** While a save runs: the worlds that it includes, each identified by the pointer of its set of bodies. */
   #saved: Set<object> | undefined;
   /** While a load runs: the worlds that the author has restored. */
   #restored: [world: Rapier, extras: Extras, place: string | undefined][] | undefined;

@@ -1,9 +1,11 @@
-// The adapter for Rapier. The build calls `adapt` from the package's entry (src/carry/rapier.rs).
+// The adapter that saves and loads the objects of the Rapier physics engine. The build calls `adapt` from the package's entry
+// (src/carry/rapier.rs).
 //
 // Worlds, bodies, colliders and joints are ordinary objects with a handle and pointers to a few sets. They are saved as such, which keeps
-// their identity and `userData`, also after their removal. Only the pointers are made anew, by the carrier of the object that owns them.
+// their identity and `userData`, also after their removal. Only the pointers are recreated, by the `Carrier` for the class of the object
+// that owns them.
 //
-// Saved matches have a pointer as `[{ kind, data }, ...path]`, and a freed one as `[]`.
+// A save stores a pointer as `[{ kind, data }, ...path]`, and a freed one as `[]`.
 
 import { type Adapter, adapters, isPointer, type Unsaved } from "./adapters.ts";
 import { asPlain, type Carrier, type Rapier } from "./rapier-api.ts";
@@ -12,7 +14,7 @@ import { eventQueues } from "./rapier-events.ts";
 import { shortenSteps } from "./rapier-steps.ts";
 import { Worlds } from "./rapier-worlds.ts";
 
-/** An object that owns pointers. `loaded` is set by `restore`. */
+/** The saved form of a Rapier object that owns WebAssembly pointers. `restore` sets `loaded` to the recreated object. */
 interface Origin {
   kind: string;
   data: object;
@@ -30,7 +32,7 @@ export function adapt(file: string, exports: Rapier): void {
 
 class RapierAdapter implements Adapter {
   readonly #worlds: Worlds;
-  /** By the name of their class. */
+  /** The carrier that saves and loads each Rapier class, by the name of the class. */
   readonly #carriers: Record<string, Carrier>;
   readonly #build: string;
   #identity: Pick<Adapter, "name" | "classes"> | undefined;
@@ -99,7 +101,10 @@ class RapierAdapter implements Adapter {
     this.#worlds.discard(pointer);
   }
 
-  /** It waits for the first save or load, since a `-compat` build knows its version only after `init`. */
+  /**
+   * Returns the adapter's name and classes. They are computed at the first save or load, since a `-compat` build of Rapier knows its
+   * version only after `init`.
+   */
   #identify(): Pick<Adapter, "name" | "classes"> {
     if (this.#identity) return this.#identity;
     const { rapier } = this;

@@ -1,4 +1,4 @@
-// The node's side of a match in tests: it keeps what the match asks for.
+// Implements the host of a match in tests, in place of a node. It records what the match sends and requests.
 
 import { RECORDING_REQUEST } from "./awaited.ts";
 import type { Codec } from "./codec.ts";
@@ -9,10 +9,10 @@ import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
 import { UNLOGGED } from "./trouble.ts";
 
-/** Something that a match has asked of the world outside. `kind` is the name of the method, and the other fields are its arguments. */
+/** A request that a match has made to the outside. `kind` is the name of the method, and the other fields are its arguments. */
 export interface Request {
   kind: "tell" | "transfer" | "say" | "claim" | "release" | "read" | "write" | "delete" | "scan" | "readContent";
-  /** The number for `answer`. */
+  /** The request's number, to pass to `MockHost.answer`. */
   request?: number;
   [argument: string]: unknown;
 }
@@ -32,24 +32,24 @@ export interface Traveller {
   request: number;
   role: "player" | "spectator";
   data: unknown;
-  /** What `answer` has sent to the old seat. */
+  /** The messages that the match's `answer` method sent to the old seat after the transfer failed. The player gets them on returning. */
   kept: unknown[];
 }
 
 export class Recorder implements Host {
   readonly seats = new Map<Seat, Player["role"]>();
   readonly heard = new Map<Seat, unknown[]>();
-  /** By seat and key; seat 0 is everybody. */
+  /** The published values, keyed by the seat, a space and the key. Seat 0 means everybody. */
   readonly published = new Map<string, unknown>();
   readonly timers = new Map<number, number>();
   readonly leaving: [Seat, LeaveReason][] = [];
   readonly requests: Request[] = [];
-  /** By their old seats. */
+  /** The players whom the match has transferred, by their old seats. */
   readonly travellers = new Map<Seat, Traveller>();
-  /** The request whose failure `answer` is being told. */
+  /** The number of the failed request for which the match's `answer` method is currently running. */
   failed: number | undefined;
   readonly asked: Asked[] = [];
-  /** By the numbers of their requests. */
+  /** The parameters of the match's scans, by request number. */
   readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
   readonly lines: string[] = [];
   readonly ledger = new MockLedger();
@@ -59,12 +59,12 @@ export class Recorder implements Host {
   isJoinable = true;
   backfill = 0;
   nowMs = 0;
-  /** None without a schema. */
+  /** The mock node's copy of the synced state. Undefined if the match has no schema. */
   replica: Replica | undefined;
   /** The match time that the sender of the current input was showing. */
   seenAtMs: number | undefined;
   private lastSeat = 0;
-  /** The seat whose `join` runs, and what was sent to it alone while it was not kicked. */
+  /** Set while the match's `join` runs: the joining seat, the messages sent to it alone before any kick, and whether it was kicked. */
   private joining: { seat: Seat; own: unknown[]; isKicked: boolean } | undefined;
 
   constructor(
@@ -80,7 +80,7 @@ export class Recorder implements Host {
     return alike.length >= (watches ? this.room.maxSpectators : this.room.maxPlayers);
   }
 
-  /** None when the match is full. */
+  /** Allocates the next seat for this role. Returns undefined if the match is full. */
   seat(role: Player["role"]): Seat | undefined {
     if (this.isFull(role)) return undefined;
     this.seats.set(++this.lastSeat, role);
@@ -88,7 +88,10 @@ export class Recorder implements Host {
     return this.lastSeat;
   }
 
-  /** Calls `join`, which returns its refusal. A player whom it refuses has heard nothing, and one whom it kicks only their own messages. */
+  /**
+   * Calls `join`, and returns its refusal, if any. A refused player receives no messages, and a player kicked during `join` only those
+   * sent to them alone.
+   */
   admit(seat: Seat, join: () => string | undefined): string | undefined {
     const joining = { seat, own: [], isKicked: false };
     this.joining = joining;
@@ -163,7 +166,7 @@ export class Recorder implements Host {
     this.timers.delete(id);
   }
 
-  /** SplitMix64. */
+  /** Returns 64 random bits, generated with SplitMix64. */
   bits(): bigint {
     this.seed = BigInt.asUintN(64, this.seed + 0x9e3779b97f4a7c15n);
     const once = BigInt.asUintN(64, (this.seed ^ (this.seed >> 30n)) * 0xbf58476d1ce4e5b9n);
@@ -264,7 +267,7 @@ export class Recorder implements Host {
     return this.replica?.past(table, key, atMs) ?? [];
   }
 
-  /** A copy, as its receiver has it. */
+  /** Decodes a copy of a payload, as its receiver would get it. */
   private received(data: Payload): unknown {
     return this.codec.decode(data.slice());
   }

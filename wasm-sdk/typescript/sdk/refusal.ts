@@ -1,4 +1,4 @@
-// The error with which match logic says no.
+// Defines `Refusal`, the error that match logic throws to reject a request.
 
 /** Rejects a `start`, `join`, `load` or the call of a function; the requester gets its message. In a match it undoes nothing. */
 export class Refusal extends Error {

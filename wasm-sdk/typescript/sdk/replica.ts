@@ -1,16 +1,17 @@
-// The node's copy of a match's synced state, in tests: it reads the rows that the match puts, and keeps their past. sight.ts says who sees them.
+// Stands in for the node's copy of a match's synced state in tests: it decodes the rows that the match syncs, and keeps their history.
+// sight.ts decides who sees them.
 
 import { engine } from "./host.ts";
 import type { Field, Table } from "./tables.ts";
 
 export interface Copied {
-  /** Its key and those of its ancestors. */
+  /** The row's unique id: a path of its ancestors' keys and its own. */
   id: string;
   parent: string;
   key: string | number;
-  /** By field, as a client has them. */
+  /** The value of each of the row's fields, as a client would decode it. */
   values: unknown[];
-  /** Whether it was deleted and set again since the sync before. */
+  /** Whether the row was deleted and set again since the previous sync. */
   isRenewed?: boolean;
 }
 
@@ -18,7 +19,7 @@ export interface Copied {
 interface Change {
   atMs: number;
   bytes?: Uint8Array;
-  /** By their ids. They are read when they are first needed, since most syncs are never looked at. */
+  /** Returns the table's rows by id. They are decoded lazily, since tests never look at most syncs. */
   rows: () => Map<string, Copied>;
 }
 
@@ -28,10 +29,10 @@ export const ROOT = "/0";
 const TURN = 2 * Math.PI;
 
 export class Replica {
-  /** By table, as far back as its history. */
+  /** For each table, its versions as far back as its `history` reaches. */
   readonly #changes: Change[][];
   readonly #staged = new Map<number, Uint8Array>();
-  /** The tables that the last sync has put. */
+  /** The indices of the tables that the last sync has written. */
   #synced = new Set<number>();
   readonly historyMs: number;
 
@@ -47,7 +48,7 @@ export class Replica {
     this.#staged.set(table, bytes);
   }
 
-  /** Ends a call. False if it has not synced. */
+  /** Applies the tables that a call has synced, at the end of that call. Returns false if the call did not sync. */
   commit(atMs: number): boolean {
     if (this.#staged.size === 0) return false;
     this.tables.forEach((table, index) => {
@@ -73,12 +74,12 @@ export class Replica {
     return this.#changes[table].at(-1)?.rows() ?? new Map();
   }
 
-  /** Whether the last sync has put this row in the place of another with its key. */
+  /** Whether the last sync has replaced another row of the same key with this row. */
   hasRenewed(table: number, row: Copied): boolean {
     return !!row.isRenewed && this.#synced.has(table);
   }
 
-  /** The smooth fields of a row, as docs/reference/protocol.md interpolates them. */
+  /** Returns a row's smooth fields at the time `atMs`, interpolated as docs/reference/protocol.md specifies. */
   past(table: number, key: string | number, atMs: number): number[] {
     const changes = this.#changes[table];
     const shownMs = Math.max(atMs, (changes.at(-1)?.atMs ?? 0) - (this.tables[table].history ?? 0));

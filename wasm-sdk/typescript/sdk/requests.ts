@@ -1,4 +1,4 @@
-// The requests of docs/reference/backend-requests.md that matches and functions have in common.
+// Implements the backend requests that both matches and functions can make. docs/reference/backend-requests.md specifies them.
 
 import { any, type Check, natural, oneOf, optionsOf, ownerOf, text, texts, toJson, whole } from "./arguments.ts";
 import { type Answer, type Awaited, entriesOf } from "./awaited.ts";
@@ -16,11 +16,11 @@ export const RELATION_KIND = oneOf("friend", "block", "member");
 const RELATIONS = { kind: RELATION_KIND, player: text, group: text, limit: natural, cursor: text };
 const HTTP = { method: text, path: text, headers: any, body: text, json: any };
 
-/** Asks the backend for one instance of a script. */
+/** Sends the backend requests of one instance of a script. */
 export class Requests {
-  /** Checks the name of a board. */
+  /** Validates that a leaderboard's name is one that the script declares. */
   readonly board: Check<string>;
-  /** Checks the name of a job. */
+  /** Validates that a job's name is one that the script declares. */
   readonly job: Check<string>;
 
   constructor(
@@ -32,7 +32,10 @@ export class Requests {
     this.job = declaredIn("jobs", declared);
   }
 
-  /** An `origin` gives a failure the author's line. The reads that most functions make do without, since a stack trace takes time. */
+  /**
+   * Sends a request to the backend, and resolves with its result. A failure gets the stack trace of `origin`, so that it shows the
+   * author's line. The most common reads pass none, since capturing a stack trace takes time.
+   */
   ask<V>(request: { op: string; [field: string]: unknown }, origin?: Error): Promise<V> {
     const json = toJson(`the request ${request.op}`, request);
     return this.awaited.ask(
@@ -42,7 +45,7 @@ export class Requests {
     );
   }
 
-  /** The methods for a context. */
+  /** Returns the backend methods of a context, such as `counter`, `leaderboard` and `http`. */
   services(): Services {
     return {
       counter: (owner, name) =>
@@ -77,7 +80,7 @@ export class Requests {
   }
 }
 
-/** The result in an answer. `what` names the request in the error. */
+/** Extracts the result from the backend's answer, or throws a `RequestError`. `what` names the request in the error. */
 export function resultOf<V>(what: string, answer: Answer): V {
   const data = entriesOf(what, answer)[0][1];
   const { ok, error, message, index } = parse(typeof data === "string" ? data : engine.decode(data));

@@ -1,5 +1,5 @@
-// Match logic for Rookery. A script's default export is a class that implements `Match` and has a `static manifest: Manifest`.
-// Its other exports declare its backend, which services.d.ts describes.
+// The types for writing match logic for Rookery. A script's default export is a class that implements `Match` and has a `static manifest:
+// Manifest`. Its other exports declare its backend, which services.d.ts describes.
 
 import type { MatchCommit, Services, Stored, Values } from "./services.d.ts";
 
@@ -10,15 +10,18 @@ export type Seat = number;
 
 /** The types of a match's payloads. With the codec `binary` each is a `Uint8Array`. */
 export interface MatchTypes {
-  /** What `message` gets: `Infer<typeof Inputs>`. Without `static inputs` nothing checks it, and a client can send any JSON. */
+  /**
+   * The type of the inputs that `message` gets, such as `Infer<typeof Inputs>`. Without `static inputs` nothing validates them, and a
+   * client can send any JSON.
+   */
   input?: unknown;
-  /** What `ctx.send` sends. */
+  /** The type of the messages that `ctx.send` sends. */
   data?: unknown;
-  /** What `ctx.publish` publishes, by key. */
+  /** The types of the values that `ctx.publish` publishes, by key. */
   state?: object;
   /** The synced state, for the type of `ctx.asSeen`: `Infer<typeof State>`. */
   synced?: object;
-  /** What `ctx.finish` ends the match with. */
+  /** The type of the result that is passed to `ctx.finish`. */
   result?: unknown;
   /** The class of the match, so that the names and arguments of `ctx.after` and `ctx.every` are checked against its public methods. */
   match?: object;
@@ -26,46 +29,53 @@ export interface MatchTypes {
 
 export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state"] : Record<string, unknown>;
 
-/** The types with which a class of match logic uses its `Context`. */
+/** Extracts the `MatchTypes` of a match class from the `Context` that its methods take. */
 export type TypesOf<M> = {
   [K in keyof M & keyof Match]: M[K] extends (ctx: infer C, ...rest: never[]) => unknown ? (C extends Context<infer T> ? T : never) : never;
 }[keyof M & keyof Match];
 
-/** What clients send to a class of match logic: by its `static inputs`, or else `Otherwise`. */
+/** The type of the inputs that clients send to a match class, derived from its `static inputs`. Without those, it is `Otherwise`. */
 export type InputOf<Class, Otherwise = unknown> = Class extends { inputs: { readonly isTagged: true } & Sends<infer W> } ? W : Otherwise;
 
-/** The types with which a page plays a class of match logic: `game.quick<ClientTypes<typeof Game>>("game")`. */
+/** The payload types of a match class, as a client uses them: `game.quick<ClientTypes<typeof Game>>("game")`. */
 export type ClientTypes<Class extends new () => unknown> = [InputOf<Class, never>] extends [never]
   ? TypesOf<InstanceType<Class>>
   : Omit<[TypesOf<InstanceType<Class>>] extends [never] ? MatchTypes : TypesOf<InstanceType<Class>>, "input"> & { input: InputOf<Class> };
 
 export interface Manifest {
-  /** 1 to 64 of a-z, 0-9, '-', '_'. */
+  /** The module's name: 1 to 64 characters from a-z, 0-9, '-' and '_'. */
   name: string;
   /** The displayed version; nodes identify a module by its digest. Default: 0.1.0. */
   version?: string;
-  /** The name that players see in the list of mods. Plain text, for a mod of up to 64 characters. */
+  /** The name that players see in the list of mods. Plain text, up to 64 characters for a mod. */
   title?: string;
-  /** Who made it, as players see it. Plain text, for a mod of up to 64 characters. */
+  /** The module's author, as shown to players. Plain text, up to 64 characters for a mod. */
   author?: string;
-  /** What it is about, as players see it. Plain text on one line, for a mod of up to 500 characters. */
+  /** The module's description, as shown to players. Plain text on one line, up to 500 characters for a mod. */
   description?: string;
   /** Payloads are JSON values, or bytes. Default: json. */
   codec?: "json" | "binary";
-  /** What a match survives: nothing, the death of its node, or a restart of all nodes too. Default: memory. */
+  /**
+   * What a match survives: no failure (`memory`), the loss of its node (`replicated`), or also a restart of all nodes (`stored`). Default:
+   * memory.
+   */
   durability?: "memory" | "replicated" | "stored";
-  /** Calls of `tick` a second, up to 128. Default: 0. */
+  /** How many times a second `tick` is called, up to 128. Default: 0. */
   tickHz?: number;
   /**
-   * Applies each seat's inputs evenly, one before each tick, so that the others see its row move smoothly and nobody is faster for sending
-   * more. `hz` makes it several a tick, and is a multiple of `tickHz`. Inputs whose `type` is in `except` take no step. Default: false.
+   * Paces each seat's inputs: one is applied before each tick, so that others see the seat's row move smoothly, and nobody gains speed by
+   * sending more. `hz`, a multiple of `tickHz`, allows several inputs per tick. Inputs whose `type` is in `except` do not count against
+   * the pace. Default: false.
    */
   pace?: boolean | { hz?: number; except?: readonly (string | number)[] };
-  /** Default: 1. */
+  /** The minimum number of players in a match. Default: 1. */
   minPlayers?: number;
-  /** Default: 8. */
+  /** The maximum number of players in a match. Default: 8. */
   maxPlayers?: number;
-  /** Spectators with a seat, up to the operator's limit of usually 1,000. An audience needs none: see the gate `watch`. Default: 0. */
+  /**
+   * The maximum number of spectators with a seat, up to the operator's limit of usually 1,000. Watchers in the audience need no seat: see
+   * the gate `watch`. Default: 0.
+   */
   maxSpectators?: number;
   /** How far watchers and replays stay behind the running match, up to 900,000. Default: 0. */
   watchDelayMs?: number;
@@ -76,7 +86,9 @@ export interface Manifest {
    * and `game.queue` lead them back to it. Default: false.
    */
   comeBack?: boolean;
-  /** How long the match stays while nobody is in it, up to the operator's limit, which `Infinity` asks for. Default: a minute. */
+  /**
+   * How long the match keeps running while nobody is in it, up to the operator's limit. `Infinity` selects that limit. Default: a minute.
+   */
   emptyMs?: number;
   /**
    * A `stored` match or a zone falls asleep when nobody has been connected for this long, and wakes when it is needed. Its timers still
@@ -84,26 +96,26 @@ export interface Manifest {
    */
   sleepAfterMs?: number;
   /**
-   * What joins wait for while an `async start` runs: all of `"start"`, its `"requests"` until it first awaits something else, such as a
-   * timer, or `"nothing"`. Default: `"requests"`.
+   * What joins wait for while an `async start` runs. `"start"`: all of it. `"requests"`: only until it first awaits something other than a
+   * request, such as a timer. `"nothing"`: they do not wait. Default: `"requests"`.
    */
   joinsAwait?: "start" | "requests" | "nothing";
-  /** Whether `game.quick` may put players into its matches. Default: true. */
+  /** Whether `game.quick` may put players into this module's matches. Default: true. */
   quickPlay?: boolean;
-  /** Whether its matches are shown in lists. Default: true. */
+  /** Whether this module's matches are shown in match lists. Default: true. */
   listed?: boolean;
-  /** The CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Default: 250. */
+  /** The CPU time after which a call is aborted and undone, up to what the operator allows (5,000 by default). Default: 250. */
   cpuMs?: number;
-  /** The same for `start`, `save` and `load`. Default: 2,000. */
+  /** The CPU time after which a call of `start`, `save` or `load` is aborted. These calls use it instead of `cpuMs`. Default: 2,000. */
   stateCpuMs?: number;
   /**
-   * Whether the module uses the backend. Default: it does if it declares a part of one, or plainly calls
-   * `ctx.commit`, `ctx.counter` or their kin.
+   * Whether the module uses the backend. Default: true if it declares a part of one, or directly calls `ctx.commit`, `ctx.counter` or
+   * another backend method.
    */
   backend?: boolean;
   /**
-   * Whose mail and transfers its matches take: those of any module, or only those of its own namespace and of the zones of its own world.
-   * Default: any.
+   * From where this module's matches accept mail and transfers: from any module, or only from its own namespace and the zones of its own
+   * world. Default: any.
    */
   accepts?: "any" | "namespace";
   /**
@@ -118,7 +130,7 @@ export interface Manifest {
  * Match logic. The node calls these methods one at a time. A call that throws is undone, and the match continues.
  *
  * The state of a match is the fields of its object. They are carried over to each new version of the script, and a new field starts with
- * its initial value. Variables outside of the object are reset. A field that would not come back as it is makes saving refuse.
+ * its initial value. Variables outside of the object are reset. Saving fails if a field could not be restored exactly.
  *
  * A method may be `async`. The code after an awaited request runs as a call of its own, and other calls may come in between.
  */
@@ -133,8 +145,8 @@ export interface Match<T extends MatchTypes = MatchTypes> {
    */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
   /**
-   * Called with a client's input. With `static inputs = t.tagged({ … })` only one that fits gets here; otherwise it may be any JSON. `n` is
-   * the client's number for it, or 0.
+   * Called with a client's input. With `static inputs = t.tagged({ … })` only valid inputs arrive here; otherwise it may be any JSON. `n`
+   * is the client's sequence number for the input, or 0.
    */
   message?(ctx: Context<T>, from: Seat, input: T["input"], n: number): void;
   /** Called `tickHz` times a second. Missed ticks are skipped, so `elapsedMs` may be seconds. */
@@ -158,13 +170,16 @@ export interface Match<T extends MatchTypes = MatchTypes> {
 export interface MatchClass<M = Match> {
   new (): M;
   manifest: Manifest;
-  /** Describes the field `state`, of which each client then has a live copy: a `t.struct`. */
+  /** The schema of the match's field `state`, as a `t.struct`. With it, each client gets a live copy of that field. */
   schema?: Schema;
-  /** Classes in the fields that a refusal asks for, such as one that was renamed: `{ Car: Vehicle }`. Most classes need no entry. */
+  /**
+   * Lists classes of saved objects by name, for when an error in saving or loading asks for that. A renamed class is listed under its old
+   * name: `{ Car: Vehicle }`. Most classes need no entry.
+   */
   classes?: Record<string, { prototype: object }>;
   /**
-   * Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. `"WebAssembly"` says
-   * the same of the memory of packages. Rapier needs no entry.
+   * The fields that are not saved. In a new version they have their initial values, and `load` may recreate them. The entry
+   * `"WebAssembly"` declares that the memory of packages need not be saved either. Rapier needs no entry.
    */
   transient?: readonly string[];
 }
@@ -175,29 +190,32 @@ export interface SaveDefinition<T, Data> {
   save(object: T): Data;
   /** Makes the object from what `save` returned, possibly in an earlier version. The match's fields are not loaded yet. */
   load(data: Data): T;
-  /** Called when all objects and fields are loaded. Set here what `load` cannot read, because it needs this very object. */
+  /**
+   * Called once all objects and fields are loaded. Use it to close cycles: set the references that `load` could not read, because they
+   * depend on this very object.
+   */
   link?(object: T, data: Data): void;
 }
 
 /**
- * Says how the objects of a class are saved, wherever the match's fields and timers hold them. It is for classes whose properties are not
- * all of their state, yours or a package's. Call it once, at the top level or in a `static` block.
+ * Defines how the objects of a class are saved, wherever the match's fields and timers hold them. It is for classes whose properties are
+ * not all of their state, yours or a package's. Call it once, at the top level or in a `static` block.
  */
 export function defineSave<T extends object, Data>(kind: { prototype: T }, definition: SaveDefinition<NoInfer<T>, Data>): void;
 
 /**
- * Rejects a `start`, `join`, `load` or the call of a function; the requester gets its message. A function commits nothing then. In a match
- * it undoes nothing, so throw it before changing state. After an awaited request the player has joined already, and is kicked with the
- * message; a match that has started is finished with `{ refused: message }`.
+ * Throw this to reject a `start`, `join`, `load` or the call of a function. The requester gets its message. A function then commits
+ * nothing. In a match it undoes nothing, so throw it before changing state. If it is thrown after an awaited request, a player has already
+ * joined and is kicked with the message, and a match that has already started is finished with `{ refused: message }`.
  */
 export class Refusal extends Error {}
 
 /** An awaited request was refused or has failed. */
 export class RequestError extends Error {
   constructor(code: string, message?: string, index?: number);
-  /** Such as `conflict`, `floor`, `ceiling`, `not_found`, `key_reused`, `timeout`, `busy` or `invalid`. */
+  /** The error code, such as `conflict`, `floor`, `ceiling`, `not_found`, `key_reused`, `timeout`, `busy` or `invalid`. */
   readonly code: string;
-  /** The operation of a commit that was refused, from 0. */
+  /** If a commit was refused, the index of the operation that caused it, counted from 0. */
   readonly index: number | undefined;
 }
 
@@ -205,7 +223,7 @@ export class RequestError extends Error {
 export interface Side {
   /** A player's rating, or those of a team's members. */
   ratings: number | readonly number[];
-  /** Lower is better, and equal ranks are a draw. */
+  /** The side's finishing position. Lower is better, and equal ranks are a draw. */
   rank: number;
 }
 
@@ -219,7 +237,7 @@ export interface Setup {
   matchId: string;
   /** The registered name of a zone or a named match. */
   name: string | undefined;
-  /** The creator's parameters. */
+  /** The parameters that the match's creator passed. */
   params: unknown;
   /** The players for whom the matchmaker reserved seats. */
   invited: Invitee[];
@@ -252,7 +270,7 @@ export interface Player {
 export type LeaveReason = "left" | "timed-out" | "kicked" | "transferred" | "ended";
 
 export interface Saved {
-  /** The version that saved it. */
+  /** The version of the module that saved the state. */
   by: string;
   state: unknown;
 }
@@ -275,13 +293,16 @@ export interface Outcome {
   reason?: string;
 }
 
-/** Why a match ends. The messages and writes of the call for `match.ending` count, but it gets no answers. */
+/**
+ * Why a match ends. Messages and writes that the match makes while it handles the signal `match.ending` still take effect, but it gets no
+ * answers.
+ */
 export type EndReason = "finished" | "empty" | "operator" | "failed" | "draining";
 
 export type Signal =
   | { topic: "seat.away" | "seat.back"; seat: Seat }
   | { topic: "operator"; data: unknown }
-  /** `slept_ms` comes with the reason `woken`. */
+  /** The signal that the match has been resumed, for example after an upgrade or a sleep. `slept_ms` is set when the reason is `woken`. */
   | { topic: "match.resumed"; reason: string; slept_ms?: number }
   | { topic: "match.ending"; reason: EndReason }
   | { topic: "content.changed"; collection: string; key: string }
@@ -301,11 +322,14 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   unpublish(key: string & keyof StateOf<T>, seat?: Seat): void;
   /** Syncs the state after this call, and not only after the next tick. A match without ticks syncs after every call. */
   sync(): void;
-  /** Has the next sync read a `manual()` part of the state, such as `"walls"` or `"level.walls"`. */
+  /**
+   * Marks a `manual()` part of the state as changed, so that the next sync reads it. `name` is its path, such as `"walls"` or
+   * `"level.walls"`.
+   */
   touch(name: string): void;
   /**
-   * A copy of a row of a map with `history()`, with its smooth fields as the sender of the current input saw them. It is `undefined` if the
-   * row did not exist then, or is gone now. A row that was deleted and set again is a new one.
+   * For lag compensation: returns a copy of a row of a map with `history()`, with its smooth fields as the sender of the current input saw
+   * them. It is `undefined` if the row did not exist then, or is gone now. A row that was deleted and set again is a new one.
    */
   asSeen<K extends string & keyof MapsOf<T>>(table: K, key: KeyOf<MapsOf<T>[K]>): RowOf<MapsOf<T>[K]> | undefined;
   /** Removes a player from the match. `leave` follows this call. */
@@ -325,11 +349,15 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   /** Milliseconds since 1970, as `Date.now()`. */
   readonly unixMs: number;
   /**
-   * Calls `method(ctx, ...args)` of the match once, and returns an id for `clearTimeout`. The timer is saved with the fields, so it survives
-   * an upgrade and a restart, and its arguments stay the objects that the fields hold. A match with a `save` of its own cannot use it.
+   * Calls `method(ctx, ...args)` of the match once, and returns an id for `clearTimeout`. The timer is saved with the fields, so it
+   * survives an upgrade and a restart, and its arguments keep their identity with the objects in the fields. A match with a `save` of its
+   * own cannot use it.
    */
   after<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
-  /** Calls `method(ctx, ...args)` every `ms` without drift, and returns an id for `clearInterval`. It is saved as a timer of `after` is. */
+  /**
+   * Calls `method(ctx, ...args)` every `ms` without drift, and returns an id for `clearInterval`. Like a timer of `after`, it is saved
+   * with the fields.
+   */
   every<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
   /** Calls `timer` once with this id (below 2^31). Setting the id again reschedules it. Unlike `setTimeout` it survives an upgrade. */
   setTimer(id: number, afterMs: number): void;
@@ -345,38 +373,43 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   /** Reads a value of the shared content that operators write. */
   content<V = unknown>(collection: string, key: string): Promise<Stored<V> | null>;
   /**
-   * Begins a commit, which is sent when this call ends and applied once. A match that is restored from a save and plays a part again makes
-   * a new commit there. A commit in the call that finishes the match shares the transaction that ends it.
+   * Begins a commit, which is sent when this call ends and is applied once. If the match is restored from a save and runs this code again,
+   * that makes a new commit. A commit in the call that finishes the match is in the same transaction as the match's end.
    */
   commit(): MatchCommit;
   /**
-   * Begins a commit whose key counts once within the match, also if the match is restored from a save. A known key changes nothing and gets
-   * the first results. With `strict`, a known key with other operations is refused with `key_reused`.
+   * Begins a commit with an idempotency key: it is applied once per match, even if the match is restored from a save. A repeated key
+   * changes nothing and returns the first results. With `strict`, a repeated key with different operations is refused with `key_reused`.
    */
   commit(key: string, options?: { strict?: boolean }): MatchCommit;
   /**
-   * Asks the queue for so many more players, in place of an earlier request. The signal `invitee.added` announces each, and one who
-   * stays away is replaced. They get in also while the match is not joinable.
+   * Asks the matchmaking queue for `seats` more players, replacing any earlier request. The signal `invitee.added` announces each player,
+   * and one who does not show up is replaced. They can join even while the match is not joinable.
    */
   openBackfill(seats: number): void;
   /** Withdraws the request of `openBackfill`. Players whose seats are reserved may still come. */
   closeBackfill(): void;
-  /** How many watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a restore. */
+  /**
+   * The number of people who watch the match without a seat. It changes at most every 2 s, and is briefly 0 after an upgrade or a restore.
+   */
   readonly watchers: number;
-  /** Names this moment for those who replay the match. Every viewer sees all marks: at most 500, each of up to 200 bytes. */
+  /**
+   * Adds a bookmark with this text to the match's replay, at the current time. Every viewer sees all marks. A match has at most 500, each
+   * of up to 200 bytes.
+   */
   mark(text: string): void;
-  /** Keeps the match's recording for so many days after its end, up to the operator's limit, which `Infinity` asks for. */
+  /** Keeps the match's recording for `days` days after its end, up to the operator's limit. `Infinity` selects that limit. */
   keepRecording(days: number): void;
 }
 
-/** The names of a class's methods. Without `match` in the match's types, any text. */
+/** The method names that `ctx.after` and `ctx.every` accept for the class `M`. Any string if the match's types do not set `match`. */
 type TimerMethod<M> = M extends object
   ? [keyof M] extends [never]
     ? string
     : { [K in keyof M]-?: M[K] extends (...values: never) => void ? K : never }[keyof M] & string
   : string;
 
-/** What a method takes after its context. */
+/** The parameter types of the method `K` of `M`, after its first parameter, the context. */
 type TimerArguments<M, K> = K extends keyof M ? (M[K] extends (...values: infer P) => void ? AfterContext<P> : never) : unknown[];
 type AfterContext<P> = P extends []
   ? []
@@ -390,9 +423,9 @@ type AfterContext<P> = P extends []
 
 /** The match's seeded random number generator. A replay draws the same numbers. */
 export interface Random {
-  /** From 0 to below 1, as `Math.random()`. */
+  /** Returns a random number from 0 to below 1, like `Math.random()`. */
   unit(): number;
-  /** A whole number from 0 to `limit - 1`. */
+  /** Returns a random whole number from 0 to `limit - 1`. */
   below(limit: number): number;
   /** 64 random bits. */
   bits(): bigint;
@@ -423,8 +456,8 @@ export interface Mail {
 }
 
 /**
- * A collection of durable values. With `ifVersion` a value is changed only if it has that version; with "" only if there is none.
- * Requests happen once and in order, also after `finish`. A database that is away only delays the answer.
+ * A collection of durable values. With `ifVersion`, a value is changed only if it has that version, or for "" only if it does not exist.
+ * Requests are applied once and in order, even after `finish`. A database outage only delays the answer.
  */
 export interface Storage extends Values {
   /** Writes a value, or fails with `conflict` if it has another `version` than the given one. */
@@ -437,7 +470,10 @@ export interface Storage extends Values {
   scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }
 
-/** Describes synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import the file with the schema too. */
+/**
+ * The builders of schemas, which describe synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import
+ * the file with the schema too.
+ */
 export const t: Types;
 
 /** The value that a schema describes, as match logic has it: `Infer<typeof Car>`. */
@@ -450,12 +486,12 @@ export type Seen<S extends Schema> = NonNullable<S["types"]>["seen"];
 export type Sent<S extends Schema> = "sent" extends keyof S ? (S extends Sends<infer W> ? W : never) : Infer<S>;
 
 export interface Types {
-  /** An object. Properties that it does not name stay on the server. */
+  /** An object with these fields. Properties that the schema does not name stay on the server. */
   struct<F extends Record<string, Schema>>(fields: F): StructSchema<StructOf<F>, SeenStructOf<F>> & Sends<SentStructOf<F>>;
-  /** For `static inputs`: one of these structs, with its name in the field `type`. */
+  /** A tagged union for `static inputs`: an input is one of these structs, with that struct's name in its field `type`. */
   tagged<F extends Record<string, Schema<object>>>(structs: F): TaggedSchema<F>;
   bool(): ValueSchema<boolean>;
-  /** A whole number of 32 bits with a sign. */
+  /** A signed 32-bit integer. */
   int(): NumberSchema;
   /** One of these texts. The first is the default. */
   enum<const V extends string>(...values: [V, ...V[]] | [readonly V[]]): ValueSchema<NoInfer<V>>;
@@ -463,7 +499,7 @@ export interface Types {
   fixed(step: number): NumberSchema;
   /** Radians, sent as one of 2^`bits` directions from 0 to below 2π. `bits` is from 2 to 16. */
   angle(bits: number): NumberSchema;
-  /** A number that is sent with 32 bits. `fixed` takes fewer bytes. */
+  /** A number that is sent as a 32-bit float. `fixed` takes fewer bytes. */
   float(): NumberSchema;
   /** A number that is sent exactly. */
   double(): ValueSchema<number> & Bounds;
@@ -481,7 +517,7 @@ export interface Types {
   map<K extends number | string, S extends Schema>(key: Schema<K, K>, row: S): MapSchema<K, Infer<S>, Seen<S>> & Sends<Record<K, Sent<S>>>;
   /** A `Map` whose keys are seats. */
   bySeat<S extends Schema>(row: S): MapSchema<Seat, Infer<S>, Seen<S>> & Sends<Record<Seat, Sent<S>>>;
-  /** Says for each seat what it sees. Clients never get this map. */
+  /** A map from each seat to a `Viewer`, which sets what that seat sees. Clients never get this map. */
   viewers(): Schema<Map<Seat, Viewer>, never>;
   /** A field that stays on the server, with its default or a function that makes one: `t.local(0)`, `t.local(() => new Set<Seat>())`. */
   local<V>(initial: V | (() => V)): Schema<V, never>;
@@ -490,68 +526,83 @@ export interface Types {
 export interface Viewer {
   /** The groups whose rows the seat sees, up to 64. `undefined` is skipped. */
   groups?: (string | number | undefined)[];
-  /** Where the seat looks from. Default: its own row. */
+  /** The x coordinate from which the seat looks, for `near` rules. Default: that of its own row. */
   x?: number;
   y?: number;
-  /** Replaces the radius of each `near`. */
+  /** Overrides the radius of every `near` rule for this seat. */
   radius?: number;
-  /** The seat sees what this other seat sees. */
+  /** Makes this seat see what the given seat sees. */
   follows?: Seat;
-  /** The seat sees everything, also what is hidden. */
+  /** Makes this seat see everything, including what is hidden. */
   all?: boolean;
 }
 
 export interface Schema<V = unknown, S = unknown> {
-  /** Carries types for `Infer` and `Seen`, and has no value. */
+  /** Exists only at the type level, to carry the types for `Infer` and `Seen`. */
   readonly types?: { value: V; seen: S };
-  /** Carries the type of a client's copy, and has no value. */
+  /** Exists only at the type level, to carry the type of a client's copy. */
   readonly seen?: S;
   /** Makes the default value. */
   create(): V;
 }
 
-/** `Hidden` is the schema with a rule. `field` is in the rows or in a struct around them; one in a nested struct is written `"look.team"`. */
+/**
+ * The rules for who sees a part of the state, and for when it is synced. `Hidden` is the schema type that a visibility rule returns. Its
+ * `field` is a field of the rows or of an enclosing struct, and one in a nested struct is written `"look.team"`.
+ */
 export interface Rules<Hidden> {
-  /** Only one seat sees it: the key of the `t.bySeat` that it is or is in, or the seat in this `t.int` field. */
+  /**
+   * Shows this part of the state to one seat only. That is the seat in the `t.int` field `field`, or else the key of the `t.bySeat` map
+   * that this part is or is in.
+   */
   owner(field?: string): Hidden;
-  /** Only seats see it that have the value of this field among their `groups` in `t.viewers()`. Without a field, the map's key counts. */
+  /**
+   * Shows this part of the state only to the seats whose `groups` in `t.viewers()` include the value of `field`. Without a field, the
+   * map's key is used.
+   */
   group(field?: string): Hidden;
-  /** Changes are looked for only after `ctx.touch(name)`. For large parts that seldom change. */
+  /** Checks this part of the state for changes only after `ctx.touch(name)`. Use it for large parts that seldom change. */
   manual(): this;
 }
 
 export interface Sends<W> {
-  /** Carries the type for `Sent`, and has no value. */
+  /** Exists only at the type level, to carry the type for `Sent`. */
   readonly sent?: { json: W };
 }
 
 export interface Defaults<V> {
   /**
-   * The value for `create`, for rows that an upgrade extends, for a page whose match lacks the field, and for an input without it. Each gets
-   * a copy of its own.
+   * Sets the default value. It is used by `create`, for rows that an upgrade extends, by a page whose match lacks the field, and for an
+   * input that omits it. Each use gets its own copy.
    */
   default(value: V): this & HasDefault;
 }
 
 export interface HasDefault {
-  /** Is only a type, and has no value. */
+  /** Exists only at the type level, to mark a schema that has a default. */
   readonly hasDefault: true;
 }
 
-/** An input beyond these is dropped. They do not hold for synced state. */
+/** Limits on a value or its length. An input outside them is dropped. They do not apply to synced state. */
 export interface Bounds {
-  /** The least number, or the least length. */
+  /** Sets the minimum value of a number, or the minimum length. */
   min(least: number): this;
-  /** The largest number, or the largest length. Without it a text or bytes have up to 4,096, and a collection up to 1,024. */
+  /**
+   * Sets the maximum value of a number, or the maximum length. Without it, a text or bytes may have a length of up to 4,096, and a
+   * collection up to 1,024.
+   */
   max(most: number): this;
 }
 
 export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V, S | undefined>>, Defaults<V> {}
 
 export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>>, Defaults<number>, Bounds {
-  /** Clients interpolate it, except over a change of more than `jump`. Steady movement takes fewer bytes. */
+  /** Makes clients interpolate this number, except across a change of more than `jump`. Steady movement then takes fewer bytes. */
   smooth(options?: { jump?: number }): this;
-  /** In an input, a `t.float`, `t.fixed` or `t.angle` is rounded to its type, before the page predicts with it. It then takes fewer bytes. */
+  /**
+   * Rounds a `t.float`, `t.fixed` or `t.angle` in an input to its type's precision, before the page predicts with it. It then takes fewer
+   * bytes.
+   */
   rounded(): this;
 }
 
@@ -579,7 +630,7 @@ type TagOf<F> = keyof F & (string | number);
 export interface TaggedSchema<F extends Record<string, Schema>>
   extends Schema<{ [K in TagOf<F>]: Flat<{ type: K extends number ? K | `${K}` : K } & Infer<F[K]>> }[TagOf<F>], never>,
     Sends<{ [K in TagOf<F>]: Flat<{ type: K } & Sent<F[K]>> }[TagOf<F>]> {
-  /** Is only a type, and has no value. */
+  /** Exists only at the type level, to mark a `t.tagged` schema. */
   readonly isTagged: true;
 }
 
@@ -588,9 +639,12 @@ export interface MapSchema<K, V, S>
     Rules<MapSchema<K, V, S>>,
     Defaults<ReadonlyMap<K, V>>,
     Bounds {
-  /** A seat sees the rows within `radius` of its own row, until they are 1.1 times as far. `max` keeps the nearest, with the same margin. */
+  /**
+   * Shows a seat only the rows within `radius` of its own row. `x` and `y` name the position fields. A visible row stays visible until it
+   * is 1.1 times as far. `max` keeps only that many of the nearest rows, with the same margin.
+   */
   near(x: string, y: string, options: { radius: number; max?: number }): this;
-  /** Keeps the smooth fields of the last `ms`, up to 2,000, for `ctx.asSeen`. */
+  /** Keeps the history of the smooth fields for the last `ms` milliseconds, up to 2,000, for `ctx.asSeen`. */
   history(ms: number): this;
 }
 

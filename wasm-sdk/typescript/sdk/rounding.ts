@@ -1,12 +1,12 @@
-// Warns of integers in JSON that have more digits than a number holds. The engine's parser finds them, whoever calls `JSON.parse`. It changes
-// no value.
+// Warns about integers in JSON that lose precision as JavaScript numbers. The engine's parser detects them in every call of `JSON.parse`.
+// No value is changed.
 
 import type { Host } from "./host.ts";
 import { report } from "./trouble.ts";
 
 const DIGITS_SHOWN_MAX = 40;
 
-/** Gives one warning for a match, or for a run of a function. */
+/** Warns about a JSON integer that lost precision, at most once per match or function invocation. */
 export class Rounding {
   #isTold = false;
   #isHolding = false;
@@ -14,7 +14,10 @@ export class Rounding {
 
   constructor(private readonly host: Pick<Host, "log">) {}
 
-  /** An integer of at least 2^53 was parsed. Nothing is lost if it is written the same again, or if a reviver takes its source. */
+  /**
+   * Called when an integer of at least 2^53 was parsed. Warns, unless the number prints as the same digits or a reviver takes its source
+   * text.
+   */
   note(digits: string, reviver?: { length: number }): void {
     if (this.#isTold || (reviver && reviver.length > 2) || String(Number(digits)) === digits) return;
     if (this.#isHolding) {
@@ -29,7 +32,7 @@ export class Rounding {
     report(this.host, "value_lost", "JSON.parse", example);
   }
 
-  /** Parses JSON whose text the script may still ask for. Its warning waits for `release`. */
+  /** Runs `parse`, and defers any warning until `release`. It is for JSON whose exact text the script may still read. */
   hold<V>(parse: () => V): V {
     this.#isHolding = true;
     try {
@@ -39,7 +42,7 @@ export class Rounding {
     }
   }
 
-  /** The script has the text, with all digits. */
+  /** Drops the deferred warning, because the script has read the JSON's text with all its digits. */
   forget(): void {
     this.#held = undefined;
   }

@@ -1,4 +1,5 @@
-// The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
+// Implements the exports of match.wit by calling the author's match class. Both the engine and the mock host call a `Runner`. WIT records
+// are passed as arrays.
 
 import { watchLoad, watchSave } from "./adapters.ts";
 import { type Answer, Awaited, FIRST_AWAITED, RECORDING_REQUEST, UNAWAITED } from "./awaited.ts";
@@ -36,21 +37,27 @@ export class Runner {
   readonly manifest: Required<Manifest>;
   readonly timeouts: Timeouts;
   readonly rounding: Rounding;
-  /** None without a schema. The engine and the mock host tell it when a call has settled. */
+  /** The match's synced state, or undefined without a schema. The engine and the mock host call its `settled` at the end of a call. */
   readonly synced: Synced | undefined;
-  /** None without `static inputs`. */
+  /** The validator of inputs, or undefined without `static inputs`. */
   readonly inputs: Inputs | undefined;
   readonly awaited: Awaited;
-  /** None unless the script uses the backend. The engine and the mock host tell it when a call has settled. */
+  /**
+   * The script's access to the backend, or undefined if it uses none. The engine and the mock host call its `settled` at the end of a
+   * call.
+   */
   readonly backend: Backend | undefined;
   private readonly codec: Codec;
   private readonly ctx: Context;
   private readonly starting: Starting;
-  /** Made when the match begins, so that initial values of fields may draw random numbers. */
+  /**
+   * The instance of the author's match class. It is created only when the match begins, so that field initializers can draw random
+   * numbers.
+   */
   game: Match = {};
   private matchId = "";
   private constructed: Constructed | undefined;
-  /** Made by the first `save` or by `load`. */
+  /** Saves and loads the match's fields. It is created by the first `save`, or by `load`. */
   private object: GameObject | undefined;
   private readonly wasmCalls = engine.wasm.calls();
 
@@ -137,7 +144,10 @@ export class Runner {
     else this.input(seat, n, input);
   }
 
-  /** Takes the place of `message` for an input that the node has checked (engine/input_records.c). */
+  /**
+   * Delivers an input that the node has already validated. The engine calls it instead of `message` for such inputs
+   * (engine/input_records.c).
+   */
   input(seat: number, n: number, input: unknown): void {
     if (this.game.message) this.game.message(this.ctx, seat, input, n);
     else this.lacks("message", "input_misfit", `an input of seat ${seat}`);
@@ -158,7 +168,9 @@ export class Runner {
     else this.lacks("timer", "timer_dropped", `timer ${id}`);
   }
 
-  /** A node gives the module in `sender`, after a space. */
+  /**
+   * Delivers mail from another match. A node appends the sender's module to `sender`, after a space. The mock host passes it in `mocked`.
+   */
   receive(sender: string, data: Payload, mocked?: string): void {
     const [matchId, module] = mocked === undefined ? sender.split(" ") : [sender, mocked];
     if (this.game.receive) this.game.receive(this.ctx, matchId, this.decodeForeign(data), module);
@@ -234,7 +246,10 @@ export class Runner {
     }
   }
 
-  /** A game may well have a field with such a name, as for the load of a truck. */
+  /**
+   * Throws if the match's `save` or `load` is set but is not a method. A game may well have a field of that name, such as the load of a
+   * truck.
+   */
   private needMethod(name: "save" | "load"): void {
     const held: unknown = this.game[name];
     if (held === undefined || held === null || typeof held === "function") return;
@@ -290,7 +305,7 @@ export class Runner {
     report(this.host, kind, method, `${what} is dropped: the match has no method \`${method}\``, UNLOGGED);
   }
 
-  /** Makes the first call of the match's object. */
+  /** Makes the first call on the match's object, `start` or `load`. Returns the reason if it refuses. */
   private begin(call: () => unknown): string | undefined {
     this.synced?.begin(this.game);
     const refusal = this.refusalOf(call);
@@ -299,7 +314,10 @@ export class Runner {
     return refusal;
   }
 
-  /** The reason of a `Refusal` that the call throws, also in an `async` method. `seat` is that of a `join`. */
+  /**
+   * Runs `call`, and returns the message of a `Refusal` that it throws, even from an `async` method. `seat` is the joining seat if the
+   * call is a `join`.
+   */
   private refusalOf(call: () => unknown, seat?: number): string | undefined {
     try {
       const result = call();
@@ -312,7 +330,10 @@ export class Runner {
     }
   }
 
-  /** A `Refusal` after the call has ended comes too late to refuse: it kicks the player, or ends the match. */
+  /**
+   * Runs the promise jobs of an `async` method that returned `result`. A `Refusal` that is thrown in a later call can no longer refuse, so
+   * it kicks the player in `seat`, or else ends the match.
+   */
   private settleAsync(result: unknown, seat: number | undefined): void {
     let isLate = false;
     if (result instanceof Promise) {
@@ -326,7 +347,10 @@ export class Runner {
     isLate = true;
   }
 
-  /** The node gives the reason to the joins that wait. */
+  /**
+   * Finishes a match that refuses after its `start` or `load` call has already returned. The node passes the reason to the joins that are
+   * waiting.
+   */
   private refuseLate(reason: string): void {
     this.ctx.finish(this.manifest.codec === "json" ? { refused: reason } : reason);
   }

@@ -1,5 +1,5 @@
-// `t`, which describes synced state and inputs. Pages import this file too, so it needs nothing of the engine. rookery.d.ts has the
-// author's types, and tables.ts turns a description into the tables of docs/reference/state-tables.md.
+// Implements `t`, the builders of the schemas that describe synced state and inputs. Pages import this file too, so it does not depend on
+// the engine. rookery.d.ts has the types that authors see, and tables.ts turns a schema into the tables of docs/reference/state-tables.md.
 
 import { givenFields, makerOf, WORD_MAX } from "./fitting.ts";
 import { lose, stepped } from "./losses.ts";
@@ -14,7 +14,7 @@ export type Rule =
   { see: "owner" | "group"; field: string | undefined } | { see: "near"; x: string; y: string; radius: number; max?: number };
 export type Row = Record<string, unknown>;
 
-/** The parts of a type. Each kind has only some of these. */
+/** The definition of a schema type. Each `kind` uses only some of these properties. */
 export interface Parts {
   kind: Scalar | "struct" | "list" | "map" | "set" | "tagged" | "local";
   isOptional?: boolean;
@@ -24,13 +24,13 @@ export interface Parts {
   smooth?: { jump?: number };
   fields?: [name: string, type: Type][];
   key?: "int" | "seat" | "text";
-  /** The rows of a list or a map, or the members of a set. */
+  /** The type of the rows of a list or a map, or of the members of a set. */
   item?: Type;
   variants?: [tag: string, type: Type][];
   initial?: unknown;
-  /** Makes the value of `default()`. */
+  /** Creates a fresh copy of the value that was given to `default()`. */
   preset?: () => unknown;
-  /** The bounds of a number or of a length. */
+  /** `min` and `max` are the bounds of a number, or of a length. */
   min?: number;
   max?: number;
   isRounded?: boolean;
@@ -46,16 +46,16 @@ const SIZED = ["text", "bytes", "list", "map", "set"];
 
 export class Type {
   readonly parts: Parts;
-  /** None for a type whose values travel as they are. */
+  /** Rounds a value to the precision with which it is sent. Undefined for a type whose values are sent exactly. */
   readonly round: Round | undefined;
-  /** Only a struct with numbers to round has it. */
+  /** The implementation of `step`. Only a struct with numbers to round has one. */
   private readonly stepper: Step | undefined;
-  /** A struct's fields in their order, with the defaults that all rows can share. */
+  /** The template for a struct's new rows: its fields in order, with those defaults that all rows can share. */
   private readonly blank: Row = {};
   private readonly names: string[] = [];
-  /** The other fields of a struct. */
+  /** The fields of a struct whose default must be created anew for each row, such as collections. */
   private readonly made: [string, Type][] = [];
-  /** The fields of a struct that have numbers to round. */
+  /** The rounding plan of each of a struct's fields that has numbers to round. */
   private readonly plans = new Map<string, Plan>();
 
   constructor(parts: Parts) {
@@ -84,7 +84,7 @@ export class Type {
     return this.complete(row, given);
   }
 
-  /** Makes the values that rows cannot share. The engine calls it too. */
+  /** Fills in the defaults of a new row that cannot be shared between rows, such as collections. The engine calls it too. */
   private complete(row: Row, given: unknown): Row {
     const { made } = this;
     for (let at = 0; at < made.length; at++) {
@@ -121,12 +121,12 @@ export class Type {
     return stepRows(this.plans, state, (watched) => change(watched, ...rest));
   }
 
-  /** The schema as nodes and clients get it. */
+  /** Returns the schema as tables, the form in which nodes and clients get it. */
   toJSON(): { tables: Table[] } {
     return { tables: new Tables(this).tables };
   }
 
-  /** For a page whose match lacks a field: by the name of a table, the paths in its rows that have a `default()`. */
+  /** Returns, by table name, the paths in that table's rows that have a `default()`. A page uses them for fields that its match lacks. */
   defaults(): Map<string, [path: string[], make: () => unknown][]> {
     const { names, presets } = new Tables(this);
     const found = new Map<string, [string[], () => unknown][]>();
@@ -135,7 +135,7 @@ export class Type {
     return found;
   }
 
-  /** That of a struct becomes the defaults of its fields. */
+  /** Returns this type with a default value. For a struct, the value also sets the defaults of its fields. */
   default(value: unknown): Type {
     const { fields, isOptional } = this.parts;
     if (!fields || (value === undefined && isOptional)) return this.with({ preset: makerOf(this, value) });
@@ -315,7 +315,10 @@ const makers = {
   },
 };
 
-/** Describes synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import the file with the schema too. */
+/**
+ * The builders of schemas, which describe synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import
+ * the file with the schema too.
+ */
 export const t: Types = makers as unknown as Types;
 
 function itemOf(type: Type, where: string): Type {

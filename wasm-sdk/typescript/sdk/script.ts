@@ -5,7 +5,10 @@ import { engine } from "./host.ts";
 import type { MatchClass, Script } from "./rookery.d.ts";
 import { Runner } from "./runner.ts";
 
-/** Returns the function that the engine calls when the script has been evaluated. */
+/**
+ * Loads the backend's code if the script needs it, and returns the function that creates the script's `Runner`. The engine calls that
+ * function after the script has been evaluated.
+ */
 export async function prepare(script: Script): Promise<() => Runner> {
   const declared = declarationsOf(script);
   if (!declared) return () => new Runner(script.default as MatchClass, engine.host);

@@ -1,12 +1,15 @@
-// The backend of a game, as a script sees it (docs/reference/backend.md, docs/reference/functions.md). Amounts and scores are whole numbers, and times are
-// milliseconds since 1970. A request that fails throws a `RequestError`.
+// The types of a game's backend, as a script uses it (docs/reference/backend.md, docs/reference/functions.md). Amounts and scores are
+// whole numbers, and times are milliseconds since 1970. A request that fails throws a `RequestError`.
 
 import type { Manifest, MatchClass, Random } from "./rookery.d.ts";
 
 /** The exports of a script. It has a match, a backend, or both. */
 export interface Script {
   default?: MatchClass<object>;
-  /** For a script without a match. Default: the name of its file, or for `match.ts` that of its directory. */
+  /**
+   * The manifest of a script that has no match class. Without it, the module is named after the script's file, or for `match.ts` after its
+   * directory.
+   */
   manifest?: Pick<Manifest, "name" | "version" | "cpuMs">;
   functions?: Functions;
   jobs?: Jobs;
@@ -16,54 +19,64 @@ export interface Script {
   schedules?: Schedules;
 }
 
-/** Nothing checks the data of a call: validate what players send. */
+/**
+ * Handlers by name, each of which takes a context of type `C` and the call's data. Nothing checks that data, so validate what players
+ * send.
+ */
 type Handlers<C> = Record<string, { handle(ctx: C, data: unknown): unknown }["handle"]>;
 
-/** Players and operators call these: `export const functions = { … } satisfies Functions`. */
+/** The backend functions that players and operators can call: `export const functions = { … } satisfies Functions`. */
 export type Functions = Handlers<FunctionContext>;
-/** Commits and schedules enqueue these. One that throws is tried again later. */
+/** The background jobs that commits and schedules can enqueue. A job that throws is retried later. */
 export type Jobs = Handlers<JobContext>;
-/** Inbound HTTP calls these, as the operator has configured it. */
+/** The handlers of inbound HTTP requests, which reach them as the operator has configured. */
 export type Hooks = Handlers<HookContext>;
 
-/** The node asks these first. A gate refuses by throwing a `Refusal` or returning `false`, and also when it fails. */
+/**
+ * The functions that the node calls to approve a player's action, such as a sign-in or a join. A gate refuses by throwing a `Refusal` or
+ * returning `false`. A gate that fails also refuses.
+ */
 export interface Gates {
   signIn?(ctx: FunctionContext, data: { method: "guest" | "register" | "login" | "session"; created: boolean }): unknown;
-  /** `ctx.player` is undefined for a player who is being created. */
+  /** Approves the name of a player or a group. `ctx.player` is undefined for a player who is being created. */
   name?(ctx: CallContext & { readonly player: Identity | undefined }, data: { name: string; of: "player" | "group" }): unknown;
-  /** May return `{ text }`, which replaces the line. */
+  /** Approves a chat message. May return `{ text }`, which replaces the message's text. */
   chat?(ctx: FunctionContext, data: { channel: string; text: string }): unknown;
-  /** May return `{ properties }`, which replace those of the client. */
+  /** Approves a matchmaking ticket. May return `{ properties }`, which replace those that the client gave. */
   ticket?(ctx: FunctionContext, data: { queue: string; properties: Record<string, unknown> }): unknown;
   /**
-   * Asked before a client gets a new seat in a match of this module. May return `{ data }`, which the match's `join` gets in place of the
-   * client's. Players who come back or are transferred skip it.
+   * Called before a client gets a new seat in a match of this module. May return `{ data }`, which the match's `join` gets in place of the
+   * client's data. Players who come back or are transferred skip this gate.
    */
   join?(ctx: FunctionContext, data: Joining): unknown;
   /**
-   * Asked before a client enters a world whose entry zone has this module. May return `{ zone, data }`: the zone that the player enters, and
-   * what its `join` gets. Both are optional.
+   * Called before a client enters a world whose entry zone runs this module. May return `{ zone, data }`: the zone that the player enters,
+   * and the data for that zone's `join`. Both are optional.
    */
   enter?(ctx: FunctionContext, data: Entering): unknown;
   /**
-   * Asked before a client watches a match of this module without a seat. Without this gate nobody may. `true` allows the audience's view
-   * and the viewer's own seats. `{ seats: [1, 3] }` and `{ seats: "all" }` allow others too.
+   * Called before a client watches a match of this module without a seat. Without this gate, nobody may watch. Return `true` to allow the
+   * audience's view and the views of the viewer's own seats. `{ seats: [1, 3] }` or `{ seats: "all" }` also allows the views of other
+   * seats.
    */
   watch?(ctx: FunctionContext, asked: Viewing): unknown;
-  /** The same for a replay. With this gate the module's matches are recorded, unless the operator has set `record`. */
+  /**
+   * Called before a client watches a replay of a match of this module. It returns the same values as the gate `watch`. If this gate
+   * exists, the module's matches are recorded, unless the operator has set `record`.
+   */
   replay?(ctx: FunctionContext, asked: Viewing): unknown;
 }
 
 /** The input of the gates `watch` and `replay`. The viewer is `ctx.player`. */
 export interface Viewing {
-  /** The match's id. It admits to a seat, so keep it out of a refusal. */
+  /** The match's id. Whoever knows it can ask for a seat, so do not put it in a refusal's message. */
   match: string;
   private: boolean;
-  /** What the match has set by `ctx.setLabel`. */
+  /** The label that the match has set with `ctx.setLabel`. */
   label: Record<string, string>;
   /** False once the match is over. */
   running: boolean;
-  /** Its players and bots: the present ones, or for a replay all in the recording. */
+  /** The match's players and bots: the current ones, or for a replay all those in the recording. */
   players: { seat: number; player: string; name: string; role: "player" | "bot" }[];
   /** The client's data: any JSON, or none. */
   data?: unknown;
@@ -73,7 +86,7 @@ export interface Viewing {
 export interface Joining {
   /** The match's id. */
   match: string;
-  /** What the match has set by `ctx.setLabel`. */
+  /** The label that the match has set with `ctx.setLabel`. */
   label: Record<string, string>;
   role: "player" | "spectator";
   /** The client's data: any JSON, or none. With the codec binary it is text in base64, and so is the `data` that the gate returns. */
@@ -97,49 +110,55 @@ export interface BoardRules {
   keep?: "best" | "latest" | "sum";
   /** Which scores are better. Default: high. */
   order?: "high" | "low";
-  /** The board begins anew with each period, in UTC. Default: never. */
+  /** How often the leaderboard starts over, with periods in UTC. Default: never. */
   period?: "day" | "week" | "month";
-  /** The score of an owner who has none, from which a sum begins. */
+  /** The score of an owner who has none yet. With `keep: "sum"`, the sum starts from it. */
   initial?: number;
 }
 
 export type Schedules = Record<string, Schedule>;
 
 export interface Schedule {
-  /** Minute, hour, day, month and weekday: `"0 3 * * *"`. */
+  /** When the job runs, as a cron expression of minute, hour, day, month and weekday: `"0 3 * * *"`. */
   cron: string;
-  /** A name in `jobs`. */
+  /** The name of the job to run, from `export const jobs`. */
   job: string;
-  /** Such as `Europe/Berlin`. Default: UTC. */
+  /** The time zone of `cron`, such as `Europe/Berlin`. Default: UTC. */
   timeZone?: string;
-  /** Which due times are made up after an outage. */
+  /** Which of the runs that were missed during an outage are caught up afterwards. */
   missed?: "all" | "latest" | "none";
   data?: unknown;
 }
 
-/** A player's id or other text; `null` is the namespace itself. */
+/** The owner of a counter or a stored value: a player's id or any other string, or `null` for the namespace itself. */
 export type Owner = string | null;
 
-/** The requests that matches and functions have in common. */
+/** The backend requests that both matches and functions can make. */
 export interface Services {
   /** A counter's value; 0 if it was never changed. */
   counter(owner: Owner, name: string): Promise<number>;
   counters(owner: Owner): Promise<Record<string, number>>;
-  /** A board that is in `export const leaderboards`. */
+  /** Returns a leaderboard that is declared in `export const leaderboards`. */
   leaderboard(name: string): Leaderboard;
   /** A page of a player's friends, blocks or groups, or of a group's members. */
   relations(query: RelationQuery): Promise<{ relations: Relation[]; cursor?: string }>;
-  /** Calls an endpoint that the operator has configured. Any status is an answer; `timeout` and `unreachable` are errors. */
+  /**
+   * Sends an HTTP request to an endpoint that the operator has configured. It resolves for any HTTP status, and rejects with errors such
+   * as `timeout` and `unreachable`.
+   */
   http(endpoint: string, request?: HttpRequest): Promise<HttpAnswer>;
 }
 
-/** The API of a function. It reads, and then commits when it returns. If what it read has changed by then, it runs again. */
+/**
+ * The API of a backend function. A function reads first, and its writes are committed when it returns. If what it read has changed by
+ * then, it runs again.
+ */
 export interface CallContext extends Services {
-  /** In a public `read`, `commit`, `http`, `createMatch` and `resetCode` throw. */
+  /** Who made the call. For a public read (`"read"`), `commit`, `http`, `createMatch` and `resetCode` throw. */
   caller: "player" | "operator" | "job" | "hook" | "gate" | "read";
-  /** The key under which this call counts once. */
+  /** The call's idempotency key, if it has one. Calls with the same key are applied once. */
   key: string | undefined;
-  /** Collects the writes. The function's own reads do not see them. */
+  /** Collects the function's writes, which are committed when it returns. The function's own reads do not see them. */
   readonly commit: Commit;
   /** Milliseconds since 1970, as `Date.now()`. The value is constant within a run. */
   readonly unixMs: number;
@@ -153,8 +172,8 @@ export interface CallContext extends Services {
   /** Creates a match, by default of this module. */
   createMatch(options?: { module?: string; params?: unknown; name?: string; private?: boolean }): Promise<{ match: string }>;
   /**
-   * Issues a code with which a player sets a new password, once. Whoever has it can take the account, so send it only to the owner, by a
-   * webhook. Rejects with `rate_limited` while the player has five valid codes.
+   * Issues a single-use code with which a player can set a new password. Whoever has the code can take over the account, so send it only
+   * to the account's owner, through a webhook. Rejects with `rate_limited` while the player has five valid codes.
    */
   resetCode(playerId: string): Promise<{ code: string; expires_at: number }>;
 }
@@ -170,7 +189,7 @@ export interface FunctionContext extends CallContext {
 }
 
 export interface JobContext extends CallContext {
-  /** Counts from 1. */
+  /** The number of this attempt to run the job, counted from 1. */
   readonly attempt: number;
   /** When the job was due. */
   readonly due: number;
@@ -202,11 +221,17 @@ export interface Values {
   list<V = unknown>(options?: { prefix?: string; limit?: number; cursor?: string }): Promise<StoredPage<V>>;
 }
 
-/** Up to 1,000 operations, of which all happen or none. */
+/** A transaction of up to 1,000 operations, of which either all are applied or none. */
 export interface Commit {
-  /** Changes a counter. A decrease below `floor` (default 0) or an increase above `ceiling` refuses the commit. `reason` is for the ledger. */
+  /**
+   * Adds `amount` to a counter. The commit is refused if a decrease ends below `floor` (default 0), or an increase above `ceiling`.
+   * `reason` is recorded in the counter's ledger.
+   */
   add(owner: Owner, name: string, amount: number, options?: { floor?: number; ceiling?: number; reason?: string }): this;
-  /** Writes a value. With `version` the commit is refused unless the value has that version; with "" unless there is none. */
+  /**
+   * Writes a value. With `version`, the commit is refused unless the stored value has that version. A version of "" requires that no value
+   * exists yet.
+   */
   put(owner: Owner, collection: string, key: string, value: unknown, options?: { version?: string }): this;
   delete(owner: Owner, collection: string, key: string, options?: { version?: string }): this;
   /** Submits a score to a board that is in `export const leaderboards`. */
@@ -219,44 +244,44 @@ export interface Commit {
   job(name: string, data?: unknown, options?: { afterMs?: number }): this;
   /** Enqueues a signed request to an endpoint that the operator has configured. It is delivered at least once. */
   webhook(endpoint: string, type: string, data?: unknown, options?: { path?: string }): this;
-  /** Sends a match the signal `operator`. */
+  /** Sends the signal `operator` to a match. */
   signal(match: string, data?: unknown): this;
-  /** Makes the commit count once in the whole namespace under this key, such as the id of a receipt. */
+  /** Sets an idempotency key, such as the id of a receipt. In the whole namespace, only one commit with this key is applied. */
   once(key: string): this;
 }
 
-/** A match's commit. Awaited, it throws a `RequestError` if it is refused; otherwise the node logs that. */
+/** A commit made by a match. If it is refused, awaiting it throws a `RequestError`. If nothing awaits it, the node logs the refusal. */
 export interface MatchCommit extends Commit, Pick<Promise<Committed>, "then" | "catch"> {}
 
 export interface Committed {
   /** For each operation: the `value` after an `add`, the `version` of a `put`, the `score` after a `submit`. */
   results: { value?: number; version?: string; score?: number; group?: string }[];
-  /** The key was used before: nothing has changed, and the results are those of the first time. */
+  /** True if the commit's key was used before. Nothing has changed then, and the results are those of the first commit. */
   repeat: boolean;
 }
 
 export interface BoardPart {
-  /** Boards are kept apart for each bucket, such as a league. */
+  /** Selects a separate ranking within the leaderboard, such as a league. */
   bucket?: string;
-  /** 0 is the current period, and -1 the one before. */
+  /** Selects the leaderboard's period: 0 is the current one, and -1 the one before. */
   period?: number;
 }
 
-/** A page has 10 entries by default, and 100 at most. */
+/** Reads a leaderboard. A page of results has 10 entries by default, and 100 at most. */
 export interface Leaderboard {
   top(options?: BoardPart & { limit?: number; cursor?: string }): Promise<BoardPage>;
   around(owner: string, options?: BoardPart & { limit?: number }): Promise<BoardPage>;
-  /** Ranks count within these owners. */
+  /** Returns the entries of these owners, ranked among themselves. */
   among(owners: readonly string[], options?: BoardPart & { limit?: number }): Promise<BoardPage>;
-  /** Ranks count within the player and their friends. */
+  /** Returns the entries of the player and their friends, ranked among themselves. */
   friendsOf(playerId: string, options?: BoardPart & { limit?: number }): Promise<BoardPage>;
-  /** For each owner the score, or else the board's `initial`, or else `null`. */
+  /** Returns each owner's score. An owner without one gets the board's `initial`, or else `null`. */
   scores(owners: readonly string[], options?: BoardPart): Promise<(number | null)[]>;
 }
 
 export interface BoardPage {
   entries: BoardEntry[];
-  /** The period's bounds. */
+  /** `from` and `until` are the start and the end of the leaderboard's period. */
   from?: number;
   until?: number;
   cursor?: string;
@@ -264,12 +289,12 @@ export interface BoardPage {
 
 export interface BoardEntry {
   owner: string;
-  /** Set if the owner is a player. */
+  /** The owner's name, if the owner is a player. */
   name?: string;
   score: number;
-  /** Counts from 1. */
+  /** The entry's rank, counted from 1. */
   rank: number;
-  /** The rank is an estimate, as those beyond 10,000 are. */
+  /** True if the rank is an estimate, as ranks beyond 10,000 are. */
   estimated?: boolean;
   at: number;
   data?: unknown;
@@ -302,11 +327,11 @@ export type RelationChange = { player: string; remove?: boolean } & (
 
 export interface HttpRequest {
   method?: string;
-  /** Appended to the endpoint's URL. */
+  /** A path to append to the endpoint's URL. */
   path?: string;
   headers?: Record<string, string>;
   body?: string;
-  /** Sent as the body, with its content type. */
+  /** A value to send as the JSON body, with the content type set to match. */
   json?: unknown;
 }
 

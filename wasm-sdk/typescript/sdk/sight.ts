@@ -1,4 +1,4 @@
-// What a seat sees of a match's synced state, in tests. The rules are those of docs/reference/state-tables.md.
+// Computes what a seat sees of a match's synced state, in tests. The rules are those of docs/reference/state-tables.md.
 
 import { type Copied, idOf, type Replica, ROOT } from "./replica.ts";
 import type { Seat } from "./rookery.d.ts";
@@ -8,14 +8,17 @@ import type { Reference, Table, Tables } from "./tables.ts";
 /** A row of the viewers' table. */
 type Viewer = [x?: number, y?: number, radius?: number, follows?: Seat, all?: boolean];
 
-/** How much further than the radius, or than a row that `max` would leave out, a row stays in sight. */
+/**
+ * The hysteresis of `near`: a visible row stays visible up to this multiple of the radius, or of the distance of a row that `max` leaves
+ * out.
+ */
 const STAYS = 1.1;
 
 export class Sight {
   /** By table, the ids of the rows that were near after the last sync. */
   readonly #near = new Map<number, Set<string>>();
   readonly #tables: Table[];
-  /** The table of viewers, or -1. */
+  /** The index of the table of viewers, or -1 if the schema has none. */
   readonly #viewers: number;
 
   constructor(
@@ -28,7 +31,10 @@ export class Sight {
     this.look();
   }
 
-  /** Called after each sync, since a row that is near stays so for longer. */
+  /**
+   * Updates which rows are near the seat. Call it after every sync, because a row that is already near stays visible at a greater
+   * distance.
+   */
   look(): void {
     this.#tables.forEach(({ key, see }, table) => {
       if (!see?.near) return;
@@ -56,7 +62,7 @@ export class Sight {
     const groups = new Set(groupRows.filter(({ parent }) => parent === own).map(({ values }) => values[0]));
     const seesAll = this.#viewer(this.ownSeat)[4] || this.#viewer(seat)[4];
     const top: Row = {};
-    /** By table and id: where the visible rows are. */
+    /** For each table, the location of each visible row in the view being built, by row id. */
     const places: Map<string, Place>[] = [];
     this.#tables.forEach(({ parent, path = [], key, fields, see, viewers }, table) => {
       places.push(new Map());
@@ -87,7 +93,7 @@ export class Sight {
     return top.state;
   }
 
-  /** The seat whose view counts. */
+  /** Returns the seat whose view applies: the seat that this one follows, or else this seat. */
   #seat(): Seat {
     return this.#viewer(this.ownSeat)[3] ?? this.ownSeat;
   }
@@ -112,7 +118,7 @@ export class Sight {
   }
 }
 
-/** Where a value is, or will be. */
+/** The location of a value: the object or Map that holds it or will hold it, and its key. */
 interface Place {
   holder: Row | Map<unknown, unknown>;
   key: string | number;
@@ -131,7 +137,7 @@ function along(place: Place, path: string[]): Place {
   return path.reduce((outer, key) => ({ holder: get(outer) as Row, key }), place);
 }
 
-/** A value as a client has it before the rows of other tables come. */
+/** Returns the empty value of a type, as a client has it before the rows of nested tables arrive. */
 function blankOf(type: Type): unknown {
   const { kind, item, rule, isManual, isOptional } = type.parts;
   if (item) return kind === "list" ? [] : kind === "set" ? new Set() : new Map();

@@ -1,4 +1,5 @@
-// Keeps joins waiting while an `async start` runs. The node gives nobody a seat while the timer is set that the manifest names.
+// Keeps joins waiting while an `async start` runs. It does so by setting a timer whose id is in the manifest: the node seats nobody while
+// that timer is set.
 
 import type { Awaited } from "./awaited.ts";
 import { engine, type Host } from "./host.ts";
@@ -6,7 +7,7 @@ import type { Manifest } from "./rookery.d.ts";
 
 export const START_TIMER = 2 ** 32 - 1;
 
-/** A `start` that gets no answer for this long ends its match. */
+/** The match ends if its `async start` neither finishes nor gets an answer to a request for this long. */
 export const START_STALL_MS = 30_000;
 
 export class Starting {
@@ -18,7 +19,7 @@ export class Starting {
     private readonly joinsAwait: Manifest["joinsAwait"],
   ) {}
 
-  /** Takes what `start` has returned. */
+  /** Takes the return value of `start`. If that is a promise, joins begin to wait for it, unless `joinsAwait` is `"nothing"`. */
   follow(result: unknown): void {
     if (!(result instanceof Promise) || this.joinsAwait === "nothing") return;
     this.isPending = true;
@@ -26,7 +27,10 @@ export class Starting {
     result.then(end, end);
   }
 
-  /** Comes after the first call, and after each answer. */
+  /**
+   * Lets joins proceed if `start` no longer blocks them, and otherwise restarts the stall timeout. Called after `start`, and after each
+   * answer to a request.
+   */
   advance(): void {
     if (!this.isPending) return;
     engine.settle();

@@ -1,15 +1,15 @@
-// A graph of objects as JSON, for `save`. `unpack.ts` reads it. What is packed comes back as it was; for anything else `pack` throws, with
-// the path.
+// Serializes a graph of objects as JSON, for `save`. `unpack.ts` reads it. Every packed value is restored exactly. For a value that cannot
+// be, `pack` throws an error with its path.
 //
-// Saved matches are in databases, so every later version must read this format, and an earlier one refuses the kinds that it does not know.
-// Strings, finite numbers, booleans, null and plain objects are themselves. Everything else is an array that begins with its kind. Objects
-// are numbered in the order in which they are met.
+// Saved matches are in databases, so every later version must read this format, and an earlier one refuses the kinds that it does not
+// know. Strings, finite numbers, booleans, null and plain objects are written as plain JSON. Everything else is an array that begins with
+// its kind. Objects are numbered in the order in which they are met.
 //
 //   ["undefined"], ["number", text], ["bigint", text]
 //   ["same", number]                        an object that was met before
 //   ["array", items], ["set", items], ["map", entries], ["date", text], ["regexp", source, flags]
 //   ["bare", fields], ["class", fields, name]   the name is that in `static classes`
-//   ["instance", object, name, index]       an object of any other class; the index is that among the saved classes, if it is one of them
+//   ["instance", object, name, index]       an object of any other class; the index is its class's among the saved classes, if any
 //   ["view", base64, kind]                  a view of all of a new buffer, which has no number
 //   ["buffer", base64], ["buffer of", number of such a view]
 //   ["window", buffer, kind, offset, length]    any other view; it is numbered after its buffer
@@ -35,20 +35,23 @@ import { ACCESSOR, CONFIGURABLE, type Constant, ENUMERABLE, type Fields, WRITABL
 
 export { unpack } from "./unpack.ts";
 
-/** What a match's fields may refer to beyond themselves. */
+/** The context for saving a match's fields: the top-level values, classes and functions that they may refer to. */
 export interface Surroundings {
   names: NameWriter;
-  /** Is filled with the packed objects that belong to the top level. */
+  /** An output list, to which `pack` adds the packed objects that belong to the script's top level. */
   constants: Constant[];
-  /** Is filled with the classes that `static classes` does not name. */
+  /** An output list, to which `pack` adds the classes that `static classes` does not name. */
   classes: SavedClass[];
-  /** The fields into which the constructor has put these functions. */
+  /** Maps each function that the constructor has put into a field to the name of that field. */
   made: Map<unknown, string>;
-  /** Whether the root is packed as a tree. Only versions that know schemas can read that. */
+  /** Whether the root is packed in the binary tree format of engine/tree.c. Only versions that support schemas can read it. */
   asTree?: boolean;
 }
 
-/** The levels of one piece. So neither this file nor the engine's JSON comes near the end of the stack, whatever the graph. */
+/**
+ * The maximum nesting depth of one piece of a save. Deeper objects become separate pieces, so that neither this file nor the engine's JSON
+ * code can overflow the stack.
+ */
 const DEPTH_MAX = 24;
 
 const VIEW_KINDS = new Map<object, string>(Object.entries(VIEWS).map(([kind, { prototype }]) => [prototype, kind]));
@@ -65,16 +68,25 @@ class Unfit {
   ) {}
 }
 
-/** `known` are objects that the reader has itself, such as the match. */
+/**
+ * Serializes the graph of objects at `root` to a JSON value. `known` are objects that are not saved because the loading side has its own,
+ * such as the match.
+ */
 export function pack(root: unknown, classes: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
   const numbers = new Map(known.map((object, number) => [object, number]));
   const kinds = new ClassWriter(classes, surroundings);
-  /** What the reader makes again from a piece, as it was packed: functions of arrows.ts, objects with `defineSave`, and pointers. */
+  /**
+   * The packed form of each value that the loader recreates from a separate piece: functions of arrows.ts, objects with `defineSave`, and
+   * WebAssembly pointers.
+   */
   const remade = new Map<unknown, unknown[]>();
   const savedAs = new Map<unknown, unknown>();
-  /** These wait until all else is packed, since the object that owns a pointer may be met after others that share it. */
+  /**
+   * The WebAssembly pointers that are still to be packed. They come last, since the object that owns a pointer may be met after others
+   * that share it.
+   */
   const pointers: [pointer: object, packed: unknown[], unfit: string][] = [];
-  /** Buffers that were written as part of a view, with its number. */
+  /** Maps each buffer that was written as part of a view to the object number of that view. */
   const viewed = new Map<object, number>();
   const pieces = [root];
 
@@ -142,7 +154,10 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return index === undefined ? ["instance", packed, name] : ["instance", packed, name, index];
   }
 
-  /** Returns the packed form, which the caller completes. */
+  /**
+   * Registers a value that the loader will recreate, and returns the start of its packed form for the caller to complete. Throws for a
+   * top-level value.
+   */
   function remake(value: object, form: string, what: string): unknown[] {
     if (surroundings && isTopLevel(value))
       throw new Unfit(value, `${what} from the top level, of which a new version has its own. Make it in a field, or in \`start\``);
@@ -210,7 +225,10 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return keys.length > 0 || !isExtensible(value) ? described(value, packed, keys, depth) : packed;
   }
 
-  /** `prototype` is a built-in one, whose methods a class may have replaced. */
+  /**
+   * Packs the internal contents of a Map, Set, Date, RegExp or ArrayBuffer. It reads them through the built-in `prototype`, because a
+   * subclass may override the methods.
+   */
   function slotsOf(value: object, prototype: object, depth: number): unknown {
     meet(value);
     if (prototype === Map.prototype && has(() => Reflect.get(prototype, "size", value))) {
@@ -249,7 +267,10 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return ["window", packed, kind, value.byteOffset, kind === "DataView" ? value.byteLength : (value as Uint8Array).length];
   }
 
-  /** For objects with holes, symbols as keys, accessors, or properties that are hidden or fixed. */
+  /**
+   * Packs an object together with its property descriptors. This is needed for holes, symbol keys, accessors, and properties that are not
+   * enumerable, writable or configurable.
+   */
   function described(value: object, packed: unknown, keys: (string | symbol)[], depth: number): unknown {
     const properties: unknown[] = [];
     for (const key of keys) {
@@ -282,7 +303,10 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
   }
 }
 
-/** Whether the first `count` properties are such as an assignment makes. */
+/**
+ * Whether the first `count` properties are ordinary ones, as an assignment creates them: writable, enumerable and configurable, with a
+ * string key.
+ */
 function areOrdinary(object: object, keys: (string | symbol)[], count: number): boolean {
   for (let at = 0; at < count; at++) {
     const property = getOwnPropertyDescriptor(object, keys[at]) as PropertyDescriptor;
@@ -298,7 +322,7 @@ function isFixed(buffer: object): boolean {
   );
 }
 
-/** Whether an object is what its prototype says. */
+/** Whether `read` neither throws nor returns false. It tests that an object really is of the built-in type that its prototype suggests. */
 function has(read: () => unknown): boolean {
   try {
     return read() !== false;

@@ -1,5 +1,6 @@
-// `Row.step`: runs a step function on a row as its client has it, and rounds what the function has changed. The other numbers get their
-// exact values back. Pages import this file too, and `roundField` of the client rounds alike. In a match, engine/rounding.c does most of it.
+// Implements `Row.step`, which runs a step function on a row rounded as its client sees it, and rounds what the function has changed. The
+// other numbers get their exact values back. Pages import this file too, and the client's `roundField` rounds the same way. In a match,
+// engine/rounding.c does most of the work.
 
 import { FLOAT_MAX, WORD_MAX } from "./fitting.ts";
 import { type Loss, lose, observed, stepped } from "./losses.ts";
@@ -9,17 +10,20 @@ import type { Parts, Row, Type } from "./schema.ts";
 export type Round = (value: never) => unknown;
 export type Step = (row: never, input: unknown, change: (row: unknown, input: unknown) => unknown) => unknown;
 
-/** A place in a row that has numbers to round. A struct has `names` and a plan for each; a list or a map has one plan for all items. */
+/**
+ * Describes how to round one part of a row. A struct has `names` and a nested plan for each of them. A list or a map has one nested plan
+ * for all its items.
+ */
 export interface Plan extends Loss {
-  /** None unless the place is a number. */
+  /** The rounding function if this part of the row is a number, and otherwise undefined. */
   round: ((value: unknown) => unknown) | undefined;
-  /** The `scale` of an int or a fixed, and otherwise NaN. */
+  /** The `scale` of a `t.int` or `t.fixed`, for a quick test of whether a value is already rounded. NaN for other types. */
   words: number;
   names: string[] | undefined;
   plans: Plan[];
 }
 
-/** A number that was not rounded when the step began. */
+/** The exact and the rounded value of a number that needed rounding when the step began. */
 class Inexact {
   constructor(
     readonly exact: number,
@@ -27,7 +31,7 @@ class Inexact {
   ) {}
 }
 
-/** What a place had when the step began: a number, an `Inexact`, or these by field, index or key. */
+/** What a part of a row held when the step began: a number, an `Inexact`, or a collection of these by field, index or key. */
 export type Held = number | Inexact | Held[] | Map<unknown, Held> | undefined;
 
 const { floor, fround } = Math;
@@ -58,7 +62,7 @@ export function planOf(parts: Parts, name: string): Plan {
   };
 }
 
-/** Rounds the numbers under a key of a struct or a map, and returns what was there. */
+/** Before a step, rounds the numbers under one key of a struct or a map. Returns their previous values, for `releaseAt`. */
 export function holdAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unknown): Held {
   const had = holdOne(plan, holder instanceof Map ? holder.get(key) : holder[key as string]);
   if (had === 0) put(holder, key, had);
@@ -66,14 +70,17 @@ export function holdAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unk
   return had;
 }
 
-/** Ends what `holdAt` began. */
+/**
+ * After a step, rounds the numbers under `key` that the step has changed, and restores the exact values of the others. `had` is the result
+ * of `holdAt`.
+ */
 export function releaseAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unknown, had: Held): void {
   const value = holder instanceof Map ? holder.get(key) : holder[key as string];
   const kept = releaseOne(plan, value, had);
   if (value !== undefined && kept !== value) put(holder, key, kept);
 }
 
-/** Rounds the numbers in an object, and returns what it had. */
+/** Before a step, rounds the numbers in an object in place. Returns their previous values, for `release`. */
 export function hold(plan: Plan, object: unknown): Held {
   if (typeof object !== "object" || object === null) return undefined;
   const names = plan.names;
@@ -117,7 +124,10 @@ function holdItems(plan: Plan, all: object): Held {
   return held;
 }
 
-/** Rounds the numbers in an object that differ from what was held, and gives the others their exact values. */
+/**
+ * After a step, rounds the numbers in an object that the step has changed, and restores the exact values of the others. `held` is the
+ * result of `hold`.
+ */
 export function release(plan: Plan, object: unknown, held: Held): void {
   if (typeof object !== "object" || object === null) return;
   const names = plan.names;
@@ -138,7 +148,7 @@ export function release(plan: Plan, object: unknown, held: Held): void {
   }
 }
 
-/** Returns what the place keeps. */
+/** Returns the value to keep after a step: the rounded `value` if the step has changed it, and otherwise the exact value from before. */
 function releaseOne(plan: Plan, value: unknown, had: Held, holder?: object, key?: string): unknown {
   const round = plan.round;
   if (round === undefined) {
@@ -156,7 +166,10 @@ function releaseOne(plan: Plan, value: unknown, had: Held, holder?: object, key?
   return rounded === before ? exact : rounded;
 }
 
-/** An object is known wherever the step has moved it; a copy, by nothing. */
+/**
+ * Does what `release` does for the items of a list or a map. An object is matched with its earlier values by identity, wherever the step
+ * has moved it. A copy is treated as new.
+ */
 function releaseItems(plan: Plan, all: object, held: Map<unknown, Held> | undefined): void {
   if (!Array.isArray(all) && !(all instanceof Map)) return;
   all.forEach((item: unknown, key: unknown) => {
@@ -174,7 +187,10 @@ function put(all: Row | unknown[] | Map<unknown, unknown>, key: unknown, value: 
   else (all as Row)[key as string] = value;
 }
 
-/** NaN, infinities and wrong types stay as they are, so that the next sync tells the author where they are. */
+/**
+ * Returns the function that rounds values of this type, or undefined if they need no rounding. It leaves NaN, infinities and values of the
+ * wrong type unchanged, so that the next sync reports them to the author.
+ */
 export function roundOf({ kind, scale = 1, bits = 0, fields = [], item, isViewers }: Parts): Round | undefined {
   if (kind === "int" || kind === "fixed") {
     return (value: number) => {

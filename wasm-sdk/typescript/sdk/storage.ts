@@ -1,4 +1,5 @@
-// Storage and content in a match, by numbered requests or awaited. Both use match.wit alone, so they need no backend.
+// Implements a match's access to storage and content, both as numbered requests and as awaited ones. Both use only match.wit, so they need
+// no backend.
 
 import { natural, optionsOf, text } from "./arguments.ts";
 import { type Answer, type Awaited, type EntryRow, entriesOf } from "./awaited.ts";
@@ -6,13 +7,13 @@ import { type Codec, decodeForeign } from "./codec.ts";
 import { type Host, type Payload, SCAN } from "./host.ts";
 import type { Storage, Stored, StoredPage } from "./rookery.d.ts";
 
-/** The options of `list`, and its default limit. */
+/** The validators of the options of `list`. `LIST_LIMIT` is its default limit. */
 export const LIST = { prefix: text, limit: natural, cursor: text };
 export const LIST_LIMIT = 100;
 
 const VERSION = { version: text };
 
-/** What a match's requests are made with. */
+/** What a match needs to make requests: its host, its codec, and the tracker of awaited answers. */
 export interface Channel {
   host: Host;
   codec: Codec;
@@ -46,7 +47,7 @@ export function content<V>({ host, codec, awaited }: Channel, collection: string
   );
 }
 
-/** Takes the entry that brings the cursor of a scan off the entries. */
+/** Removes the special last entry that carries a scan's cursor from `rows`, and returns the cursor. Undefined if there is none. */
 export function takeCursor(rows: EntryRow[]): string | undefined {
   return rows.length > 1 && rows.at(-1)?.[0] === SCAN.more ? rows.pop()?.[2] : undefined;
 }

@@ -1,4 +1,4 @@
-// The synced state of one match: when its field `state` is handed to the node, and the methods of the context that need a schema.
+// Syncs one match's field `state` to the node, decides when to do so, and provides the context methods that need a schema.
 
 import { engine, type Host } from "./host.ts";
 import { forgetLosses } from "./losses.ts";
@@ -8,22 +8,22 @@ import type { Tables } from "./tables.ts";
 import { report } from "./trouble.ts";
 import { explain, type Fault, planOf, touch } from "./walk.ts";
 
-/** A top-level map with a history. */
+/** A top-level map of the state that has `history()`, and so can be read with `ctx.asSeen`. */
 interface Remembered {
   table: number;
   path: string[];
   hasTextKeys: boolean;
-  /** The paths of its smooth fields. */
+  /** The paths of the smooth fields within the map's rows. */
   smooth: string[][];
 }
 
 export class Synced {
-  /** Whether the current call syncs. */
+  /** Whether the state is to be synced at the end of the current call. */
   isDue = false;
   private isSkipped = false;
-  /** None until the match has started or loaded. engine/seen.c reads it. */
+  /** The match's object. Undefined until the match has started or loaded. engine/seen.c reads this field. */
   private game: { state?: unknown } | undefined;
-  /** The value that the last sync found in the field. */
+  /** The value that the match's field `state` had at the last sync. */
   private state: unknown;
   private readonly plan: Uint32Array;
   private readonly remembered = new Map<string, Remembered>();
@@ -55,7 +55,10 @@ export class Synced {
     if (this.host === engine.host) ctx.asSeen = engine.seeing(this, this.plainMaps(), ctx.asSeen);
   }
 
-  /** The maps whose past rows the engine can make: for each its table, and the atoms of its smooth fields. */
+  /**
+   * Returns the maps for which the engine can run `ctx.asSeen` natively. Each has its table's index, and the atoms (interned names) of its
+   * smooth fields.
+   */
   private plainMaps(): Record<string, Uint32Array> {
     const plans: Record<string, Uint32Array> = {};
     for (const [name, { table, path, hasTextKeys, smooth }] of this.remembered) {
@@ -65,19 +68,19 @@ export class Synced {
     return plans;
   }
 
-  /** Called when the match has started or loaded. */
+  /** Begins syncing the state of `game`. Called when the match has started or loaded. */
   begin(game: object): void {
     this.game = game;
     forgetLosses();
     this.isDue = true;
   }
 
-  /** The current call runs none of the author's code, so it needs no sync. */
+  /** Skips the sync at the end of the current call, which runs none of the author's code. */
   skip(): void {
     this.isSkipped = this.isDue;
   }
 
-  /** Called at the end of each call but `save`, after the jobs of its promises. */
+  /** Syncs the state if that is due, and reports invalid values. Called at the end of each call except `save`, after its promise jobs. */
   settled(): void {
     if (!this.isDue) return;
     if (this.isSkipped) {
@@ -137,7 +140,7 @@ export class Synced {
   }
 }
 
-/** The path with which a warning begins, without its keys. */
+/** Extracts the state path at the start of a warning, with the keys in its brackets removed. */
 function fieldOf(line: string): string {
   return /^state\S*/.exec(line.replace(/\[("(\\.|[^"\\])*"|[^\]]*)\]/g, "[]"))?.[0] ?? "state";
 }

@@ -1,4 +1,5 @@
-// A schema as the tables of docs/reference/state-tables.md. Throws for a schema that cannot be one, and names the place.
+// Converts a schema to the tables of docs/reference/state-tables.md. For a schema that cannot be converted, it throws an error that names
+// the offending part.
 
 import type { Parts, Rule, Scalar, Type } from "./schema.ts";
 
@@ -13,7 +14,7 @@ export interface Field {
   jump?: number;
 }
 
-/** A field of a table, or without `field` its key. */
+/** Refers to a field of a table, or to the table's key if `field` is not set. */
 export interface Reference {
   table: number;
   field?: number;
@@ -29,14 +30,17 @@ export interface Table {
   viewers?: boolean;
 }
 
-/** A struct in whose fields a rule may find the one that it names. */
+/** A struct in which the field that a visibility rule names is looked up. */
 interface Scope {
   table: number;
   path: string[];
 }
 
 const POSITIONS: Scalar[] = ["int", "fixed", "float", "double"];
-/** The row of a set's member. Nodes refuse unknown keys, and they and all clients ignore the `values` of a `bool`. */
+/**
+ * The one field of a table that represents a set. The marker is in `values`, because nodes refuse unknown keys, while they and all clients
+ * ignore the `values` of a `bool`.
+ */
 const MEMBER: Field = { path: [], type: "bool", values: ["set"] };
 const TABLES_MAX = 64;
 const FIELDS_MAX = 256;
@@ -47,11 +51,16 @@ export class Tables {
   readonly names: string[] = [];
   /** For each table the type of its map, list or single value. */
   readonly types: Type[] = [];
-  /** For a table with `near`: the table by seat in which a seat has its position, and the fields with it. */
+  /**
+   * Maps each table with a `near` rule to where seats have their positions: a table keyed by seat, and the indices of its position fields.
+   */
   readonly eyes = new Map<number, { table: number; fields: number[] }>();
-  /** The values with a `default()`, by the table in whose rows they are. One with a rule is not among those of the row that holds it. */
+  /**
+   * The values that have a `default()`, each with the table in whose rows it is. A value with a visibility rule is not listed under the
+   * row that holds it.
+   */
   readonly presets: { table: number; path: string[]; make: () => unknown }[] = [];
-  /** Run when all fields are known, since a rule may name a later one. */
+  /** The deferred steps that resolve visibility rules. They run once all fields are known, since a rule may name a later field. */
   readonly #rules: (() => void)[] = [];
 
   constructor(root: Type) {
@@ -138,7 +147,7 @@ export class Tables {
     }
   }
 
-  /** The innermost table whose key a rule without a field can mean. */
+  /** For an `owner()` or `group()` rule without a field, returns the innermost table whose key the rule can refer to. */
   #keyed(index: number, see: "owner" | "group"): number {
     const keys = see === "owner" ? ["seat"] : ["seat", "int", "text"];
     // A set is seen whole, as a list is.

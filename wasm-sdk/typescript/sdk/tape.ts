@@ -1,12 +1,12 @@
-// Records the random numbers and times that a match's constructor reads, and plays them to the constructor of its next version.
+// Records the random numbers and times that a match's constructor reads, and replays them to the constructor of the match's next version.
 
-/** More than these are not worth writing with each save. */
+/** The most random numbers and times of a constructor that are recorded. More are not worth writing with each save. */
 export const DRAWS_MAX = 4_096;
 
 export interface Tape {
-  /** What was read; one more than `DRAWS_MAX` at most. None if nothing was. */
+  /** The random numbers and times that the constructor has read, up to `DRAWS_MAX` plus one. Undefined if it read none. */
   draws: number[] | undefined;
-  /** What is to be read, before anything fresh. */
+  /** The recorded values to replay to the constructor, before it gets fresh ones. */
   given: number[] | undefined;
 }
 
@@ -18,7 +18,10 @@ export function setTape(next: Tape | undefined): void {
 
 export const isTaping = (): boolean => tape !== undefined;
 
-/** Returns what the match is to see in place of a fresh number. */
+/**
+ * Returns the random number or time that the match should see: the recorded one while a constructor is being replayed, and otherwise
+ * `fresh`. During a constructor, it also records the result.
+ */
 export function taped(fresh: number): number {
   if (!tape) return fresh;
   tape.draws ??= [];

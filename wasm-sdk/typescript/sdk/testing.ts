@@ -21,7 +21,7 @@ export function assert(holds: unknown, message = "the assertion does not hold"):
   if (!holds) throw new Error(message);
 }
 
-/** Compares by content. A property that is undefined counts as missing. */
+/** Throws unless the two values are deeply equal. A property that is undefined counts as missing. */
 export function assertEqual<V>(actual: V, expected: NoInfer<V>): void {
   if (!isEqual(actual, expected)) throw new Error(`expected ${inspect(expected)}, got ${inspect(actual)}`);
 }

@@ -1,35 +1,39 @@
-// The timers of a script, on the node's timers. The functions of `setTimeout` and `setInterval` are in the match's memory, so they survive
-// an undo, a move and a take-over, but no `save` and `load`. The timers of `ctx.after` and `ctx.every` are data, and are saved with the fields.
+// Implements a script's timers on top of the node's timers. The callbacks of `setTimeout` and `setInterval` are in the match's memory, so
+// they survive an undo, a move and a take-over, but not `save` and `load`. The timers of `ctx.after` and `ctx.every` are data, and are
+// saved with the fields.
 
 import type { Host } from "./host.ts";
 import type { Context, Match } from "./rookery.d.ts";
 import { report } from "./trouble.ts";
 
-/** Timers below are those of `ctx.setTimer`. */
+/** The first timer id that the SDK assigns itself. Lower ids belong to `ctx.setTimer`. */
 export const FIRST_TIMEOUT = 2 ** 31;
 
-/** Three periods of 1000 / 60 ms are 50 ms, whichever way the division was rounded. */
+/**
+ * The tolerance for floating-point error in the periods of `ctx.every`. Three periods of 1000 / 60 ms then make 50 ms, whichever way the
+ * division was rounded.
+ */
 const ROUNDING_MS = 0.001;
 
-/** The node counts a delay in 32 bits, which is 49 days. A timer that is longer is set again until its time has come. */
+/** The longest delay of a node's timer: 32 bits of milliseconds, or 49 days. A longer timer is set again until it is due. */
 const DELAY_MS_MAX = 2 ** 32 - 1;
 
-/** A delay as a whole number. */
+/** Converts a delay to whole milliseconds, rounded up and at least 0. */
 export function delayOf(ms: unknown): number {
   return Math.max(Math.ceil(Number(ms)) || 0, 0);
 }
 
 /**
- * A timer of `ctx.after`, or with `everyMs` and `sinceMs` one of `ctx.every`. `dueMs` is only there if the node cannot count so far.
- * Saved matches have it in this form.
+ * A timer of `ctx.after`, or of `ctx.every` if it has `everyMs` and `sinceMs`. `dueMs` is set only if the delay is too long for the node's
+ * timers. Saves store timers in this form.
  */
 export type MethodTimer = [method: string, args: unknown[], everyMs?: number, sinceMs?: number, dueMs?: number];
 
 export class Timeouts {
   readonly #waiting = new Map<number, { run: () => void; everyMs: number | undefined; dueMs: number | undefined }>();
-  /** By id. */
+  /** The timers that call a method of the match (`ctx.after` and `ctx.every`), by id. */
   methods = new Map<number, MethodTimer>();
-  /** How many were set. It is saved with the fields, which may hold ids. */
+  /** How many timer ids have been issued. It is saved with the match's fields, since these may hold ids. */
   count = 0;
 
   constructor(
@@ -51,7 +55,9 @@ export class Timeouts {
     return id;
   }
 
-  /** A timer of `ctx.setTimer`. One that is too long for the node is kept as one of `ctx.after`, under its own id. */
+  /**
+   * Implements `ctx.setTimer`. A delay that is too long for the node's timers is kept like a timer of `ctx.after`, but under the given id.
+   */
   setNumbered(id: number, ms: unknown): void {
     const [afterMs, { game }] = [delayOf(ms), this.owner];
     if (afterMs > DELAY_MS_MAX && afterMs < Infinity && game.save) {
@@ -70,8 +76,8 @@ export class Timeouts {
   }
 
   /**
-   * Tells the node, within `save`, how the timers take a sleep. It pauses those that are cancelled here, and stores an image if one is set.
-   * Neither takes effect.
+   * Tells the node, during `save`, how to treat the timers if the match sleeps. The node pauses the timers that are cancelled here, and
+   * stores a snapshot of the match's memory if a timer is set here. These calls are only markers, and change no timer.
    */
   noteForSleep(): void {
     let unsaved: number | undefined;
@@ -113,7 +119,10 @@ export class Timeouts {
     }
   }
 
-  /** Why this version cannot take the timers that were loaded. Its `load` has had the chance to clear them. */
+  /**
+   * Returns why this version cannot run the timers that were loaded, or undefined if it can. It is called after the author's `load`, which
+   * may have cleared them.
+   */
   misfit(): string | undefined {
     const { game } = this.owner;
     for (const [method] of this.methods.values()) {
@@ -124,7 +133,7 @@ export class Timeouts {
     }
   }
 
-  /** Sets the node's timer. Returns when it is due if the node cannot count so far. */
+  /** Sets the node's timer. If the delay is too long for the node, returns the time at which it is really due. */
   #arm(id: number, afterMs: number): number | undefined {
     this.host.setTimer(id, Math.min(afterMs, DELAY_MS_MAX));
     return afterMs > DELAY_MS_MAX ? this.host.now() + afterMs : undefined;

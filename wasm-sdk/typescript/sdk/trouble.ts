@@ -1,4 +1,4 @@
-// Tells the node what the SDK drops or swallows, by the log line that docs/reference/trouble.md describes.
+// Reports to the node what the SDK drops or swallows, through the special log line that docs/reference/trouble.md describes.
 
 import { type Host, LEVELS } from "./host.ts";
 
@@ -6,15 +6,18 @@ export type TroubleKind = "budget" | "input_misfit" | "request_failed" | "mail_d
 
 export const MARK = "trouble:";
 
-/** The level of trouble that is counted, and not logged. */
+/** The log level for a trouble report that the node should count but not log. */
 export const UNLOGGED: number = LEVELS.debug;
 
-/** No player's text belongs into `place`: a match has room for few places. */
+/**
+ * Reports an error or a warning to the node, which counts them by `kind` and `place`. `place` must contain no text from a player, because
+ * a match keeps counts for only a few places.
+ */
 export function report(host: Pick<Host, "log">, kind: TroubleKind, place: string, example: string, level: number = LEVELS.warn): void {
   host.log(level, `${MARK}${kind}\t${place.replaceAll("\t", " ")}\t${example}`.toWellFormed());
 }
 
-/** An author's line, which may begin with a player's text, so that it is not taken for a report. */
+/** Escapes a log line of the author's, which may begin with a player's text, so that the node cannot mistake it for a trouble report. */
 export function disarmed(line: string): string {
   return line.startsWith(MARK) ? line.replaceAll("\t", " ") : line;
 }

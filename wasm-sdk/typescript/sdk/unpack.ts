@@ -1,4 +1,5 @@
-// Reads what `state.ts` has packed, which describes the format. Nothing here recurses: earlier versions wrote states of any depth.
+// Deserializes what `state.ts` has packed. That file describes the format. Nothing here recurses, because earlier versions wrote states of
+// any depth.
 
 import { adapters } from "./adapters.ts";
 import { arrow, bound, type Maker } from "./arrows.ts";
@@ -12,19 +13,25 @@ import { Pending, Resolver } from "./pending.ts";
 
 export type Fields = Record<string, unknown>;
 
-/** An object of the top level: its number in the save, the place of its name, and whether the match has changed it. */
+/** A top-level object in a save: its object number, the index of its name, and whether the match has changed it. */
 export type Constant = [number: number, place: number, hasChanged: 0 | 1];
 
-/** What a match's fields may refer to beyond themselves. */
+/** The context for loading a match's fields: the top-level values, classes and functions that they may refer to. */
 export interface Surroundings {
   names: Name[];
   constants: Constant[];
   classes: SavedClass[];
   /** The functions that the constructor has put into fields. */
   made: Map<string, unknown>;
-  /** Is filled with the names of constants that this version lacks. The fields get copies of what they were. */
+  /**
+   * An output list, to which `unpack` adds the names of the constants that this version lacks. The fields get copies of their saved values
+   * instead.
+   */
   missing: string[];
-  /** Is filled with the calls of `link` (`defineSave`), which wait until the match has its fields. */
+  /**
+   * An output list, to which `unpack` adds the calls of the `link` functions of `defineSave`. They must run after the match has got its
+   * fields.
+   */
   links: (() => void)[];
 }
 
@@ -33,20 +40,20 @@ export const [WRITABLE, ENUMERABLE, CONFIGURABLE, ACCESSOR] = [1, 2, 4, 8];
 /** An object or array of the parsed JSON, whose values are replaced in place. */
 interface Frame {
   holder: Fields;
-  /** The object in which the values end. */
+  /** The loaded object that will finally hold this frame's values. */
   owner: object;
-  /** None for an array. */
+  /** The keys of the object that is being unpacked. Undefined for an array. */
   keys: string[] | undefined;
   next: number;
   end: number;
-  /** It belongs to an unchanged constant, of which this version has its own. */
+  /** Whether the frame belongs to an unchanged constant. Its values are then not used, because this version has its own constant. */
   isUnused: boolean;
 }
 
-/** The class of the object that is opened, as `ClassReader` takes it, and the frame that holds the object. */
+/** The class of the object being unpacked, as the name and index that `ClassReader` takes, and the frame that holds the object. */
 type Of = [name: string, index: number | undefined, frame: Frame];
 
-/** Takes what `pack` has made apart. */
+/** Rebuilds the graph of objects that `pack` has serialized. */
 export function unpack(root: unknown, classes: Classes = {}, known: object[] = [], surroundings?: Surroundings): unknown {
   const { names = [], constants = [], made, missing, links } = surroundings ?? {};
   const named = lookUp(names);
@@ -55,21 +62,24 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   const objects = [...known];
   const stack: Frame[] = [];
   const cuts: [frame: Frame, key: string | number, place: number][] = [];
-  /** The places of functions of arrows.ts, which need their `this`. */
+  /** The locations of the functions of arrows.ts that are still to be recreated. Each must wait for the object that is its `this`. */
   const unmade: [frame: Frame, key: string | number, packed: unknown[]][] = [];
   const incomplete: [object: object, complete: (object: object) => void][] = [];
-  /** What must wait until all values are there. */
+  /** The deferred steps that fill collections and define properties, once all values are unpacked. */
   const fills: (() => void)[] = [];
   const changed: [constant: object, copy: object, place: number][] = [];
   const pieces: unknown[] = Array.isArray(root) && root[0] === "pieces" ? root[1] : [root];
-  /** By the place of their data. */
+  /** The values that are still to be created, by the index of the piece with their data. */
   const pendings = new Map<number, Pending>();
   const resolver = new Resolver(pieces, known);
-  /** Gives their saved flags to the properties that have held a `Pending`. */
+  /** The deferred steps that restore the saved flags of the properties that held a `Pending`. */
   const locks: (() => void)[] = [];
-  /** The first value that this version cannot load. Its path is known only when all else is unpacked. */
+  /**
+   * The first value that this version cannot load: its placeholder and a description. The error comes later, since the value's path is
+   * known only when everything else is unpacked.
+   */
   let lack: [standIn: object, what: string] | undefined;
-  /** The object that was made last, and whether a constant takes its place as it is. */
+  /** The object that was unpacked last, and whether it is unused because an unchanged constant replaces it. */
   let [copy, isUnused]: [object, boolean] = [{}, false];
 
   function met(object: object, of?: Of): object {
@@ -111,7 +121,10 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     return result;
   }
 
-  /** The default stand-in also fits where a getter was. */
+  /**
+   * Records a value that this version cannot load, and returns a placeholder for it. The default placeholder is a function, so that it can
+   * also stand for a getter.
+   */
   function lacking(what: string, frame: Frame, standIn: object = () => {}): object {
     if (!frame.isUnused) lack ??= [standIn, what];
     return standIn;
@@ -123,7 +136,10 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     return `cannot load this${pathTo(pieces[0], value, known, savedAs)}`;
   }
 
-  /** Returns what stands for the value that is made of a piece. `find` returns a text if this version cannot make it. */
+  /**
+   * Returns the placeholder for the value that will be created from the saved piece `piece`. `find` supplies it, or returns a message if
+   * this version cannot create the value.
+   */
   function pending(piece: number, frame: Frame, find: () => Pending | string): object {
     const found = pendings.get(piece) ?? find();
     if (typeof found === "string") return lacking(found, frame);
@@ -158,7 +174,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     return adapter ? new Pending(name, piece, (data) => adapter.restore(data)) : ofAnotherBuild(`an object of ${name}`);
   }
 
-  /** Returns the value. What it holds follows when its frame is worked off. */
+  /** Unpacks one value and returns it. Its contents are unpacked later, when the frame that it pushes is processed. */
   function open(packed: object, frame: Frame, of?: Of): unknown {
     if (!Array.isArray(packed)) return record(packed, of);
     const kind = packed[0];
@@ -320,7 +336,10 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   return pieces[0];
 }
 
-/** A property that holds a `Pending` stays configurable, and `lockLater` gets what it is to become. */
+/**
+ * Defines an object's saved properties. A property that holds a `Pending` stays configurable for now, and `lockLater` gets its final
+ * flags.
+ */
 function define(
   object: object,
   properties: unknown[],
@@ -338,7 +357,7 @@ function define(
   if (!isExtensible) Object.preventExtensions(object);
 }
 
-/** Whether a constant of this version is of the kind that was saved. */
+/** Whether this version's `constant` can replace its saved `copy`, because it is the same kind of object. */
 function canStandFor(constant: unknown, copy: object, hasChanged: boolean): constant is object {
   if (typeof constant !== "object" || constant === null || Object.getPrototypeOf(constant) !== Object.getPrototypeOf(copy)) return false;
   if (ArrayBuffer.isView(copy)) return copy.buffer === (constant as ArrayBufferView).buffer;
@@ -347,7 +366,10 @@ function canStandFor(constant: unknown, copy: object, hasChanged: boolean): cons
   return !(hasChanged && copy instanceof RegExp && String(copy) !== String(constant));
 }
 
-/** Gives a constant the content of its saved copy. False if it does not allow that. */
+/**
+ * Overwrites a constant with the contents of its saved copy. Returns false if the constant does not allow that, for example because it is
+ * frozen.
+ */
 function overwrite(constant: object, copy: object): boolean {
   if (constant instanceof ArrayBuffer) new Uint8Array(constant).set(new Uint8Array(copy as ArrayBuffer));
   if (constant instanceof Date) Date.prototype.setTime.call(constant, Date.prototype.getTime.call(copy));

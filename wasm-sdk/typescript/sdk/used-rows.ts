@@ -1,14 +1,17 @@
-// `State.stepRows`: runs a step function on the state, and rounds the rows that it uses. So its cost follows those rows, and not the state.
-// The function finds them as a client has them. Numbers that it leaves alone get their exact values back. Pages import this file too.
-// In a match, engine/rows.c does most of it.
+// Implements `State.stepRows`, which runs a step function on the state and rounds only the rows that it uses. So the cost depends on those
+// rows, and not on the size of the state. The function sees the rows rounded as a client has them. Numbers that it does not change get
+// their exact values back. Pages import this file too. In a match, engine/rows.c does most of the work.
 
 import { observed, stepped } from "./losses.ts";
 import type { Row } from "./schema.ts";
 import { type Held, holdAt, type Plan, releaseAt } from "./stepping.ts";
 
-/** `fields` has the plans of the root's fields that have numbers. */
+/**
+ * Runs `change` on a proxy of `state` that rounds the rows as they are used. `fields` has the rounding plans of the root's fields that
+ * contain numbers.
+ */
 export function stepRows(fields: ReadonlyMap<string, Plan>, state: Row, change: (state: Row) => unknown): unknown {
-  /** The fields of the root that were used: a map's stand-in, or what the field had. */
+  /** The root's fields that the step has used. A map has its `UsedRows` wrapper, and any other field its values from before the step. */
   const used = new Map<string, UsedRows | Held>();
   const watched = new Proxy(state, {
     get(_, name: string) {
@@ -47,12 +50,12 @@ export function keysOf(value: unknown): unknown[] {
   return isMap(value) ? [...value.keys()] : [];
 }
 
-/** The map of a stand-in, or any other value as it is. */
+/** Returns the Map inside a `UsedRows` wrapper, or any other value unchanged. */
 export function unwrapped(value: unknown): unknown {
   return value instanceof UsedRows ? value.all : value;
 }
 
-/** A map of the root that notes which of its rows are handed out or set, and what they had. */
+/** Wraps a top-level map of the state during a step. It tracks which rows are read or set, and their values from before the step. */
 export class UsedRows {
   readonly used = new Map<unknown, Held>();
 

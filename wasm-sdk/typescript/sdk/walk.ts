@@ -1,4 +1,5 @@
-// The SDK's side of engine/state.c: the plan by which it walks a match's state, and its faults in words.
+// The SDK's side of engine/state.c: builds the plan by which the engine walks a match's synced state, and turns the invalid values that it
+// finds into messages.
 
 import { isProxy } from "./contents.ts";
 import { bitsOf, decidesOf } from "./deciding.ts";
@@ -14,12 +15,18 @@ const IS_SET = 128;
 const FAULTS = ["type", "getter", "range", "key", "number key", "rows", "bytes", "groups"] as const;
 const TABLE_WORDS = 14;
 
-/** `field` is -1 for a fault of the map or list itself. `keys` are those of the row and of its ancestors, the innermost first. */
+/**
+ * An invalid value that the engine found in the synced state. `field` is -1 if the map or list itself is invalid. `keys` are those of the
+ * row and its ancestors, the innermost first.
+ */
 export type Fault = [kind: number, value: unknown, table: number, field: number, depth: number, ...keys: unknown[]];
 
 const TEXT_SHOWN_MAX = 40;
 
-/** A plan also remembers which manual tables are touched, and which faults were told. */
+/**
+ * Builds the plan by which the engine walks the synced state. The plan is also mutable state: it records which `manual()` tables are
+ * touched, and which invalid values were already reported.
+ */
 export function planOf(schema: Tables): Uint32Array {
   const { tables, types } = schema;
   const rest: number[] = [];
@@ -50,12 +57,12 @@ export function planOf(schema: Tables): Uint32Array {
   return Uint32Array.from([tables.length, ...heads, ...rest]);
 }
 
-/** Has the next walk read this table. Its ancestors must be touched too. */
+/** Marks a table so that the next walk of the state reads it. Its ancestors must be marked too. */
 export function touch(plan: Uint32Array, table: number): void {
   plan[1 + table * TABLE_WORDS] = 1;
 }
 
-/** A fault as a line for the log. */
+/** Formats an invalid value in the synced state as a log line. */
 export function explain(schema: Tables, [kind, value, index, place, depth, ...keys]: Fault): string {
   const { tables } = schema;
   const table = tables[index];
@@ -88,7 +95,10 @@ export function explain(schema: Tables, [kind, value, index, place, depth, ...ke
   return `${path} ${words[FAULTS[kind]]}`.toWellFormed();
 }
 
-/** What a wrong value in a table does to the tables that it decides on; none if there are none. */
+/**
+ * Describes what clients no longer see because a field that controls visibility is invalid. `hidden` are the affected tables. Undefined if
+ * the field controls none.
+ */
 function hiddenBy({ tables, names }: Tables, index: number, hidden: number[]): string | undefined {
   if (tables[index].viewers) return hidden.length > 0 ? "no row is near that seat" : "it does not count";
   if (hidden.length === 0) return undefined;
@@ -110,7 +120,7 @@ function dotted(path: string[]): string {
   return path.map((name) => `.${name}`).join("");
 }
 
-/** Runs nothing of the author's, which could throw. */
+/** Formats a value for a message, without running any of the author's code, which could throw. */
 function shown(value: unknown): string {
   if (typeof value === "string") return inspect(value.length > TEXT_SHOWN_MAX ? `${value.slice(0, TEXT_SHOWN_MAX)}…` : value);
   if (typeof value === "function") return "a function";

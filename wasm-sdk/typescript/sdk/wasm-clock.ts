@@ -1,5 +1,5 @@
-// Rust's `Instant` is `performance.now()` under wasm-bindgen, and Rapier reads it dozens of times in a step. That clock stands still during
-// a call, so the engine can repeat the first answer without entering JavaScript.
+// Speeds up the clock reads of wasm-bindgen packages. There, Rust's `Instant` is `performance.now()`, and Rapier reads it dozens of times
+// in a step. That clock does not advance during a call, so the engine can cache the first result and need not enter JavaScript again.
 
 import { running } from "./globals.ts";
 import { engine } from "./host.ts";
@@ -9,12 +9,15 @@ import type { Callable } from "./wasm-table.ts";
 const clock = performance;
 const original = clock.now;
 
-/** Whether this one of a module's imports is wasm-bindgen's for `performance.now()`. */
+/** Whether a module's import is the one through which wasm-bindgen calls `performance.now()`. */
 export function isClock(name: string, signature: string, imports: { name: string }[]): boolean {
   return name.startsWith("__wbg_now_") && signature === "i:d" && imports.some((other) => other.name.startsWith("__wbg_performance_"));
 }
 
-/** Returns what is imported in place of the glue's function. A tape needs each reading, and a script may have a clock of its own. */
+/**
+ * Wraps wasm-bindgen's clock import so that the engine caches its result. Nothing is cached while a constructor's readings are being
+ * recorded, or if the script has replaced the clock.
+ */
 export function repeating(glue: Callable): Callable {
   return (handle) => {
     const time = glue(handle);

@@ -1,4 +1,4 @@
-// The errors of the global `WebAssembly`, and those that a package swallows.
+// Defines the error classes of the global `WebAssembly`, and rethrows the exceptions that a package swallows.
 
 import { engine } from "./host.ts";
 
@@ -7,7 +7,10 @@ export class LinkError extends Error {}
 export class RuntimeError extends Error {}
 for (const kind of [CompileError, LinkError, RuntimeError]) kind.prototype.name = kind.name;
 
-/** Runs a call of a test. As on a node, an exception that a package has swallowed goes before the one that follows from it. */
+/**
+ * Runs a call in a test, and then throws any exception that a package swallowed during it. As on a node, that exception takes precedence
+ * over one that it caused.
+ */
 export function unswallowed<Result>(run: () => Result): Result {
   try {
     return run();
@@ -16,7 +19,10 @@ export function unswallowed<Result>(run: () => Result): Result {
   }
 }
 
-/** Wraps what the SDK does in place of an instruction. Its failure is a trap, also in a module that exceptions can pass through. */
+/**
+ * Wraps an SDK function that replaces a WebAssembly instruction, so that its failure is a trap, even in a module through which exceptions
+ * can propagate.
+ */
 export function trapping<Values extends unknown[], Result>(run: (...values: Values) => Result): (...values: Values) => Result {
   return (...values) => {
     try {

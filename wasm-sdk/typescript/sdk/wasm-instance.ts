@@ -1,4 +1,5 @@
-// `WebAssembly.Module` and `WebAssembly.Instance`. The build reads and compiles a module (node/runtime/src/wasm/preinit/packages.rs).
+// Implements `WebAssembly.Module` and `WebAssembly.Instance`. The build does the parsing and compiling of a module
+// (node/runtime/src/wasm/preinit/packages.rs).
 
 import { memoryOwners } from "./adapters.ts";
 import { engine } from "./host.ts";
@@ -8,7 +9,9 @@ import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
 import { Memory, windowOf } from "./wasm-memory.ts";
 import { type Callable, type Service, serve, Table, type TableType } from "./wasm-table.ts";
 
-/** The numbers are entries of the module's dispatcher, but that of a table is its index. */
+/**
+ * An export of a WebAssembly module. Functions and globals are identified by entries of the module's dispatcher, and a table by its index.
+ */
 type Export = { name: string } & (
   | { kind: "function"; entry: number }
   | { kind: "memory" }
@@ -16,7 +19,7 @@ type Export = { name: string } & (
   | { kind: "global"; get: number; set: number | null }
 );
 
-/** See wasm-sdk/typescript/packages/src/interface.rs. */
+/** The imports, exports, tables and memory of a rewritten module. See wasm-sdk/typescript/packages/src/interface.rs. */
 interface Interface {
   imports: { module: string; name: string; signature: string | null }[];
   exports: Export[];
@@ -46,7 +49,10 @@ function bytesOf(source: unknown): Uint8Array {
   throw new TypeError("a module of WebAssembly is made of an ArrayBuffer or a view of one");
 }
 
-/** Whether a match can run the module, so a package that probes for features takes the build that fits. */
+/**
+ * Implements `WebAssembly.validate`. It returns whether a match can run the module, so that a package that probes for features picks a
+ * build that works.
+ */
 export function validate(source: unknown): boolean {
   mustBeOpen();
   return !("error" in ask<Read>({ validate: {} }, bytesOf(source)));
@@ -99,7 +105,10 @@ export class Global {
   }
 }
 
-/** Glue makes its tags before it loads its module, whose refusal says the same. */
+/**
+ * `WebAssembly.Tag`, which always throws, because WebAssembly exceptions are not supported. Glue code creates its tags before it loads its
+ * module, which would be refused for the same reason.
+ */
 export class Tag {
   constructor() {
     throw new LinkError(
@@ -108,7 +117,10 @@ export class Tag {
   }
 }
 
-/** The functions and signatures that `addInstance` takes, and the memory if there is one. */
+/**
+ * Resolves a module's imports against `given`. Returns the functions and signatures that `addInstance` takes, and the memory if there is
+ * one.
+ */
 function link({ owner, interface: { imports, memory: pages } }: Read, given: Imports | undefined): [unknown[], Memory | undefined] {
   const functions: unknown[] = [];
   let memory: Memory | undefined;
@@ -131,7 +143,7 @@ function link({ owner, interface: { imports, memory: pages } }: Read, given: Imp
   return [[...functions, memory && trapping(windowOf(memory).grow), "i:i"], memory];
 }
 
-/** The function of each entry, made when it is first asked for. */
+/** Returns a lookup from a dispatcher entry to the JavaScript function that calls it. Each function is created on first use. */
 function functionsOf(instance: number, signatures: Interface["entries"]): (entry: number) => Callable {
   const made: Callable[] = [];
   const uncallable = (): never => {

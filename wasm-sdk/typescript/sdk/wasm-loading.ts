@@ -1,4 +1,4 @@
-// How WebAssembly and fetched files reach a script, while its top level runs. The build has put them beside the modules (src/wasm.rs).
+// Lets a script load WebAssembly and fetch files while its top level runs. The build has put those files beside the modules (src/wasm.rs).
 
 import { TextDecoder } from "./encoding.ts";
 import { NAMED_WASM } from "./facts.ts";
@@ -17,7 +17,10 @@ export function closeLoading(): void {
 
 let acting: string | undefined;
 
-/** Runs code for an owner whose frames an `await` has left behind. */
+/**
+ * Runs `run` with `whose` as the package or file that `owner()` returns. This is needed after an `await`, when the stack no longer shows
+ * the caller.
+ */
 export function actFor<Result>(whose: string, run: () => Result): Result {
   acting = whose;
   try {
@@ -38,7 +41,10 @@ export function refusal(why: string, whose: string = owner()): string {
   return `the WebAssembly of ${whose} ${why}`;
 }
 
-/** Stands where the source had a long string of base64, or for the bytes of an imported `.wasm`. */
+/**
+ * Returns a file that the build has embedded. The build puts a call of this in place of a long base64 string, or of the bytes of an
+ * imported `.wasm`.
+ */
 export function embedded(name: string, isText = true): string | Uint8Array | undefined {
   mustBeOpen();
   return engine.wasm.file(name, isText);
@@ -47,18 +53,24 @@ export function embedded(name: string, isText = true): string | Uint8Array | und
 /** The addresses of the files that Emscripten's loaders have named, by their bare names. */
 const beside = new Map<string, string>();
 
-/** Stands where a loader had the name of its file (src/glue.rs). `fetch` then serves that file, wherever `locateFile` says it is. */
+/**
+ * Records the address of a loader's file, and returns its name. The build puts a call of this in place of that name (src/glue.rs). `fetch`
+ * then serves the file, whatever path `locateFile` gives.
+ */
 export function located(name: string, address: string): string {
   beside.set(name, address);
   return name;
 }
 
-/** Stands where Emscripten's file system had `Date.now()`. */
+/** Replaces `Date.now()` in Emscripten's file system. It returns 0 while the script's top level runs. */
 export function now(): number {
   return isOpen ? 0 : Date.now();
 }
 
-/** A loader's address means nothing without a page, so only the file's name counts. */
+/**
+ * Resolves a URL that a loader fetches to the address of an embedded file. Without a page the URL's path means nothing, so only the file's
+ * name is matched.
+ */
 function addressOf(url: string): string {
   if (/^(data|rookery):/.test(url)) return url;
   const name = url.replace(/[?#].*/, "").replace(/^.*\//, "");
@@ -68,7 +80,7 @@ function addressOf(url: string): string {
   throw new TypeError(`${owner()} fetches ${JSON.stringify(name)}, and the script names ${named.length} such files. Name only one`);
 }
 
-/** Only what loaders do with the address of their file. */
+/** A minimal `URL`, with only what loaders need for the address of their file. */
 export class URL {
   readonly href: string;
 
@@ -81,7 +93,7 @@ export class URL {
   }
 }
 
-/** Only what `fetch` needs of a request. */
+/** A minimal `Request`, with only what `fetch` needs. */
 export class Request {
   readonly url: string;
 
@@ -126,7 +138,9 @@ export class Response {
     return this.url.replace(/^rookery:file\/\d+\//, "") || "the response";
   }
 
-  /** A browser puts U+FFFD for what is not UTF-8. The build can tell the author instead. */
+  /**
+   * Decodes the body as UTF-8, and throws for invalid bytes. A browser would substitute U+FFFD, but the build can tell the author instead.
+   */
   #decode(): string {
     try {
       return new TextDecoder("utf-8", { fatal: true }).decode(this.content);

@@ -1,28 +1,34 @@
-// `WebAssembly.Memory`: a window in the engine's heap, which moves when it outgrows its block.
+// Implements `WebAssembly.Memory` as a window: a block of the engine's heap, which is moved when the memory outgrows it.
 
 import { engine } from "./host.ts";
 import { mustBeOpen, refusal } from "./wasm-loading.ts";
 
 const PAGE_BYTES = 1 << 16;
 
-/** Behind the window, for accesses that begin in it. See `wasm-sdk/typescript/packages`. */
+/**
+ * The padding after a package's memory, for accesses whose pointer is inside it but whose offset reaches past its end. See
+ * `wasm-sdk/typescript/packages`.
+ */
 const SLACK_BYTES = 4_096;
 
-/** A block has room to grow by half, and by this much at least. Pages that are not written to cost nothing. */
+/**
+ * The minimum spare capacity of a memory's block, in pages. A block that has grown gets half its size as spare capacity if that is more.
+ * Pages that are never written cost nothing.
+ */
 const SPARE_PAGES = 32;
 
-/** Of the engine's addresses, half at most. */
+/** The most pages that a package's memory may have: half of the engine's address space. */
 const PAGES_MAX = 1 << 15;
 
-/** A memory that begins with so many pages does not count against the top level's own memory. */
+/** A memory with at least this many initial pages does not count against the memory limit of the script's top level. */
 const LARGE_PAGES = 256;
 
-/** The heap that is kept free below a window of twice that size. */
+/** How much heap is kept free below a package's memory that has at least twice `LARGE_PAGES` pages. */
 const HEADROOM_BYTES = 16 << 20;
 
 /**
- * Takes heap that the rest of the top level is to use. Matches share the pages below a large window, and each gets a copy of those above it
- * (node/runtime/component/src/initial_memory.rs).
+ * Temporarily reserves heap below a large memory, for the rest of the top level to allocate from. Matches share the pages below a large
+ * memory, but each gets its own copy of those above it (node/runtime/component/src/initial_memory.rs).
  */
 function takeHeadroom(pages: number): ArrayBuffer | undefined {
   if (pages < 2 * LARGE_PAGES) return undefined;
@@ -36,7 +42,10 @@ function takeHeadroom(pages: number): ArrayBuffer | undefined {
   return undefined;
 }
 
-/** A buffer that had the window's bytes would keep their address after they have moved. */
+/**
+ * The properties that make the `transfer` methods of a memory's buffer throw. A transferred buffer would still point to the old address
+ * after the memory has moved.
+ */
 const KEPT = Object.fromEntries(
   ["transfer", "transferToFixedLength", "transferToImmutable"].map((name) => {
     const value = (): never => {
@@ -46,13 +55,13 @@ const KEPT = Object.fromEntries(
   }),
 );
 
-/** What only instances may do with a memory. */
+/** The internal interface of a `Memory`, which only WebAssembly instances may use. */
 export interface Window {
   maximum: number | undefined;
-  /** Tells the instance with this number where the window is, now and whenever that changes. */
+  /** Tells the instance with this number the memory's address and size, now and whenever they change. */
   attach(instance: number): void;
   base(): number;
-  /** As the instruction: the pages before, or -1. */
+  /** Grows the memory as `memory.grow` does. Returns the previous number of pages, or -1 on failure. */
   grow(pages: number): number;
 }
 
@@ -103,7 +112,10 @@ export class Memory {
     return before;
   }
 
-  /** Short of memory, it makes do with fewer spare pages. */
+  /**
+   * Resizes the memory to `pages`, and returns whether it could. If it needs a new block, it asks for `wanted` spare pages, or fewer when
+   * the heap is short.
+   */
   #resize(pages: number, wanted: number): boolean {
     if (pages > PAGES_MAX) return false;
     for (let spare = Math.min(wanted, (this.#maximum ?? PAGES_MAX) - pages); pages > this.#capacity || !this.#base; spare >>= 1) {

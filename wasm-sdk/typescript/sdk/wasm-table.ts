@@ -1,16 +1,17 @@
-// `WebAssembly.Table`. What changes in a table is an array here, so an image holds it (packages/src/services.rs).
+// Implements `WebAssembly.Table`. The mutable part of a table is a JavaScript array, so that a snapshot of the match's memory includes it
+// (packages/src/services.rs).
 
 import { engine } from "./host.ts";
 import { LinkError, RuntimeError } from "./wasm-errors.ts";
 import { refusal } from "./wasm-loading.ts";
 
-/** The limit of the JavaScript API of WebAssembly. */
+/** The most elements in a table, as in WebAssembly's JavaScript API. */
 const ELEMENTS_MAX = 10_000_000;
 
 export type Callable = (...values: unknown[]) => unknown;
 
 export interface TableType {
-  /** The dispatcher's entry for each function of an exported table. A table of references has none. */
+  /** The dispatcher's entry for each function of an exported table. Null for a table of references. */
   functions: (number | null)[] | null;
   initial: number;
   maximum: number | null;
@@ -22,10 +23,13 @@ export type Service = { signature: string } & (
   | { kind: "abort" }
 );
 
-/** The function that performs an instruction for a module with these tables. */
+/** Returns the function that performs the instruction `service` on behalf of a module with these tables. */
 export let serve: (service: Service, tables: Table[]) => (...values: never[]) => unknown;
 
-/** Only modules make tables. Unlike a browser's, a table of functions takes any function, so `addFunction` compiles no module. */
+/**
+ * `WebAssembly.Table`. Only modules can create one. Unlike in a browser, a function table accepts any JavaScript function, so Emscripten's
+ * `addFunction` need not compile a module.
+ */
 export class Table {
   readonly #type: TableType;
   readonly #functionOf: (entry: number) => Callable;
@@ -68,13 +72,13 @@ export class Table {
     throw new TypeError("a table of functions takes a function or null");
   }
 
-  /** Returns the index without a sign, if so many elements begin there. */
+  /** Throws unless the `count` elements from `index` are within the table. Returns the index as an unsigned number. */
   #check(index: number, count: number): number {
     if ((index >>> 0) + (count >>> 0) <= this.#fixed + this.#values.length) return index >>> 0;
     throw new RangeError(`an access at ${index} is out of bounds in a table of ${this.length} elements`);
   }
 
-  /** Returns the length before, or -1. */
+  /** Appends `count` copies of `value`. Returns the previous length, or -1 if the table cannot grow that far. */
   #grow(value: unknown, count: number): number {
     const before = this.length;
     if (before + (count >>> 0) > Math.min(this.#type.maximum ?? Infinity, ELEMENTS_MAX)) return -1;

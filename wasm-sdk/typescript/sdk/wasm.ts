@@ -1,4 +1,4 @@
-// The global `WebAssembly`, for scripts that mention it. docs/reference/webassembly.md has what differs from a browser.
+// Installs the global `WebAssembly`, for scripts that mention it. docs/reference/webassembly.md lists the differences from a browser.
 
 import { WASM_FILES } from "./facts.ts";
 import { engine } from "./host.ts";
@@ -51,7 +51,10 @@ engine.explainTrap = () =>
     .replace(/^.*(rookery:.*|\(native\))\n/gm, "")
     .toWellFormed();
 
-/** Called when the top level has run. Code that asks later whether there is WebAssembly takes its way without, unless some is in use. */
+/**
+ * Ends the loading of WebAssembly, once the script's top level has run. If no instance was created, it removes the global `WebAssembly`,
+ * so that code which tests for it later takes its fallback.
+ */
 export function close(): void {
   closeLoading();
   for (const name of Object.keys(forLoaders)) Reflect.deleteProperty(globalThis, name);

@@ -1,6 +1,6 @@
-//! Guesses from a script's text whether its match uses the backend. A module that imports the backend is refused by nodes that lack it, and a
-//! use that was missed throws an error with the remedy. So only a call on something that plainly is a context counts, and not a game's own
-//! `this.commit()`.
+//! Guesses from a script's text whether its match uses the backend. A false positive is costly, since nodes without the backend refuse a
+//! module that imports it. A missed use only throws an error that says how to fix it. So only a call on something that is clearly a context
+//! counts, and not a game's own `this.commit()`.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,8 @@ const CALLS: [&str; 11] = [
     "answer", "join", "leave", "load", "message", "receive", "resync", "signal", "start", "tick", "timer",
 ];
 
-/// `code` is one file as the bundler prints it: without comments, and with each method at the start of a line.
+/// Whether `code` calls a backend method on a context. `code` is one file as the bundler prints it: without comments, and with each method
+/// at the start of a line.
 pub(crate) fn uses_backend(code: &str) -> bool {
     let parameters = code.lines().filter_map(|line| {
         let (method, parameters) = line.trim_start().trim_start_matches("async ").split_once('(')?;

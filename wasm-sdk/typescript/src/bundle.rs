@@ -1,8 +1,8 @@
-//! The input of the engine, which `engine/sources.c` reads in place.
+//! Builds the bundle of a script: the engine's input, which `engine/sources.c` reads in place.
 //!
-//! Numbers have 32 bits, low byte first. First comes the number of modules, then for each the offset of its name, offset and length of its
-//! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four. The files of
-//! `wasm.rs` and `data.rs` follow the modules, in the same form.
+//! Numbers are 32-bit little-endian. First comes the number of modules. Then each module has the offset of its name, the offset and length
+//! of its code, and the offset and count of its source positions. Strings end with a zero byte, and everything is aligned to four bytes.
+//! The files of `wasm.rs` and `data.rs` follow the modules, in the same form.
 
 use crate::facts::facts;
 use crate::files::quoted;
@@ -13,21 +13,22 @@ use crate::{SDK, ScriptError, data, wasm};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
 
-/// All code of one script together. The engine keeps them in a match's memory.
+/// The limit on the total size of one script's source code. The engine keeps the sources in a match's memory.
 const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
 /// The exports that declare a backend (`sdk/declarations.ts`).
 const DECLARATIONS: [&str; 6] = ["functions", "gates", "hooks", "jobs", "leaderboards", "schedules"];
 
-/// Of a module, by match.wit.
+/// The maximum length of a module's name, as match.wit specifies it.
 const NAME_LEN_MAX: usize = 64;
 
-/// For an entry, before it imports the author's files. It calls `close` when their top level has run.
+/// The JavaScript that a bundle's entry module runs before it imports the author's files. It defines `close`, which the entry calls when
+/// their top level has run.
 const OPENING: &str = r#"import { WASM } from "./facts.ts"; import { closeEarlyTimers } from "./early-timers.ts";
     const wasm = WASM ? await import("./wasm.ts") : undefined; const close = () => (closeEarlyTimers(), wasm?.close());"#;
 
 impl Project {
-    /// The bundle of the match logic in this file.
+    /// Builds the bundle of the match logic in `file`.
     pub fn match_logic(&mut self, file: &str) -> Result<Vec<u8>, ScriptError> {
         // With `import()` the SDK runs before the engine parses the author's files, and so can explain a fault in them.
         let entry = format!(
@@ -52,7 +53,7 @@ impl Project {
         )
     }
 
-    /// The name of a script that states none: that of its file, or for `match.ts` that of its directory.
+    /// The default module name of a script: the name of its file, or for `match.ts` the name of its directory.
     fn name_of(&self, file: &str) -> String {
         let path = self.path(file);
         let stem = path.file_stem().filter(|stem| !stem.eq_ignore_ascii_case("match"));
@@ -63,7 +64,7 @@ impl Project {
         words.join("-").chars().take(NAME_LEN_MAX).collect()
     }
 
-    /// `script` is the file of a module; tests have none.
+    /// Builds a bundle from the source of its entry module. `script` is the file with the match logic, or `None` for tests.
     fn bundle(&mut self, entry: &str, packages: &[(&str, &str)], script: Option<&str>) -> Result<Vec<u8>, ScriptError> {
         let entry = &*format!("{entry} {}", crate::carry::rapier::MENTION);
         let graph = self.graph(&Target {
@@ -99,7 +100,7 @@ impl Project {
     }
 }
 
-/// Whether the script may have a backend, and has neither a class nor a manifest to name it.
+/// Whether the script needs a default name: it may declare a backend, and exports neither a class nor a manifest that would name it.
 fn is_nameless(graph: &Graph, file: &str) -> bool {
     let sources = || graph.modules.iter().map(|module| &module.source);
     let exports = |source: &Source, names: &[&str]| names.iter().any(|name| source.stripped.exports.contains(*name));

@@ -1,8 +1,8 @@
-//! The build's part in carrying a match over to its next version. It gives names to the top level of the author's files (`constants`),
-//! rewrites the functions that can be made again (`arrows`), finds Rapier (`rapier`), and warns of what would be lost or refused
-//! (`outline`, `warnings`).
+//! Prepares a script at build time so that its matches can be saved and loaded by the next version. It names the top-level values of the
+//! author's files (`constants`), rewrites the functions that can be recreated (`arrows`), finds Rapier (`rapier`), and warns about what
+//! would be lost or refused (`outline`, `warnings`).
 //!
-//! It works on linked code, and leaves each line where it is.
+//! It works on linked code, and keeps all line numbers unchanged.
 
 mod arrows;
 mod constants;
@@ -27,7 +27,7 @@ use crate::graph::with_deep_stack;
 use crate::link::Linked;
 use crate::strip::Format;
 
-/// Rewrites each ES module of the author. Returns the warnings for the match in the file `script`.
+/// Rewrites each of the author's ES modules so that a match can be saved. Returns the warnings for the match in the file `script`.
 pub(crate) fn prepare(modules: &mut Vec<Linked>, script: Option<&str>) -> Result<Vec<String>, ScriptError> {
     rapier::adapt(modules);
     with_deep_stack(|| {
@@ -56,7 +56,7 @@ pub(crate) fn prepare(modules: &mut Vec<Linked>, script: Option<&str>) -> Result
 
 /// A declaration at the top level of a module.
 struct Declared<'p, 'a> {
-    /// None for a default export without a name.
+    /// The name of the declared variable. `None` for an anonymous default export.
     variable: Option<&'p str>,
     is_default: bool,
     value: Value<'p, 'a>,
@@ -128,7 +128,7 @@ fn name_of(key: &PropertyKey<'_>) -> Option<String> {
     Some(key.name()?.display().to_string())
 }
 
-/// None for a global.
+/// Resolves an identifier to the symbol that it refers to. `None` for a global.
 fn symbol_of(scoping: &Scoping, name: &IdentifierReference<'_>) -> Option<SymbolId> {
     scoping.get_reference(name.reference_id.get()?).symbol_id()
 }
@@ -152,7 +152,7 @@ impl<'c> Lines<'c> {
         }
     }
 
-    /// The line and the column of an offset, from 0, as the places of a source count them.
+    /// Converts a byte offset to a line and a UTF-16 column, both counted from 0 as in a source's position table.
     fn position(&self, offset: u32) -> (u32, u32) {
         let line = self.starts.partition_point(|start| *start <= offset as usize) - 1;
         let column = self.code[self.starts[line]..offset as usize].encode_utf16().count();

@@ -1,6 +1,7 @@
-//! Files that are imported as JSON, text or bytes. Each becomes a module whose default export is its content.
+//! Turns files that are imported as JSON, text or bytes into modules whose default export is the file's content.
 //!
-//! A page has the content in that module's code. A match has it beside the code, where the engine neither parses nor copies it.
+//! For a page, the content is in that module's code. For a match, it is stored beside the code, where the engine neither parses nor copies
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -16,17 +17,17 @@ use crate::graph::{BUILT_IN, Runner};
 use crate::source::Source;
 use crate::strip::Stripped;
 
-/// All data files of one script. Its top level has them in memory at least twice.
+/// The limit on the total size of one script's data files. Its top level has them in memory at least twice.
 pub(crate) const BYTES_MAX: u64 = 16 << 20;
 
-/// Vite's way to import text.
+/// The suffix of a specifier with which Vite imports a file as text.
 pub(crate) const RAW: &str = "?raw";
 
-/// An expression for the bytes of the base64 in `text`, also in older browsers.
+/// A JavaScript expression that decodes the base64 in the variable `text` to bytes. It also works in older browsers.
 pub(crate) const FROM_BASE64: &str =
     "Uint8Array.fromBase64?.(text) ?? Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))";
 
-/// The file that a module's name stands for, if that is data.
+/// If `module` is the name of a data module, returns its file and the type that it is imported as.
 pub(crate) fn file_of(module: &str) -> Option<(&str, DataType)> {
     let typed = module
         .rsplit_once('?')
@@ -34,7 +35,7 @@ pub(crate) fn file_of(module: &str) -> Option<(&str, DataType)> {
     typed.or(has_extension(module, &["json"]).then_some((module, DataType::Json)))
 }
 
-/// The name of a module's content in a bundle, which `engine/sources.c` knows as that of data.
+/// Returns the name under which a bundle stores a data module's content. `engine/sources.c` recognizes data by this name's prefix.
 pub(crate) fn name_in_bundle(module: &str) -> String {
     format!("{BUILT_IN}data/{module}")
 }
@@ -46,7 +47,7 @@ pub(crate) fn too_much(file: &str, bytes_max: u64) -> String {
     )
 }
 
-/// What to tell the author of an import without a type, of a file that is no code.
+/// Builds the error message for an import of a file that is not code, when the import has no `type` attribute.
 pub(crate) fn advice(file: &str, specifier: &str, is_dynamic: bool) -> String {
     if has_extension(file, &["tsx", "jsx"]) {
         return format!("{file} cannot be imported: JSX needs a bundler of your own");
@@ -74,7 +75,7 @@ pub(crate) fn advice(file: &str, specifier: &str, is_dynamic: bool) -> String {
     )
 }
 
-/// Reads a file, and makes its module.
+/// Reads a data file, and builds the module that exports its content.
 pub(crate) fn source(
     files: &mut Files,
     path: &Path,

@@ -1,8 +1,8 @@
-//! The types as which a data file can be imported. `data.rs` makes their modules.
+//! Defines the types that a data file can be imported as. `data.rs` builds their modules.
 
 use crate::files::has_extension;
 
-/// The attribute `type` of an import.
+/// The value of an import's `type` attribute: JSON, text or bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DataType {
     Json,
@@ -25,7 +25,7 @@ impl DataType {
         }
     }
 
-    /// The name of the module that has a file as this type.
+    /// Returns the name of the module that imports `file` as this type.
     pub(crate) fn module_of(self, file: String) -> String {
         match self == Self::Json && has_extension(&file, &["json"]) {
             true => file,

@@ -1,15 +1,15 @@
-//! What is wrong with a script, as editors and terminals link it: `file:line:column`.
+//! Formats the errors in a script with a `file:line:column` that editors and terminals can link to.
 
-/// How much of a line is shown before a fault, and after it.
+/// How many characters of the source line are shown before an error's position, and how many after it.
 const AROUND_CHARS: usize = 80;
 
-/// The text is for the author, and may have several lines.
+/// An error in building a script. Its text is meant for the script's author, and may have several lines.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ScriptError(pub(crate) String);
 
 impl ScriptError {
-    /// A fault at this byte of a file, with its line.
+    /// Creates an error at this byte offset of a file. The message shows the source line, with a caret under the position.
     pub(crate) fn at(file: &str, text: &str, offset: usize, message: impl std::fmt::Display) -> Self {
         let (before, after) = text.split_at(text.floor_char_boundary(offset));
         let before = before.rsplit('\n').next().unwrap_or_default();
@@ -25,7 +25,7 @@ impl ScriptError {
     }
 }
 
-/// `file:line:column` of a byte.
+/// Formats a byte offset in a file as `file:line:column`.
 pub(crate) fn place(file: &str, text: &str, offset: usize) -> String {
     let before = &text[..text.floor_char_boundary(offset)];
     let column = before.rsplit('\n').next().unwrap_or_default().chars().count();

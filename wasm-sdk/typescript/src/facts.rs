@@ -1,4 +1,5 @@
-//! Writes the module that stands in for `sdk/facts.ts`: what the build knows, for errors and warnings that only the engine can raise.
+//! Generates the module that replaces `sdk/facts.ts`. It passes what the build knows to the SDK, for errors and warnings that can only be
+//! raised in the engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,10 +14,11 @@ use crate::wasm::Taken;
 
 const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process", "setImmediate"];
 
-/// Of one file. They stay in the memory of a match.
+/// The most locale calls of one file that are passed to the SDK. They stay in the memory of a match.
 const LOCALE_CALLS_MAX: usize = 100;
 
-/// `own_name` is for a script that states none. `warnings` follow those of the graph.
+/// Returns the JavaScript source of the facts module. `own_name` is the module name for a script that declares none. `warnings` are listed
+/// after those of the graph.
 pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String], taken: &Taken) -> String {
     let has_wasm_files = !taken.files.is_empty();
     let (mut origins, mut globals, mut need_node) = (Map::new(), Map::new(), Map::new());
@@ -78,7 +80,8 @@ fn package_of(file: &str) -> Option<(&str, &str)> {
     Some((&file[..end], &file[start..end]))
 }
 
-/// By directory: the packages that keep state in their own variables, or import one that does.
+/// Finds the packages that keep state in their own variables, or import one that does. Maps each package's directory to a description of
+/// one such variable.
 fn hiding(graph: &Graph) -> BTreeMap<&str, String> {
     let mut files = BTreeMap::<&str, Vec<usize>>::new();
     for (index, module) in graph.modules.iter().enumerate() {

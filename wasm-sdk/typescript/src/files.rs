@@ -1,6 +1,7 @@
 //! The file system as a build sees it. It remembers each file that was looked for, so that a later change is noticed.
 //!
-//! Paths are absolute and have no `..`. What leaves the crate has names instead: paths from the project's directory.
+//! Paths are absolute and have no `..`. Outside this crate, files are identified by names instead: their paths relative to the project's
+//! directory.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
@@ -16,7 +17,7 @@ pub(crate) type Stamp = (SystemTime, u64);
 pub(crate) struct Files {
     root: PathBuf,
     read: ReadText,
-    /// Each file that was looked for, as it was just before it was read.
+    /// The modification time and size of each file that was looked for, taken just before it was read. `None` if the file did not exist.
     stamps: BTreeMap<PathBuf, Option<Stamp>>,
 }
 
@@ -37,7 +38,7 @@ impl Files {
         *self.stamps.entry(path.into()).or_insert_with_key(|path| stamp(path))
     }
 
-    /// With line feeds, whatever ends its lines have.
+    /// Reads a text file, and converts its line endings to line feeds.
     pub(crate) fn read(&mut self, path: &Path) -> Result<String, String> {
         self.look_for(path).ok_or("is not there")?;
         let text = (self.read)(path)?;
@@ -49,7 +50,8 @@ impl Files {
         }
     }
 
-    /// Whether a module may have a file as data. A package gets none of the author's files, which a page would make public.
+    /// Whether `module` may use the file at `path` as data. An installed package may not use the author's files, because a page would make
+    /// them public.
     pub(crate) fn is_open_to(&self, module: &str, path: &Path) -> bool {
         !is_installed(module) || is_installed(&self.name(&real(path)))
     }
@@ -72,7 +74,7 @@ impl Files {
     }
 }
 
-/// The error continues a sentence that begins with the file's name.
+/// Reads a file's bytes. The error message is written to follow the file's name.
 pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|error| format!("cannot be read: {error}"))
 }
@@ -113,12 +115,12 @@ pub(crate) fn has_extension(path: impl AsRef<Path>, kinds: &[&str]) -> bool {
     extension.is_some_and(|extension| kinds.iter().any(|kind| extension.eq_ignore_ascii_case(kind)))
 }
 
-/// Whether the file of this name belongs to a package that is not the author's.
+/// Whether the file of this name is under `node_modules`, and so is not the author's own.
 pub(crate) fn is_installed(name: &str) -> bool {
     name.split('/').any(|part| part == "node_modules")
 }
 
-/// As a string of JavaScript.
+/// Quotes `text` as a JavaScript string literal.
 pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }

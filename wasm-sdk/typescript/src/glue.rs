@@ -6,15 +6,15 @@ use crate::ScriptError;
 use crate::files::quoted;
 use crate::link::Linked;
 
-/// Begins the code of glue, whose exceptions are not the author's (`engine/sources.c`).
+/// The comment that is put at the start of glue code, so that `engine/sources.c` can tell that its exceptions are not the author's.
 const MARK: &str = "/*glue*/";
 
-/// Whether a tool has written this file.
+/// Whether this file is glue: JavaScript that Emscripten or wasm-bindgen has generated for a WebAssembly module.
 pub(crate) fn is_glue(name: &str, code: &str) -> bool {
     is_of_emscripten(code) || is_of_wasm_bindgen(code) || is_snippet(name)
 }
 
-/// The loader's messages outlast minification.
+/// Whether `code` is Emscripten's loader. It is recognized by its error messages, which survive minification.
 fn is_of_emscripten(code: &str) -> bool {
     code.contains("sync fetching of the wasm failed") || code.contains("failed to asynchronously prepare wasm")
 }
@@ -23,15 +23,15 @@ fn is_of_wasm_bindgen(code: &str) -> bool {
     code.contains("__wbindgen_") && code.contains("__wbg_")
 }
 
-/// wasm-bindgen puts a crate's own JavaScript into `snippets/<crate>-<hash>`.
+/// Whether the file is a wasm-bindgen snippet: a crate's own JavaScript, which wasm-bindgen puts into `snippets/<crate>-<hash>`.
 fn is_snippet(name: &str) -> bool {
     let folder = name.split('/').skip_while(|part| *part != "snippets").nth(1);
     let hash = folder.and_then(|folder| folder.rsplit('-').next());
     hash.is_some_and(|hash| hash.len() == 16 && hash.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }
 
-/// Changes code as the generator has printed it: strings have double quotes. `address` takes the name of a `.wasm` beside the module, and
-/// returns an expression that `fetch` takes for it.
+/// Patches a module's glue code so that its loader works in a match. It relies on the code as oxc has printed it, with double-quoted
+/// strings. `address` maps the name of a `.wasm` beside the module to an expression that `fetch` accepts for it.
 pub(crate) fn adapt(
     Linked { name, code, .. }: &mut Linked,
     address: impl FnMut(&str) -> Result<String, ScriptError>,
@@ -70,8 +70,8 @@ pub(crate) fn adapt(
     Ok(())
 }
 
-/// Emscripten's loader passes its file's bare name to `locateFile`, and fetches whatever that returns. `sdk/wasm-loading.ts` is told which
-/// file the name means.
+/// Rewrites the `.wasm` file names in Emscripten's loader, so that `sdk/wasm-loading.ts` learns which file each name means. The loader
+/// passes the bare name to `locateFile`, and fetches whatever that returns.
 fn locate_files(
     code: &mut String,
     mut address: impl FnMut(&str) -> Result<String, ScriptError>,
@@ -92,8 +92,8 @@ fn locate_files(
     Ok(())
 }
 
-/// The glue of wasm-bindgen's target `nodejs` reads its file with `fs`. This puts the expression that `bytes` returns for that file's name
-/// in its place, before imports are resolved.
+/// Removes the use of `fs` with which glue for wasm-bindgen's `nodejs` target reads its `.wasm`. The read is replaced by the expression
+/// that `bytes` returns for the file's name. This runs before imports are resolved.
 pub(crate) fn without_fs(text: String, bytes: impl FnOnce(&str) -> Result<String, String>) -> Result<String, String> {
     const PATH: &str = "const wasmPath = `${__dirname}/";
     const READ: &str = "require('fs').readFileSync(wasmPath)";

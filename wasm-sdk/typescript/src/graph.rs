@@ -11,18 +11,20 @@ use crate::source::{Cache, Source};
 use crate::strip::{ClassFields, Dropped, Format, How, Import};
 use crate::{ScriptError, data, glue, urls, wasm};
 
-/// How names of modules begin that are no files of the author.
+/// The prefix of the names of built-in modules, which are not files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
 
-/// What modules of CommonJS are linked with, and what stands for a file that a package leaves out in browsers.
+/// The name of the module with the runtime helpers for CommonJS. `EMPTY` is the module that replaces a file which a package leaves out in
+/// browsers.
 pub(crate) const INTEROP: &str = "rookery:commonjs.ts";
 const EMPTY: &str = "rookery:empty.cjs";
 
-/// The value of `process.env.NODE_ENV`, which is also a condition of `exports`.
+/// The value of `process.env.NODE_ENV` in production builds. It is also a condition in a package's `exports`.
 pub(crate) const PRODUCTION: &str = "production";
 const DEVELOPMENT: &str = "development";
 
-/// For the parser: address space, of which a file touches what it needs. `strip/depth.rs` keeps it from needing more.
+/// The stack size of the parser's thread. It only reserves address space, of which a file touches what it needs. `strip/depth.rs` refuses
+/// files that would need more.
 const STACK_BYTES: usize = 1 << 30;
 
 /// A directory with scripts.
@@ -31,13 +33,13 @@ pub struct Project {
     pub(crate) files: Files,
     cache: Option<&'static Cache>,
     pub(crate) page_environment: &'static str,
-    /// The warnings of [`Graph`] that came with the match logic, and the others of the page.
+    /// The [`Graph`] warnings that were already reported with the match logic. `page_warnings` has the page's remaining ones.
     pub(crate) said: BTreeSet<String>,
     pub(crate) page_warnings: Vec<String>,
     pub(crate) page_assets: BTreeMap<String, PathBuf>,
 }
 
-/// What runs the modules.
+/// Where the built modules will run: in a match or in a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runner {
     Match,
@@ -53,37 +55,39 @@ impl Runner {
     }
 }
 
-/// What is built.
+/// The settings of one build: its entry modules, where it will run, and its size limits.
 pub(crate) struct Target<'a> {
-    /// Texts, by their names without [`BUILT_IN`]. The first ones are the entries.
+    /// The built-in modules, as pairs of a name without the prefix [`BUILT_IN`] and source text. The first `entries` of them are the entry
+    /// modules.
     pub(crate) built_in: Vec<(&'a str, &'a str)>,
     pub(crate) entries: usize,
-    /// Which of them the author may import, and as what.
+    /// The built-in modules that the author may import, as pairs of the import specifier and the built-in module's name.
     pub(crate) packages: &'a [(&'a str, &'a str)],
     pub(crate) runner: Runner,
-    /// Those of `exports` that hold, besides the environment.
+    /// The conditions that apply in a package's `exports`, in addition to `environment`.
     pub(crate) conditions: &'static [&'static str],
     pub(crate) environment: &'static str,
-    /// All code together, and apart from that all WebAssembly and all data files.
+    /// The limit on the total size of all code. `wasm_bytes_max` and `data_bytes_max` separately limit all WebAssembly and all data files.
     pub(crate) source_bytes_max: u64,
     pub(crate) wasm_bytes_max: u64,
     pub(crate) data_bytes_max: u64,
 }
 
-/// The entries and all that they import, entries first.
+/// The module graph of a build: the entry modules first, then everything that they import.
 #[derive(Default)]
 pub(crate) struct Graph {
     pub(crate) modules: Vec<Module>,
-    /// Of options in a `tsconfig.json` that are not honoured, and of files that are named and missing.
+    /// Warnings about `tsconfig.json` options that are not honoured, and about files that code names but that are missing.
     pub(crate) warnings: BTreeSet<String>,
 }
 
 pub(crate) struct Module {
     pub(crate) source: Arc<Source>,
-    /// For each of its imports the index of a module. An import that may never run has the reason instead, if it cannot be resolved.
+    /// For each of the module's imports, the index of the imported module. An import that cannot be resolved but may never run has the
+    /// error message instead.
     pub(crate) imported: Vec<Result<usize, String>>,
     pub(crate) is_written_for_node: bool,
-    /// The first import that led to it: the index of a module, and an offset there.
+    /// The first import that led to this module: the index of the importing module, and the import's offset in it.
     importer: Option<(usize, usize)>,
 }
 
@@ -99,7 +103,7 @@ impl Project {
         }
     }
 
-    /// Takes the files that have not changed from the cache, and leaves the others there.
+    /// Makes builds reuse unchanged files from `cache`, and add the others to it.
     pub fn with_cache(self, cache: &'static Cache) -> Self {
         Self {
             cache: Some(cache),
@@ -115,7 +119,7 @@ impl Project {
         }
     }
 
-    /// Whether a file that was looked for has changed since, has come or is gone.
+    /// Whether any file that a build has looked for has since been changed, created or deleted.
     pub fn has_changed(&self) -> bool {
         self.files.has_changed()
     }
@@ -167,7 +171,7 @@ struct Walk<'w> {
     target: &'w Target<'w>,
     graph: Graph,
     indices: BTreeMap<String, usize>,
-    /// By their real paths, so that a file is one module whichever links lead to it.
+    /// The module name of each file by its real path, so that a file is one module whichever symbolic links lead to it.
     names: BTreeMap<PathBuf, String>,
     bytes: u64,
     wasm_bytes: u64,
@@ -249,7 +253,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Packages are full of code for other platforms that never runs, so they get no warning.
+    /// Adds a warning at an offset of `source`, unless that is a package's file. Packages are full of code for other platforms that never
+    /// runs.
     fn warn(&mut self, source: &Source, at: usize, why: &str) {
         if !is_installed(&source.name) {
             let place = crate::error::place(&source.name, &source.text, at);
@@ -257,7 +262,8 @@ impl Walk<'_> {
         }
     }
 
-    /// An import of which no value is used stays out, since it may name what cannot run here. That matters if nothing else runs its module.
+    /// Warns about an import that `option` of the `tsconfig.json` would keep but the build has dropped, if nothing else runs its module.
+    /// The build drops imports of which no value is used, since they may name code that cannot run here.
     fn warn_of(&mut self, source: &Source, Dropped { import, is_of_types }: &Dropped, option: &str) {
         let Ok(name) = self.resolve(&source.name, import) else {
             return;
@@ -418,7 +424,7 @@ impl Walk<'_> {
 }
 
 impl Graph {
-    /// A fault in a module, and for one of a package the imports that lead there.
+    /// Creates an error at an offset of the module `index`. For a package's module, it also lists the imports that lead there.
     pub(crate) fn fault(&self, index: usize, at: usize, why: String) -> ScriptError {
         let source = &self.modules[index].source;
         let ScriptError(fault) = ScriptError::at(&source.name, &source.text, at, why);

@@ -1,8 +1,8 @@
-//! Match logic and web pages in TypeScript or JavaScript: follows imports as bundlers do, checks the syntax and strips the types.
-//! It runs none.
+//! Bundles match logic and web pages that are written in TypeScript or JavaScript. It follows imports as bundlers do, checks the syntax and
+//! strips the types. It runs none of the code.
 //!
-//! [`ENGINE`] is QuickJS-ng as a core module of `match.wit` (`engine/`). It takes a bundle of the author's files and of the SDK (`sdk/`), and
-//! `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module
+//! [`ENGINE`] is QuickJS-ng as a core module of `match.wit` (`engine/`). It takes a bundle of the author's files and of the SDK (`sdk/`),
+//! and `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module
 //! keeps the engine and the SDK that it was made with.
 //!
 //! Invariant: a bundle depends on the files' texts and relative paths alone, and on the directory's name if the module has no other.
@@ -36,5 +36,5 @@ pub use link::to_javascript;
 pub use sdk::SDK;
 pub use source::Cache;
 
-/// Made by `engine/build`.
+/// The JavaScript engine, QuickJS-ng, as a core WebAssembly module. `engine/build` produces it.
 pub static ENGINE: &[u8] = include_bytes!("../engine/engine.wasm");

@@ -1,7 +1,7 @@
-//! Makes ES modules of a graph: checks that each name that is imported is exported, and writes each module's imports before its code.
+//! Links a module graph into ES modules: checks that each imported name is exported, and writes each module's imports before its code.
 //!
-//! A module of CommonJS becomes two. One exports a function that runs its code, once, as `require` does. The other, its facade, calls that
-//! function and exports the properties that ES modules ask for.
+//! A CommonJS module becomes two ES modules. One exports a function that runs its code once, as `require` does. The other, its facade,
+//! calls that function and exports the properties that ES modules import.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,30 +12,31 @@ use crate::graph::{BUILT_IN, Graph, INTEROP, PRODUCTION, with_deep_stack};
 use crate::source::Source;
 use crate::strip::{Binding, ClassFields, Format, How};
 
-/// Exports of a facade: `module.exports`, and what `import *` gets in a bundler and in Node.js.
+/// The name under which the ES facade of a CommonJS module exports `module.exports`. `NAMESPACES` are the names of what `import *` gets, by
+/// the rules of bundlers and by those of Node.js.
 const EXPORTS: &str = "$rookery_exports";
 const NAMESPACES: [&str; 2] = ["$rookery_namespace", "$rookery_node_namespace"];
 
-/// A module as it is run.
+/// A linked module, with the code that will run.
 pub(crate) struct Linked {
     pub(crate) name: String,
     pub(crate) code: String,
-    /// None if it was made here, or is part of `rookery`.
+    /// The file that the module was made from. `None` if the linker generated the module, or if it is part of `rookery`.
     pub(crate) source: Option<Arc<Source>>,
-    /// The places of lines that were moved to the end of the code.
+    /// The source positions of the lines that were moved to the end of the code.
     pub(crate) moved: Vec<[u32; 4]>,
 }
 
 struct Linker<'g> {
     graph: &'g Graph,
-    /// How an import names a module where the code runs.
+    /// Maps a module's name to the specifier that imports it where the code will run.
     specifier: fn(&str) -> String,
     formats: Vec<Format>,
-    /// For each module of CommonJS or JSON that an ES module imports, the names that are asked of it.
+    /// For each CommonJS or JSON module that an ES module imports, the names that are imported from it.
     wanted: Vec<Option<BTreeSet<String>>>,
 }
 
-/// The modules of the graph in their order, then the facades.
+/// Links the graph. Returns its modules in their order, followed by the ES facades of its CommonJS modules.
 pub(crate) fn link(graph: &Graph, specifier: fn(&str) -> String) -> Result<Vec<Linked>, ScriptError> {
     let mut linker = Linker {
         graph,
@@ -55,7 +56,7 @@ pub(crate) fn link(graph: &Graph, specifier: fn(&str) -> String) -> Result<Vec<L
         .collect())
 }
 
-/// One file without its types. Its imports name what they did.
+/// Strips the types from one file, and returns its JavaScript. Its import specifiers stay unchanged.
 pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
     let stripped = with_deep_stack(|| Source::new(name, text.into(), PRODUCTION, ClassFields::Defined))?.stripped;
     let head = stripped
@@ -68,7 +69,8 @@ pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
     Ok(code)
 }
 
-/// A universal module that is only run, and of which nothing is imported, is expected to set its global.
+/// Decides each module's final format. A universal (UMD) module that is only imported for its side effects runs as an ES module, so that it
+/// sets its global. Otherwise it runs as CommonJS.
 fn formats(graph: &Graph) -> Vec<Format> {
     let mut formats: Vec<Format> = graph
         .modules
@@ -95,7 +97,7 @@ fn formats(graph: &Graph) -> Vec<Format> {
     formats.into_iter().map(settled).collect()
 }
 
-/// The name of an export, which may be any string.
+/// Formats the name of an export, which may be any string. It is quoted unless it is an identifier.
 fn export_name(name: &str) -> String {
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$');
     match name.bytes().all(is_word) && name.starts_with(|first: char| !first.is_ascii_digit()) {
@@ -104,7 +106,7 @@ fn export_name(name: &str) -> String {
     }
 }
 
-/// An import other than `require`. `theirs` gets the name that a binding asks for, and returns the one to import.
+/// Generates the code for an import other than `require`. `theirs` maps the name that a binding asks for to the name to import.
 fn statement(how: &How, from: &str, theirs: impl Fn(&Option<String>) -> Option<String>) -> String {
     let list = |verb: &str, bindings: &[Binding], ours: fn(&str) -> String| {
         let (mut named, mut whole) = (Vec::new(), String::new());
@@ -178,7 +180,8 @@ impl Linker<'_> {
         Ok(())
     }
 
-    /// Follows `export *`. CommonJS may have any name, so it is asked for one that no ES module has.
+    /// Resolves the export `name` of a module, following `export *`, and records that it is wanted. A CommonJS module may have any export,
+    /// so a name that no ES module has is taken from one.
     fn ask(&mut self, index: usize, name: &str) -> Result<(), String> {
         let (mut waiting, mut seen) = (vec![index], BTreeSet::from([index]));
         let (mut having, mut open) = (Vec::new(), Vec::new());
@@ -217,7 +220,7 @@ impl Linker<'_> {
         Ok(())
     }
 
-    /// One line of its own, the module's code, and what follows that.
+    /// Returns a module's linked code: one generated line with its imports, its own code, and a generated ending.
     fn code(&self, index: usize) -> String {
         let (module, is_commonjs) = (&self.graph.modules[index], self.formats[index] == Format::CommonJs);
         let (mut head, mut cases, mut required) = (String::new(), String::new(), BTreeSet::new());
@@ -281,7 +284,8 @@ impl Linker<'_> {
             || imports.any(|(import, imported)| import.is_require() && *imported == Ok(index))
     }
 
-    /// The statement of `require` for one specifier. What it needs is imported as `local`.
+    /// Returns the statement that the generated `require` runs for one specifier. Adds the import that it needs to `head`, under the name
+    /// `local`.
     fn required(&self, imported: &Result<usize, String>, local: &str, head: &mut String) -> String {
         let imported = match imported {
             Ok(imported) => *imported,
@@ -296,7 +300,7 @@ impl Linker<'_> {
         format!("return {value}")
     }
 
-    /// Exports the properties of `value` that are asked for.
+    /// Generates the code that exports those properties of the variable `value` that other modules import.
     fn properties(&self, index: usize) -> String {
         let names = self.wanted[index]
             .iter()

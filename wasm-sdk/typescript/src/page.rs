@@ -1,4 +1,4 @@
-//! The scripts of a web page, as modules that a browser loads from one directory, and the files that they name.
+//! Builds the scripts of a web page as modules that a browser loads from one directory, and collects the files that they name.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ use crate::link::{Linked, link};
 use crate::urls::{self, FileUrl};
 use crate::{SDK, ScriptError};
 
-/// All files of a page together. The largest engines for games have a fifth of it.
+/// The limit on the total size of a page's files. The largest game engines take a fifth of it.
 const SOURCE_BYTES_MAX: u64 = 64 << 20;
 
-/// File systems take names of 255 bytes, and those in pnpm's store are long.
+/// The most bytes of a module's name that go into its file name. File systems allow 255 bytes, and the paths in pnpm's store are long.
 const NAME_BYTES_MAX: usize = 200;
 
-/// What `new URL` would not read as part of a file's name.
+/// The characters to percent-encode in a path, because `new URL` would not read them as part of a file's name.
 const IN_PATH: &AsciiSet = &CONTROLS.add(b'%').add(b'?').add(b'#').add(b'\\');
 
 impl Project {
@@ -27,18 +27,19 @@ impl Project {
         file_name(module)
     }
 
-    /// What the author should know about the last [`Project::page`], and was not told with the match logic.
+    /// The warnings of the last [`Project::page`] build, except those already reported for the match logic.
     pub fn page_warnings(&self) -> &[String] {
         &self.page_warnings
     }
 
-    /// The files that the last [`Project::page`] names as `new URL("file", import.meta.url)`, by their paths from its scripts.
+    /// The asset files that the last [`Project::page`] build refers to as `new URL("file", import.meta.url)`, by their paths relative to
+    /// the page's scripts.
     pub fn page_assets(&self) -> &BTreeMap<String, PathBuf> {
         &self.page_assets
     }
 
-    /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
-    /// what may be imported besides `rookery`, and its JavaScript.
+    /// Builds a page's scripts, and returns their code by file name. Each of `entries` is the name of an output file, and the author's file
+    /// that it runs and re-exports. `packages` has the name and the JavaScript of each package that may be imported besides `rookery`.
     pub fn page(
         &mut self,
         entries: &[(String, String)],
@@ -89,8 +90,8 @@ impl Project {
         Ok(files.collect())
     }
 
-    /// Makes a file part of the page, and returns its address as a string of JavaScript. A file below `home` keeps its path, so that the
-    /// links within it hold. Another gets a hash in its name, which tells nothing of the project's directories.
+    /// Adds an asset file to the page, and returns its URL as a JavaScript string. A file below `home` keeps its path, so that relative
+    /// links within it still work. Any other file gets a name with a hash, which reveals nothing about the project's directories.
     fn address_of(&mut self, url: &FileUrl, module: &str, home: &Path) -> Result<String, ScriptError> {
         let Ok((path, _)) = url.find(&mut self.files, module) else {
             return Ok(quoted(&url.literal));
@@ -120,7 +121,7 @@ fn hashed_name(path: &Path) -> Result<String, String> {
     Ok(format!("{stem}-{:016x}{ending}", xxh3_64(&read_bytes(path)?)))
 }
 
-/// Another one for each module, which needs no escapes in a URL and is not hidden.
+/// Returns a unique file name for a module, which needs no escaping in a URL and is not a hidden file.
 fn file_name(module: &str) -> String {
     let spell = |byte: u8| match byte {
         b'/' => "~".to_owned(),

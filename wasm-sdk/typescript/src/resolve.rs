@@ -1,7 +1,7 @@
-//! Which file an import means, by the rules that bundlers for browsers share.
+//! Resolves an import to a file, by the rules that bundlers for browsers share.
 //!
-//! A name that is no path is tried as an alias of the `tsconfig.json`, an entry of `imports`, the importer's own package, and a package in
-//! `node_modules`. A package is known by its real directory, which is all that workspaces and pnpm need.
+//! A specifier that is not a path is tried as an alias of the `tsconfig.json`, an entry of `imports`, the importer's own package, and a
+//! package in `node_modules`. A package is known by its real directory, which is all that workspaces and pnpm need.
 //!
 //! The crate `oxc_resolver` does the same, but needs serde_json's `preserve_order`, which Cargo would turn on for the whole server. That
 //! changes the bytes of error frames, the answers that modules get, and the digest of worlds that nodes of two versions compare.
@@ -19,16 +19,17 @@ use self::tsconfig::Config;
 pub(crate) use self::tsconfig::Meaning;
 use crate::files::{Files, has_extension, is_installed, joined, parent, real};
 
-/// The modules of Node.js that have a name without `node:`.
+/// The built-in modules of Node.js that can be imported without the prefix `node:`.
 const NODE: &str = "assert async_hooks buffer child_process cluster console constants crypto dgram diagnostics_channel dns domain events \
     fs http http2 https inspector module net os path perf_hooks process punycode querystring readline repl stream string_decoder sys \
     timers tls trace_events tty url util v8 vm wasi worker_threads zlib";
 
 const OWN_EXTENSIONS: [&str; 7] = ["ts", "js", "mts", "mjs", "cts", "cjs", "json"];
-/// A package may have its sources beside what was compiled from them.
+/// The file extensions to try in an installed package, with JavaScript first. A package may ship its sources beside what was compiled from
+/// them.
 const INSTALLED_EXTENSIONS: [&str; 7] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts"];
 
-/// What asks for a file. It decides among conditions, fields and extensions.
+/// The kind of reference that is being resolved. It selects the conditions, the `package.json` fields and the file extensions that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
     Import,
@@ -39,13 +40,13 @@ pub(crate) enum Verb {
 
 pub(crate) struct Resolver<'f> {
     pub(crate) files: &'f mut Files,
-    /// Besides `default` and the verb.
+    /// The conditions that apply in a package's `exports`, besides `default` and `import` or `require`.
     conditions: Vec<&'static str>,
-    /// What runs the code, for messages: "a match".
+    /// Where the code will run, in words for error messages, such as "a match".
     runner: &'static str,
     parsed: BTreeMap<PathBuf, Rc<Json>>,
     configs: BTreeMap<PathBuf, Rc<Config>>,
-    /// About the `tsconfig.json`.
+    /// The warnings about `tsconfig.json` files.
     pub(crate) warnings: BTreeSet<String>,
 }
 
@@ -59,7 +60,7 @@ fn is_relative(specifier: &str) -> bool {
     matches!(specifier.split('/').next(), Some("." | ".."))
 }
 
-/// Whether npm could have a package of this name. Aliases such as `~`, `@/a` and `$lib` are none.
+/// Whether npm could have a package of this name. False for aliases such as `~`, `@/a` and `$lib`.
 fn is_package_name(name: &str) -> bool {
     let is_word = |word: &str| {
         !word.is_empty()
@@ -87,7 +88,7 @@ impl<'f> Resolver<'f> {
         }
     }
 
-    /// The file, or none where a package wants nothing in a browser.
+    /// Resolves `specifier`, imported by the file `from`, to a file. `None` if a package's `browser` field disables that import.
     pub(crate) fn resolve(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
         let own = self.package_of(from)?;
         let replaced = own.as_ref().filter(|_| !is_relative(specifier)).and_then(|own| {
@@ -158,7 +159,8 @@ impl<'f> Resolver<'f> {
         Err(format!("there is no file {}{hint}", self.files.name(&path)))
     }
 
-    /// A specifier that ends in a slash or a dot means a directory.
+    /// Finds the file for `path`, which `specifier` has resolved to. It is tried only as a directory if the specifier ends in a slash or a
+    /// dot.
     fn as_written(&mut self, path: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
         match specifier.rsplit('/').next() {
             Some("" | "." | "..") => self.directory(path, verb),
@@ -261,7 +263,8 @@ impl<'f> Resolver<'f> {
         })
     }
 
-    /// `rest` is empty, or begins with a slash.
+    /// Resolves a subpath through a package's `exports`. `rest` is the specifier after the package's name: empty, or beginning with a
+    /// slash.
     fn exported(&mut self, package: &Package, name: &str, rest: &str, verb: Verb) -> Result<PathBuf, String> {
         let (exports, path) = (package.manifest.get("exports"), format!(".{rest}"));
         let entry = match exports.fields().first() {
@@ -281,7 +284,8 @@ impl<'f> Resolver<'f> {
         }
     }
 
-    /// The first target whose conditions hold, with `star` in its place. `Some(None)` is a `null` there, which hides the entry.
+    /// Returns the first target of an `exports` or `imports` entry whose conditions apply, with `star` substituted for its `*`.
+    /// `Some(None)` means that the target is `null`, which hides the entry.
     fn choose(&mut self, package: &Package, target: &Json, star: &str, verb: Verb) -> Option<Option<String>> {
         match target {
             Json::Text(target) => {
@@ -329,7 +333,8 @@ impl<'f> Resolver<'f> {
         found.ok_or_else(|| format!("{manifest} names {target}, which is no file of that package; is it built?"))
     }
 
-    /// What the field `browser` of the file's package has in its place.
+    /// Applies the `browser` field of the file's package. Returns the file's replacement, the file itself, or `None` if the field disables
+    /// it.
     fn for_browsers(&mut self, file: PathBuf, verb: Verb) -> Result<Option<PathBuf>, String> {
         let Some(package) = self.package_of(&file)? else {
             return Ok(Some(file));
@@ -361,7 +366,7 @@ impl<'f> Resolver<'f> {
             .map_or_else(|| self.directory(path, verb), |file| Ok(Some(file)))
     }
 
-    /// The extension may be left out, or be that of the JavaScript which a file of TypeScript becomes.
+    /// Finds the file for `path`. The extension may be missing, or be the JavaScript extension that a TypeScript file compiles to.
     fn file(&mut self, path: &Path, verb: Verb) -> Option<PathBuf> {
         let extensions = if verb == Verb::Extend {
             &["json"][..]
@@ -409,7 +414,7 @@ impl<'f> Resolver<'f> {
         Ok(candidates.find_map(|path| self.file(&path, verb)))
     }
 
-    /// A `package.json` that only says `type`, as in many a `dist/`, counts too: Node.js does the same.
+    /// Finds the nearest `package.json` above a file. As in Node.js, that includes one that only sets `type`, as many `dist/` folders have.
     fn package_of(&mut self, file: &Path) -> Result<Option<Package>, String> {
         for dir in parent(file)
             .ancestors()

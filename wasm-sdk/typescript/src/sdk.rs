@@ -1,10 +1,10 @@
-//! The SDK's sources, which go into every bundle, and beside a project for its editor.
+//! Embeds the SDK's sources. They go into every bundle, and are also copied beside a project for its editor.
 
 macro_rules! files {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../sdk/", $name)))),*] };
 }
 
-/// Names and texts.
+/// The SDK's source files, as pairs of a file name and its text.
 pub static SDK: &[(&str, &str)] = files!(
     "adapters.ts",
     "arguments.ts",

@@ -1,4 +1,5 @@
-//! A file as a build uses it: its text, its JavaScript and the source map that it came with. Also the cache that keeps these.
+//! Defines a source file as a build uses it, with its text, its JavaScript and the source map that it came with, and the cache of such
+//! files.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,10 +14,10 @@ use crate::ScriptError;
 use crate::files::{Files, is_installed, joined, parent};
 use crate::strip::{ClassFields, Stripped, strip};
 
-/// A larger source map is not followed.
+/// The largest source map that is read. A larger one is ignored.
 const MAP_BYTES_MAX: u64 = 64 << 20;
 
-/// The lines that `link` puts before a module's code.
+/// The number of lines that `link` puts before a module's code.
 pub(crate) const HEAD_LINES: u32 = 1;
 
 #[derive(Debug)]
@@ -24,7 +25,7 @@ pub(crate) struct Source {
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) stripped: Stripped,
-    /// The content of a data file, if it goes beside the code.
+    /// The content of a data file, if it is stored beside the code in the bundle and not in the code itself.
     pub(crate) data: Option<Vec<u8>>,
     fields: ClassFields,
     map: Option<InputMap>,
@@ -36,24 +37,27 @@ pub(crate) struct Source {
 #[derive(Debug, PartialEq, Eq)]
 struct InputMap {
     json: String,
-    /// The name of its directory.
+    /// The source map's directory, relative to the project's.
     dir: String,
 }
 
-/// How the engine finds the author's lines.
+/// The tables with which the engine maps positions in linked code back to the author's files.
 #[derive(Debug, Default)]
 pub(crate) struct ForEngine {
-    /// Line and column in the linked code, then those in the file, all from 0.
+    /// The position table. Each entry has a line and a column in the linked code, then the line and the column in the source file, all
+    /// counted from 0.
     pub(crate) places: Vec<[u32; 4]>,
-    /// `places` as a bundle has them.
+    /// `places`, serialized for the bundle.
     pub(crate) encoded: Vec<u8>,
-    /// The files that this one was made of, if it has a source map.
+    /// The names of the original sources of this file, if it has a source map.
     pub(crate) origins: Vec<String>,
-    /// For each place a line `line:column origin line:column`, as `sdk/origins.ts` reads it.
+    /// Maps positions in this file to its original sources, with one line `line:column origin line:column` for each, as `sdk/origins.ts`
+    /// reads it.
     pub(crate) table: String,
 }
 
-/// Files as earlier builds have made them, so that a change of one file does not compile all packages again. It has the last version of each.
+/// Caches compiled source files between builds, so that a change to one file does not recompile all packages. It keeps the latest version
+/// of each file.
 #[derive(Debug, Default)]
 pub struct Cache(Mutex<Sources>);
 
@@ -70,7 +74,7 @@ impl Cache {
 }
 
 impl Source {
-    /// Of a text that is in no file.
+    /// Compiles source text that does not come from a file.
     pub(crate) fn new(
         name: &str,
         text: String,
@@ -102,7 +106,8 @@ impl Source {
         }
     }
 
-    /// `file` is where the text was read, if it was.
+    /// Compiles source text, or returns the cached result if nothing has changed. `file` is the file that the text was read from, if any,
+    /// and is used to find its source map.
     pub(crate) fn cached(
         cache: &Cache,
         name: &str,
@@ -199,12 +204,13 @@ impl Source {
         })
     }
 
-    /// A map that is broken is passed over, as one that is missing: many a package has either.
+    /// Decodes the source map that came with the file. A broken map is ignored like a missing one, since both are common in packages.
     fn input_map(&self) -> Option<SourceMap<'_>> {
         SourceMap::from_json_string(&self.map.as_ref()?.json).ok()
     }
 
-    /// The names of a map's sources. Bundlers write paths from the map, or URLs of their own such as `webpack://name/./src/a.js`.
+    /// Returns the names of a source map's sources. Bundlers write them as paths relative to the map, or as their own URLs, such as
+    /// `webpack://name/./src/a.js`.
     fn origins(&self, map: &SourceMap<'_>) -> Vec<String> {
         let dir = self.map.as_ref().map_or("", |map| &map.dir);
         let root = map.get_source_root().unwrap_or_default();

@@ -1,6 +1,7 @@
-//! One file of TypeScript or JavaScript as JavaScript, by oxc. Types are removed, not checked.
+//! Compiles one TypeScript or JavaScript file to plain JavaScript, using oxc. Types are removed, not checked.
 //!
-//! Invariant: the result depends on the file and its options alone, and not on what it imports, so it can be kept from one build to the next.
+//! Invariant: the result depends on the file and its options alone, and not on what it imports, so it can be kept from one build to the
+//! next.
 
 mod depth;
 mod hidden;
@@ -30,7 +31,8 @@ use crate::ScriptError;
 use crate::files::{has_extension, is_installed};
 use crate::urls::FileUrl;
 
-/// The warnings of oxc's transformer about what is made right here: by `namespaces`, and as CommonJS. Any other is a fault.
+/// The warnings of oxc's transformer that are ignored, because this crate handles those constructs itself, in `namespaces` or as CommonJS.
+/// Any other warning is an error.
 const MENDED: [&str; 3] = [
     "Namespaces exporting non-const",
     "Import assignment",
@@ -44,41 +46,42 @@ type Fault = (usize, String);
 pub(crate) enum Format {
     Module,
     CommonJs,
-    /// One of the author's files that asks whether it runs as CommonJS, and sets a global if not.
+    /// A UMD file of the author's: it tests whether it runs as CommonJS, and sets a global if not.
     Universal,
     /// JSON, text or bytes. Its code declares the constant `value`.
     Data,
 }
 
-/// What the fields of a TypeScript class become, by `useDefineForClassFields`.
+/// How the fields of a TypeScript class are compiled, depending on `useDefineForClassFields`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum ClassFields {
-    /// Those of JavaScript.
+    /// They become standard JavaScript class fields.
     #[default]
     Defined,
-    /// Assignments in the constructor, after those of its parameters. One without a value is only a type.
+    /// They become assignments in the constructor, after those of its parameter properties. A field without an initial value only declares
+    /// a type.
     Assigned,
 }
 
-/// JavaScript without its imports, and where it came from.
+/// One file compiled to JavaScript, with its import statements taken out, its position table, and what was found in it.
 #[derive(Debug)]
 pub(crate) struct Stripped {
     pub(crate) code: String,
     pub(crate) format: Format,
     pub(crate) imports: Vec<Import>,
     pub(crate) urls: Vec<FileUrl>,
-    /// Without those of `export *`. Of CommonJS, those that can be seen without running it.
+    /// The names that the module exports, except through `export *`. For CommonJS, only those that can be seen without running it.
     pub(crate) exports: BTreeSet<String>,
-    /// The globals that it uses without asking whether they exist, each with an offset.
+    /// The globals that the file uses without testing whether they exist, each with the offset of a use.
     pub(crate) globals: BTreeMap<String, usize>,
-    /// The `import` statements that went with the types, although they do not say `import type`.
+    /// The `import` statements that were removed along with the types, although they are not written as `import type`.
     pub(crate) dropped: Vec<Dropped>,
     pub(crate) locale_calls: Vec<LocaleCall>,
-    /// Of a package's file: the offset and the name of a variable in which it keeps state.
+    /// For a package's file that keeps state in a variable of its own: the offset of a use, and the variable's name.
     pub(crate) hidden: Option<(usize, String)>,
-    /// How deeply it is nested at most, and the offset of that place.
+    /// The file's greatest nesting depth, and the offset at which it occurs.
     pub(crate) deepest: (usize, usize),
-    /// Line and column of each token, then those in the file, all from 0.
+    /// The position table. For each token, its line and column in `code`, then those in the source file, all counted from 0.
     pub(crate) places: Vec<[u32; 4]>,
 }
 
@@ -100,7 +103,7 @@ impl Stripped {
     }
 }
 
-/// `environment` is the value of `process.env.NODE_ENV`.
+/// Compiles one file to JavaScript without types and import statements. `environment` is the value of `process.env.NODE_ENV`.
 pub(crate) fn strip(
     name: &str,
     text: &str,
@@ -241,7 +244,7 @@ fn script(
     })
 }
 
-/// Of a file with neither `import` nor `export`.
+/// Guesses the module format of a file that has neither `import` nor `export`.
 fn format_of_plain(name: &str, found: &Found) -> Format {
     let names = ["module", "exports"];
     if is_installed(name) {

@@ -1,4 +1,4 @@
-//! What needs no engine. Scripts are played in `node/runtime/src/matches/machine/scripts`.
+//! Tests of the bundler that need no JavaScript engine. Tests that run scripts are in `node/runtime/src/matches/machine/scripts`.
 
 mod depth;
 mod packages;

@@ -1,5 +1,5 @@
-//! Files that code names as `new URL("file", import.meta.url)`. `strip` puts a call in the place of each literal, and a build defines the
-//! function, with the addresses that the files have in a page or in a match.
+//! Handles the files that code names as `new URL("file", import.meta.url)`. `strip` replaces each such literal with a call of a function. A
+//! build then defines that function, which returns the file's address in a page or in a match.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::files::{Files, has_extension, is_installed, joined, parent, real};
 
-/// Takes the index of a [`FileUrl`] among those of its module.
+/// The name of the generated function that returns a file's address. It takes the index of a [`FileUrl`] among those of its module.
 pub(crate) const FUNCTION: &str = "$rookery_url";
 
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct FileUrl {
 }
 
 impl FileUrl {
-    /// None for a directory, and for an address that is not relative.
+    /// Creates the reference to a file from the literal in `new URL(…)`. `None` for a directory, and for an address that is not relative.
     pub(crate) fn new(literal: String, at: usize) -> Option<Self> {
         let url = Self { literal, at };
         let (path, _) = url.parts();
@@ -26,13 +26,13 @@ impl FileUrl {
         (!is_dir && !path.starts_with('/') && !path.contains(':')).then_some(url)
     }
 
-    /// The path, and the query and fragment.
+    /// Splits the literal into its path and the rest, which is its query and fragment.
     pub(crate) fn parts(&self) -> (&str, &str) {
         self.literal
             .split_at(self.literal.find(['?', '#']).unwrap_or(self.literal.len()))
     }
 
-    /// The file and its size.
+    /// Finds the file that this URL names, relative to `module`. Returns its path and its size.
     pub(crate) fn find(&self, files: &mut Files, module: &str) -> Result<(PathBuf, u64), String> {
         let relative = percent_decode_str(self.parts().0)
             .decode_utf8_lossy()
@@ -50,18 +50,20 @@ impl FileUrl {
     }
 }
 
-/// Whether a file stays out of a page although a module names it, as code for Node.js may name `.env` or a node's database.
+/// Whether a file must be left out of a page even though a module names it. Code for Node.js may name `.env` or a node's database, for
+/// example.
 pub(crate) fn is_private(file: &str) -> bool {
     let is_private = |part: &str| part == "rookery-data" || part.starts_with('.') && part != "..";
     !is_installed(file) && file.split('/').any(is_private)
 }
 
-/// Whether a page gets this file as a module, for a worker. No browser runs TypeScript.
+/// Whether a page gets this file as a compiled module, as for a worker, and not as an asset. That applies to the author's TypeScript files,
+/// which no browser runs.
 pub(crate) fn is_compiled(file: &str) -> bool {
     has_extension(file, &["ts", "mts"]) && !is_installed(file)
 }
 
-/// Defines [`FUNCTION`] in the first line of linked code. The addresses are strings of JavaScript.
+/// Inserts the definition of [`FUNCTION`] into the first line of linked code. `addresses` are JavaScript string expressions.
 pub(crate) fn define(code: &mut String, addresses: &[String]) {
     if !addresses.is_empty() {
         let addresses = addresses.join(", ");

@@ -1,5 +1,6 @@
-//! WebAssembly among a script's files. An imported `.wasm` becomes a module of JavaScript, which in a page has it in base64, as many packages
-//! have theirs. For a match, that file, long base64 and the files that it fetches lie beside the code, so that its memory does not keep them.
+//! Handles the WebAssembly among a script's files. An imported `.wasm` becomes a JavaScript module. For a page, that module contains the
+//! file in base64, as many packages embed theirs. For a match, the file, long base64 strings and fetched files are stored beside the code,
+//! so that the match's memory does not keep them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -17,38 +18,39 @@ use crate::link::Linked;
 use crate::strip::{How, Import};
 use crate::{ScriptError, glue, urls};
 
-/// Ends the name of a `.wasm` that is imported as a `WebAssembly.Module`.
+/// The suffix of the module name of a `.wasm` that is imported as a `WebAssembly.Module`.
 const AS_MODULE: &str = "?module";
 
-/// What `import *` gets of an instance. Compiled code reads a plain object faster than the namespace of a module.
+/// The name of the export with the instance's exports as a plain object, which `import *` of a `.wasm` gets. Compiled code reads a plain
+/// object faster than a module's namespace.
 pub(crate) const EXPORTS: &str = "$rookery_instance";
 
-/// Ends the name of a file that holds the reason why `fetch` fails (`sdk/wasm-loading.ts`). Code that a match shares with its page may
-/// name files that the match never fetches, so these do not fail the build.
+/// The suffix of the name of a bundled file that holds the reason why its `fetch` fails (`sdk/wasm-loading.ts`). Code that a match shares
+/// with its page may name files that the match never fetches, so such files do not fail the build.
 const REFUSED: &str = "?refused";
 
-/// Stands for the name of an imported `.wasm` among the files of a match, until [`Taken`] has given it one.
+/// The placeholder in generated code for the name of an imported `.wasm` among a match's files, until [`Taken`] assigns that name.
 const OWN_FILE: &str = "$rookery_own_file";
 
-/// How a module begins, in base64.
+/// The first bytes of every WebAssembly module, in base64.
 const MAGIC: &str = "AGFzbQE";
 
-/// Shorter ones, such as the probes for features, stay in the code.
+/// The shortest base64 string of WebAssembly that is moved out of the code. Shorter ones, such as feature probes, stay.
 const EMBEDDED_LEN_MIN: usize = 4_096;
 
-/// The longest start of a data URL that is looked for.
+/// How far before a base64 string the start of its data URL is searched for.
 const PREFIX_LEN_MAX: usize = 64;
 
-/// All WebAssembly of one script. The top level has it in memory three times.
+/// The limit on the total size of one script's WebAssembly. The top level has it in memory three times.
 pub(crate) const BYTES_MAX: u64 = 6 << 20;
 
-/// The file that a module's name stands for, if that is WebAssembly.
+/// If `name` is the module name of an imported `.wasm`, returns the name of that file.
 pub(crate) fn file_of(name: &str) -> Option<&str> {
     Some(name.strip_suffix(AS_MODULE).unwrap_or(name)).filter(|file| has_extension(file, &["wasm"]))
 }
 
-/// The name of the module that an import of this file means. A default import is the `WebAssembly.Module`, and others are the exports of its
-/// one instance.
+/// Returns the module name for an import of `file`. For a `.wasm`, a default import gets the `WebAssembly.Module`, and other imports get
+/// the exports of its single instance.
 pub(crate) fn name_for(file: String, import: &Import) -> String {
     let is_default = matches!(&import.how, How::Import(bindings)
         if !bindings.is_empty() && bindings.iter().all(|binding| binding.theirs.as_deref() == Some("default")));
@@ -58,12 +60,12 @@ pub(crate) fn name_for(file: String, import: &Import) -> String {
     }
 }
 
-/// Whether an imported `.wasm` of this size stays out of its module's code.
+/// Whether an imported `.wasm` of this size is stored beside the code, and not embedded in its module as base64.
 pub(crate) fn lies_beside(len: u64, runner: Runner) -> bool {
     runner == Runner::Match && len * 4 / 3 >= EMBEDDED_LEN_MIN as u64
 }
 
-/// The JavaScript that stands for the module with this name.
+/// Generates the JavaScript module that stands for an imported `.wasm`.
 pub(crate) fn as_javascript(name: &str, bytes: &[u8], runner: Runner) -> Result<String, String> {
     let (imports, exports) =
         names_in(bytes).map_err(|error| format!("is no module of WebAssembly: {}", error.message()))?;
@@ -99,12 +101,14 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8], runner: Runner) -> Result<
     ))
 }
 
-/// The code of [`as_javascript`] for importers that take the instance whole. A package can have a thousand exports, which are slow to parse.
+/// Cuts the named exports off the code of [`as_javascript`], for when all importers use the instance as a whole. A package can have a
+/// thousand exports, which are slow to parse.
 pub(crate) fn without_named_exports(code: &str) -> &str {
     code.find("\nconst it0 = ").map_or(code, |at| &code[..=at])
 }
 
-/// An expression for the bytes of the `.wasm` beside a script. The error continues a sentence that begins with the script's name.
+/// Returns a JavaScript expression for the bytes of the `.wasm` file beside a script. The error message is written to follow the script's
+/// name.
 pub(crate) fn bytes_beside(files: &mut Files, script: &Path, file: &str) -> Result<String, String> {
     let path = parent(script).join(file);
     if !files.is_open_to(&files.name(script), &path) {
@@ -119,7 +123,7 @@ pub(crate) fn bytes_beside(files: &mut Files, script: &Path, file: &str) -> Resu
     ))
 }
 
-/// The modules that it imports from, and its exports, as strings of JavaScript.
+/// Returns the names of the modules that a WebAssembly module imports from, and of its exports, as JavaScript string literals.
 fn names_in(bytes: &[u8]) -> wasmparser::Result<(BTreeSet<String>, Vec<String>)> {
     let (mut imports, mut exports) = (BTreeSet::new(), Vec::new());
     for payload in Parser::new(0).parse_all(bytes) {
@@ -140,7 +144,7 @@ fn names_in(bytes: &[u8]) -> wasmparser::Result<(BTreeSet<String>, Vec<String>)>
     Ok((imports, exports))
 }
 
-/// The long runs of base64 that begin as a module does.
+/// Finds the long base64 strings in `text` that begin like a WebAssembly module.
 fn embedded(text: &str) -> Vec<Range<usize>> {
     let (mut runs, mut from) = (Vec::new(), 0);
     while let Some(start) = text[from..].find(MAGIC).map(|at| from + at) {
@@ -170,22 +174,25 @@ fn uses_fetch(code: &str) -> bool {
     found.any(|(at, word)| !code[..at].ends_with(is_in_name) && !code[at + word.len()..].starts_with(is_in_name))
 }
 
-/// What has moved out of the code, by the names that `engine/sources.c` knows as those of files.
+/// The files that a match's bundle stores beside the code, such as WebAssembly that was moved out of it. They have the names by which
+/// `engine/sources.c` recognizes files.
 #[derive(Default)]
 pub(crate) struct Taken {
     pub(crate) files: Vec<(String, Vec<u8>)>,
     /// The addresses of the `.wasm` files that the author's code names, as strings of JavaScript. Loaders get them by their bare names.
     pub(crate) named: BTreeSet<String>,
-    /// The names of the files that can be fetched, as strings of JavaScript.
+    /// The bundle name of each file that can be fetched, as a JavaScript string literal.
     fetched: BTreeMap<PathBuf, String>,
     bytes: u64,
     data_bytes: u64,
-    /// Whether any file uses `fetch`, but for packages' loaders. Otherwise the author's files that are named are for the page.
+    /// Whether any file other than a package's loader uses `fetch`. If none does, the files that the author's code names are assumed to be
+    /// only for the page.
     fetches: bool,
 }
 
 impl Taken {
-    /// Changes code as the generator has printed it: strings have double quotes.
+    /// Moves WebAssembly and fetched files out of the modules' code, and returns them. It relies on the code as oxc has printed it, with
+    /// double-quoted strings.
     pub(crate) fn out_of(modules: &mut [Linked], files: &mut Files) -> Result<Self, ScriptError> {
         let imported = modules
             .iter()
@@ -211,11 +218,12 @@ impl Taken {
         Ok(taken)
     }
 
-    /// Returns its name, as a string of JavaScript.
+    /// Adds a file to the bundle, and returns its generated name as a JavaScript string literal.
     fn add(&mut self, content: Vec<u8>) -> String {
         self.add_as("", content)
     }
 
+    /// Adds a file to the bundle under a generated name that ends in `ending`, and returns that name as a JavaScript string literal.
     /// `ending` is a slash and a path, or [`REFUSED`].
     fn add_as(&mut self, ending: &str, content: Vec<u8>) -> String {
         let name = format!("{BUILT_IN}file/{}{ending}", self.files.len());
@@ -276,7 +284,8 @@ impl Taken {
         Ok(address)
     }
 
-    /// Adds the `.wasm` that a loader names. The loader may get its bytes in another way, so a fault fails only its `fetch`.
+    /// Adds the `.wasm` that a loader names, and returns its address. The loader may get its bytes in another way, so a missing or
+    /// oversized file fails only its `fetch`, and not the build.
     fn add_for_loader(&mut self, files: &mut Files, path: &Path) -> Result<String, ScriptError> {
         let why = match files.look_for(path) {
             Some((_, len)) if self.bytes + len <= BYTES_MAX || self.fetched.contains_key(path) => {

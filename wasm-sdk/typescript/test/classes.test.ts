@@ -1,4 +1,5 @@
-// Objects of the project's classes in a match's fields. `node/runtime/src/matches/machine/scripts/carry.rs` has versions that differ.
+// Tests saving instances of the project's classes in a match's fields. `node/runtime/src/matches/machine/scripts/carry.rs` tests loading
+// them in a different version.
 
 import { t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

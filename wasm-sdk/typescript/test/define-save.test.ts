@@ -1,4 +1,5 @@
-// Classes that say how they are saved, and the errors of saving and loading. tests/games/packages/saving.js has Rapier.
+// Tests classes that define how they are saved, and the errors of saving and loading. tests/games/packages/saving.js does this with
+// Rapier.
 
 import { type Context, defineSave, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
@@ -42,7 +43,7 @@ class Box<V = unknown> {
   }
 }
 
-/** Its `load` reads all of its data. */
+/** A class whose `load` reads all of its saved data immediately. */
 class Sum {
   readonly #total: number;
 

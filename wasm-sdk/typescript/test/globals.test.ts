@@ -1,4 +1,5 @@
-// The globals that the SDK supplies. The values are those of Node.js, but where a test says that it is about a match.
+// Tests the globals that the SDK supplies. The expected values are those of Node.js, except where a test says that it is specific to a
+// match.
 
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
 

@@ -1,5 +1,6 @@
-// Random graphs of objects in a field: each is loaded as it was saved, with the same sharing, or saving refuses with a path that leads to
-// something that cannot be saved. A failure names its seed; raise SEEDS for a longer run of `rookery test wasm-sdk/typescript/test`.
+// Tests saving random object graphs in a match's field. Each must load as it was saved, with the same shared references, or saving must
+// fail with a path to a value that cannot be saved. A failure names its seed; raise SEEDS for a longer run of `rookery test
+// wasm-sdk/typescript/test`.
 
 import { t } from "rookery";
 import { assert, MockHost, test } from "rookery/testing";
@@ -25,7 +26,7 @@ const TAG = Symbol("tag");
 const CONSTANT = Object.freeze({ name: "constant", inner: [1, 2] });
 const TABLE = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 const getter = (): number => 1;
-/** What comes back as the very same. */
+/** The values that must keep their identity through saving and loading. */
 const SHARED: unknown[] = [CONSTANT, CONSTANT.inner, TABLE, TABLE.buffer, getter, Car, TAG];
 
 class Game {
@@ -34,7 +35,7 @@ class Game {
   value: unknown;
 }
 
-/** With a schema the engine packs what is plain. */
+/** A variant of the test match with a schema, which makes the engine pack plain data. */
 class SyncedGame extends Game {
   static schema = t.struct({});
   state = {};
@@ -102,7 +103,7 @@ class Graph {
     return value;
   }
 
-  /** Returns whether the holder took it. */
+  /** Stores `value` in `holder` under a random key. Returns whether that succeeded. */
   put(holder: object, value: unknown, isPlain = this.below(8) > 0): boolean {
     if (isPlain && holder instanceof Map) return Boolean(holder.set(this.below(2) ? `key ${holder.size}` : this.pick(this.objects), value));
     if (isPlain && holder instanceof Set) return Boolean(holder.add(value));
@@ -145,7 +146,7 @@ function observed(object: object): unknown[] {
   return seen;
 }
 
-/** Throws unless the graphs are alike, each object of one standing for exactly one of the other. */
+/** Throws unless the two object graphs are isomorphic: each object in one must correspond to exactly one in the other. */
 function assertAlike(before: unknown, after: unknown, unfit: Set<unknown>): void {
   const [pairs, taken] = [new Map<object, object>(), new Set<unknown>()];
   const compare = (one: unknown, other: unknown): void => {
@@ -167,7 +168,9 @@ function assertAlike(before: unknown, after: unknown, unfit: Set<unknown>): void
   }
 }
 
-/** Follows the path of a refusal, which reads as JavaScript. Undefined for one that is shortened or has a symbol. */
+/**
+ * Evaluates the path in a save error, which is a JavaScript expression. Returns undefined if the path is shortened or contains a symbol.
+ */
 function follow(game: object, path: string): { value: unknown } | undefined {
   if (/…|Symbol\(/.test(path)) return undefined;
   const code = path.replace(/\.(keys|values)\(\)/g, ".$1().toArray()");

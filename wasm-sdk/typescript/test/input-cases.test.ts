@@ -1,4 +1,5 @@
-// The inputs of input-cases.json, and their schema. wasm-sdk/tests/input_schema.rs holds the same declaration in Rust to the same file.
+// Tests the inputs of input-cases.json against their schema. wasm-sdk/tests/input_schema.rs checks the same declaration in Rust against
+// the same file.
 
 import "./second-sdk.ts";
 import { t } from "rookery";

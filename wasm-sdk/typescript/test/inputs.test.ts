@@ -1,4 +1,4 @@
-// `static inputs`: what reaches `message`, and what is logged of the rest.
+// Tests `static inputs`: which inputs reach `message`, and what is logged about the rejected ones.
 
 import { type Schema, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
@@ -24,7 +24,7 @@ function playing(inputs: unknown) {
   }
   const host = new MockHost(Game);
   const seat = host.join("Rook");
-  /** Returns what `message` gets. */
+  /** Sends an input, and returns what the match's `message` received. */
   const send = (input: unknown): unknown[] => {
     host.message(seat, input);
     return host.game.got.splice(0);
@@ -32,7 +32,7 @@ function playing(inputs: unknown) {
   return { host, send };
 }
 
-/** Is sent as this very text. */
+/** Wraps JSON text so that it is sent verbatim. */
 const raw = (json: string): unknown => Reflect.get(JSON, "rawJSON")(json);
 
 test("an input that fits arrives unrounded, with defaults, and without unknown fields", () => {

@@ -1,4 +1,4 @@
-// Whose mail and transfers a match takes, and what it is told of the sender.
+// Tests which senders a match accepts mail and transfers from, and what it learns about the sender.
 
 import type { Context, Manifest, Player } from "rookery";
 import { assertEqual, assertThrows, MockHost, test } from "rookery/testing";

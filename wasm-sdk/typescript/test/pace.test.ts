@@ -1,9 +1,9 @@
-// `pace` in a manifest: its check, and what the mock host makes of it. node/executor has the node's buffers.
+// Tests `pace` in a manifest: its validation, and how the mock host applies it. The node's input buffers are in node/executor.
 
 import type { Context, Manifest, Seat } from "rookery";
 import { assertEqual, assertThrows, MockHost, test } from "rookery/testing";
 
-/** Writes down the type of each input, and `|` for each tick. */
+/** Returns a mock host whose match records the type of each input, and `|` for each tick. */
 function raceOf(manifest: Partial<Manifest>) {
   return new MockHost(
     class {

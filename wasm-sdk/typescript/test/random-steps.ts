@@ -1,5 +1,5 @@
-// A match that makes random steps with the engine's `create`, `step` and `stepRows`, and with those that a page runs.
-// node/runtime/src/matches/machine/scripts/synced.rs plays it.
+// A match that runs the same random steps through the engine's native `create`, `step` and `stepRows`, and through the versions that a web
+// page runs. node/runtime/src/matches/machine/scripts/synced.rs plays it.
 
 import { type Context, t } from "rookery";
 import { losses } from "../sdk/losses.ts";
@@ -29,7 +29,7 @@ function numberOf(below: Below): unknown {
   return below(5) ? (below(4_000) - 2_000) / [1, 16, 32, 777][below(4)] : ODD[below(ODD.length)];
 }
 
-/** Returns all that can be observed. */
+/** Runs the seed's random steps on these schema types, and returns everything observable as strings. */
 function play([Ship, State]: Type[], seed: number): string[] {
   const below: Below = (limit) => {
     seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0;
@@ -92,7 +92,10 @@ function play([Ship, State]: Type[], seed: number): string[] {
 export default class RandomSteps {
   static manifest = { name: "steps" };
 
-  /** Throws unless both have the same values and errors. Replies with the page's warnings. */
+  /**
+   * Runs a seed with the engine's and the page's implementation, and throws unless both give the same values and errors. Replies with the
+   * page's warnings.
+   */
   message(ctx: Context, from: number, seed: unknown): void {
     const [native, plain] = [typesOf(t), typesOf(ofPage)];
     if (!String(native[0].step).includes("[native code]") || plain[0].step === native[0].step) throw new Error("both are the same");

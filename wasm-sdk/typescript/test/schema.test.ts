@@ -1,4 +1,4 @@
-// `t`: the values that it makes, its rounding, its tables, and the schemas that it refuses.
+// Tests the schema builder `t`: the values that it creates, its rounding, its tables, and the schemas that it refuses.
 
 import { type Infer, type Schema, type Seen, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

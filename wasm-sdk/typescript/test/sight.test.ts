@@ -3,7 +3,7 @@
 import { type Schema, t } from "rookery";
 import { assertEqual, MockHost, test } from "rookery/testing";
 
-/** A match with the seats 1 to 3. `seen` syncs, and returns a part of each one's view. */
+/** Starts a match with seats 1 to 3. The returned `seen` syncs the state, and returns the selected part of each seat's view. */
 function playing<V, S>(schema: Schema<V, S>, first: Partial<V> = {}) {
   class Game {
     static manifest = { name: "game" };

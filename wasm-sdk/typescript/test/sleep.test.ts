@@ -1,4 +1,4 @@
-// A match that sleeps on the mock host, and timers that are longer than the node counts.
+// Tests a sleeping match on the mock host, and timers that are longer than the node can represent.
 
 import type { Context, Signal } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

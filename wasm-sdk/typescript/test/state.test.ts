@@ -22,7 +22,7 @@ function upgraded<V>(value: V): V {
   return host.game.value as V;
 }
 
-/** The object after an upgrade, and the one before. */
+/** Starts a match, applies `play` to it, and upgrades it. Returns the match object after the upgrade, and the one from before. */
 function continued<M extends object>(logic: MatchClass<M>, play?: (game: M) => unknown): [M, M] {
   const host = new MockHost(logic);
   const before = host.game;
@@ -89,7 +89,7 @@ test("constants and functions of the top level stay themselves", () => {
   assert(sword === WEAPONS.sword && card === CARDS[1] && phase === playing && method === Holder);
 });
 
-/** Saves, lets `forget` put the top level back as a new instance has it, and loads. */
+/** Saves a value and loads it again. In between, `forget` resets the script's top-level state to that of a new instance. */
 function acrossInstances<V>(value: V, forget: () => void): V {
   const host = new MockHost(Holder);
   host.game.value = value;

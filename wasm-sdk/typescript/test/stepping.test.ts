@@ -1,4 +1,5 @@
-// `Row.step`: what stays exact, that a page's prediction agrees, and the warnings of changes that are rounded away.
+// Tests `Row.step`: which values stay exact, that a page's prediction agrees with the server, and the warnings about changes that are lost
+// to rounding.
 
 import { type Infer, t } from "rookery";
 import { assert, assertEqual, MockHost, test } from "rookery/testing";
@@ -15,7 +16,7 @@ const Car = t.struct({
 });
 type Car = Infer<typeof Car>;
 
-/** A match whose state is one car. `each` is called 300 times, and its warnings are returned. */
+/** Runs a match whose state is one car. Calls `each` 300 times, and returns the resulting warnings. */
 function driven(given: Partial<Car>, each: (car: Car, count: number) => void) {
   class Game {
     static manifest = { name: "game" };

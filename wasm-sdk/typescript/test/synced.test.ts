@@ -1,9 +1,9 @@
-// When a match syncs, what its walk makes of wrong values, and how synced state is saved. `sight.test.ts` has who sees what.
+// Tests when a match syncs its state, how invalid values are handled, and how synced state is saved. `sight.test.ts` tests who sees what.
 
 import { type Context, type Infer, Refusal, type Schema, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
 
-/** A match that runs what `run` is given as its next input. */
+/** Starts a test match. The returned `run` executes a callback as the handler of the match's next input. */
 function playing<V, S>(schema: Schema<V, S>, tickHz = 0) {
   let next: (ctx: Context) => unknown;
   class Game {

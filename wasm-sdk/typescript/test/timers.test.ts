@@ -1,4 +1,4 @@
-// `ctx.after` and `ctx.every` on the mock host. `node/runtime/src/matches/machine/scripts/carry.rs` has lateness, undo and replay.
+// Tests `ctx.after` and `ctx.every` on the mock host. `node/runtime/src/matches/machine/scripts/carry.rs` tests lateness, undo and replay.
 
 import { type Context, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

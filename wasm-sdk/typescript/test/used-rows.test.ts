@@ -1,4 +1,4 @@
-// `State.stepRows`: which rows it rounds, and what the step function finds.
+// Tests `State.stepRows`: which rows it rounds, and what the step function sees.
 
 import { type Infer, t } from "rookery";
 import { assert, assertEqual, assertThrows, test } from "rookery/testing";

@@ -1,9 +1,13 @@
-// A page's `WebTransport` on a bad network. Unlike a socket's frame, a lost datagram is gone, and holds up nothing.
+// Simulates a bad network for a page's `WebTransport`. Unlike a lost WebSocket frame, a lost datagram is not resent, and delays nothing
+// behind it.
 
 /** Delivers a datagram late, or never. */
 export type Pass = (datagram: Uint8Array, deliver: () => void) => void;
 
-/** A class that takes the place of a page's. `passes` is asked for each connection to a node. */
+/**
+ * Returns a subclass that replaces a page's `WebTransport`, and delays or drops its datagrams. `passes` is called for each connection to a
+ * node, and returns the filters for both directions.
+ */
 export function transportClass(Base: typeof WebTransport, passes: () => { up: Pass; down: Pass }): typeof WebTransport {
   return class extends Base {
     constructor(url: string | URL, options?: WebTransportOptions) {

@@ -1,4 +1,5 @@
-// What each module costs: the time of a tick against its period, and the longest call against its limit. Also its trouble.
+// Shows each module's CPU cost in the view of `rookery dev`: the time of a tick against its period, and the longest call against its
+// limit. It also shows the module's errors and warnings.
 
 import { copyOf, find } from "./player.ts";
 
@@ -8,7 +9,10 @@ export interface Module {
   tick_hz: number;
 }
 
-/** As in node/tools/src/dev/figures.rs. The first three only grow, until a node is killed. */
+/**
+ * One module's statistics, as node/tools/src/dev/figures.rs sends them. `calls`, `ticks` and `seconds` are cumulative, and only grow until
+ * a node is killed.
+ */
 export interface Figures {
   calls: number;
   ticks: number;
@@ -20,7 +24,7 @@ export interface Figures {
 }
 
 const NONE: Figures = { calls: 0, ticks: 0, seconds: 0, matches: 0, longest_us: 0, limit_us: 0, trouble: [] };
-/** From this share of its budget on, a time is shown in red. */
+/** A time is shown in red once it reaches this fraction of its budget. */
 const TIGHT = 0.8;
 
 let before: Record<string, Figures | undefined> = {};
@@ -48,7 +52,10 @@ export function showFigures(modules: Module[], figures: typeof before): void {
   before = figures;
 }
 
-/** Items are kept, so that an example stays open while its count rises. */
+/**
+ * Updates the list of a module's errors and warnings. It reuses the list's elements, so that an expanded example stays open while its
+ * count rises.
+ */
 function showTrouble(list: HTMLElement, trouble: Figures["trouble"]): void {
   while (list.children.length > trouble.length) list.lastElementChild?.remove();
   for (const [index, { kind, count, example, place }] of trouble.entries()) {

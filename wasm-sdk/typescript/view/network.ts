@@ -1,11 +1,11 @@
-// A bad network between one page and the nodes. As with TCP, a socket's lost frame is sent again, and holds up all behind it. A lost
-// datagram is gone.
+// Simulates a bad network between one page and the nodes. As with TCP, a lost WebSocket frame is resent, and delays all frames behind it.
+// A lost datagram is not resent.
 
 import { readEnvelope } from "../../../clients/typescript/src/datagrams/envelope.ts";
 import { Incoming } from "../../../clients/typescript/src/datagrams/incoming.ts";
 import { type Pass, transportClass } from "./datagrams.ts";
 
-/** The least that TCP waits before it sends again. */
+/** TCP's minimum retransmission timeout. */
 const RESEND_MS = 200;
 
 function sizeOf(frame: Parameters<WebSocket["send"]>[0]): number {
@@ -16,7 +16,10 @@ function sizeOf(frame: Parameters<WebSocket["send"]>[0]): number {
 /** The first byte of a frame of synced state. */
 const STATE_MARK = 0xc1;
 
-/** Follows one connection's frames over both ways, and tells each once and in order, as the page's client gets them. */
+/**
+ * Merges one connection's incoming frames from its WebSocket and its datagrams, and reports each once and in order, as the page's client
+ * gets them.
+ */
 class Order {
   private readonly incoming = new Incoming();
   private isText = false;
@@ -42,9 +45,9 @@ class Order {
 }
 
 export class Network {
-  /** There and back. */
+  /** The simulated round-trip time. */
   latencyMs = 0;
-  /** From 0 to 1. */
+  /** The probability that a frame or a datagram is lost, from 0 to 1. */
   loss = 0;
   readonly sockets = new Set<WebSocket>();
   /** Bytes of all frames so far. */
@@ -52,19 +55,22 @@ export class Network {
 
   /** When the page last got a datagram with frames. */
   datagramAt = Number.NEGATIVE_INFINITY;
-  /** That of the socket that spoke last. The client takes an offer of datagrams as soon as it hears it. */
+  /**
+   * The `Order` of the socket that received a frame last. A new datagram connection belongs to that socket, because the client accepts an
+   * offer of datagrams as soon as it arrives.
+   */
   private order: Order | undefined;
 
-  /** `hear` gets each frame when the page does. */
+  /** `hear` is called with each incoming frame at the moment that the page receives it. */
   constructor(private readonly hear: (frame: unknown) => void) {}
 
-  /** What was on its way is gone. */
+  /** Closes all of the page's sockets. Frames in flight are lost. */
   drop(): void {
     for (const socket of this.sockets) socket.close(4000, "dropped");
     this.sockets.clear();
   }
 
-  /** A class that takes the place of a page's `WebSocket`. */
+  /** Returns a subclass that replaces a page's `WebSocket`, and simulates this network's latency and loss. */
   socketClass(Base: typeof WebSocket): typeof WebSocket {
     const { sockets, bytes, hear } = this;
     const direction = (): ((deliver: () => void) => void) => this.direction();
@@ -119,7 +125,7 @@ export class Network {
     };
   }
 
-  /** A class that takes the place of a page's `WebTransport`. */
+  /** Returns a subclass that replaces a page's `WebTransport`, and simulates this network's latency and loss. */
   transportClass(Base: typeof WebTransport): typeof WebTransport {
     const pass: Pass = (_, deliver) => {
       if (Math.random() < this.loss) return;
@@ -143,7 +149,7 @@ export class Network {
     });
   }
 
-  /** Delivers late, and in order. */
+  /** Returns a function that delivers the frames of one direction with the simulated delay, and in order. */
   private direction(): (deliver: () => void) => void {
     let before: Promise<unknown> = Promise.resolve();
     return (deliver) => {

@@ -1,14 +1,17 @@
-// One player of the view: the project's page in a frame, with a network and a storage of its own.
+// One player in the view of `rookery dev`: the project's page in an iframe, with its own simulated network and storage.
 
 import { Network } from "./network.ts";
 import { Published } from "./published.ts";
 import { separate } from "./storage.ts";
 
-/** Bytes a second are the mean over this time. */
+/** The time window over which the bytes per second are averaged. */
 const TRAFFIC_MS = 2000;
-/** A client that has a seat hears something within this time, if only the answer to its ping. */
+/**
+ * The view shows that datagrams are in use if one arrived within this time. A seated client receives something at least this often, if
+ * only the answer to its ping.
+ */
 const DATAGRAMS_MS = 3000;
-/** More would make the view slower than the game. */
+/** The most state values that are listed for a player. More would make the view slower than the game. */
 const VALUES_SHOWN = 200;
 
 export type Page = Window & typeof globalThis;
@@ -40,7 +43,7 @@ export class Player {
     find("button", this.section).addEventListener("click", () => this.network.drop());
   }
 
-  /** `start` is the page's path. */
+  /** Loads the project's page into this player's iframe. `start` is the page's path. */
   load(start: string): void {
     const url = new URL(start, location.origin);
     url.searchParams.set("name", this.name);
@@ -49,7 +52,7 @@ export class Player {
     else this.frame.src = url.href;
   }
 
-  /** Called before the page's own scripts run. */
+  /** Gives the page in the iframe this player's simulated network, separate storage and node. Called before the page's own scripts run. */
   adopt(page: Page, server: string | undefined): void {
     Object.assign(page, { WebSocket: this.network.socketClass(page.WebSocket), rookeryServer: server });
     if (page.WebTransport) page.WebTransport = this.network.transportClass(page.WebTransport);
@@ -70,7 +73,7 @@ export class Player {
     find(".traffic", this.section).textContent = `↓ ${rate("down")} · ↑ ${rate("up")}${way}`;
   }
 
-  /** Rows stay the same elements, so that one that is unfolded stays so. */
+  /** Updates the list of the player's state values. It reuses the rows' elements, so that an expanded row stays expanded. */
   showState(): void {
     const entries = this.published.entries();
     const values = new Map(entries.slice(0, VALUES_SHOWN));

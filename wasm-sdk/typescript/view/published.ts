@@ -1,5 +1,5 @@
-// The state of a player's matches as that player has it: the published values, read from the frames that arrive. Frames of
-// synced state are not decoded: the node is asked what the player's seat sees.
+// Tracks the state of a player's matches as that player sees it, by reading the published values from incoming frames. Frames of synced
+// state are not decoded here. Instead, the node is asked what the player's seat sees.
 
 import { unpack } from "../../../clients/typescript/src/msgpack.ts";
 import { entriesOf, fetchState } from "./synced.ts";
@@ -18,7 +18,7 @@ interface Frame {
   synced?: boolean;
 }
 
-/** After these a match's values are gone, or are all sent again. */
+/** The message types after which a match's published values are dropped, because they are gone or will all be sent again. */
 const CLEARING = ["match.reset", "match.moved", "match.left", "match.kicked", "match.ended", "match.failed", "match.lost"];
 const BYTES_SHOWN = 64;
 /** The first byte of a frame of synced state. */
@@ -61,7 +61,7 @@ export class Published {
     for (const [match, seated] of [...this.seats]) seated.state = (await fetchState(match, `${seated.seat}`))?.state ?? seated.state;
   }
 
-  /** Keys and values. With several matches a key begins with the end of its match's id. */
+  /** Returns the keys and values to show. With several matches, each key is prefixed with the end of its match's id. */
   entries(): [string, unknown][] {
     const ids = new Set([...this.seats.keys(), ...this.matches.keys()]);
     return [...ids].flatMap((match) => {
@@ -71,7 +71,7 @@ export class Published {
   }
 }
 
-/** In MessagePack a payload is bytes: JSON text, or whatever a binary module writes. */
+/** Converts a payload for display. In MessagePack it is bytes, which hold either JSON text or whatever a binary module writes. */
 function readable(data: unknown): unknown {
   if (!(data instanceof Uint8Array)) return data;
   try {

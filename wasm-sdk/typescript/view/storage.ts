@@ -1,4 +1,5 @@
-// Frames of one origin share their storage, and would be one player. This gives a page names of its own in all that they share but cookies.
+// Gives each player's iframe its own namespace in all browser storage except cookies. Iframes of one origin otherwise share their storage,
+// and would all be the same player.
 
 import type { Page } from "./player.ts";
 
@@ -20,7 +21,7 @@ export function separate(page: Page, prefix: string): void {
   };
 }
 
-/** The keys of a storage that have the prefix, as a storage. */
+/** Returns a `Storage` that exposes only the keys of `shared` that have the prefix. */
 function partOf(shared: Storage, prefix: string): Storage {
   const keys = (): string[] => Object.keys(shared).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length)] : []));
   const part: Storage = {

@@ -1,16 +1,20 @@
-// The synced state of the players' matches, whole or as any seat sees it, with the size of each table. It comes from the match's node.
+// Shows the synced state of the players' matches, whole or as any seat sees it, with the size of each table. The data is fetched from the
+// match's node.
 
-/** As in node/admin/src/ops/state.rs. */
+/** A match's synced state with its seats and table sizes, as node/admin/src/ops/state.rs returns it. */
 export interface StateView {
   seats: number[];
   tables: { name: string; rows: number; bytes: number; step_bytes: number }[];
   state: Record<string, unknown>;
 }
 
-/** More would make the view slower than the game. */
+/** The most characters of the state that are shown. More would make the view slower than the game. */
 const CHARACTERS_SHOWN = 20_000;
 
-/** Resolves to undefined while the node does not answer, or has no such match or seat. */
+/**
+ * Fetches a match's synced state, whole or as `seat` sees it. Resolves to undefined if the node does not answer, or has no such match or
+ * seat.
+ */
 export function fetchState(match: string, seat: string): Promise<StateView | undefined> {
   const asked = fetch(`/dev/matches/${encodeURIComponent(match)}/state${seat && `?seat=${seat}`}`);
   return asked.then((answer) => (answer.status === 200 ? answer.json() : undefined)).catch(() => undefined);
@@ -24,7 +28,7 @@ export class SyncedCard {
     [this.match, this.seat] = card.querySelectorAll("select");
   }
 
-  /** `matches` has the module of each match by its id. */
+  /** Offers these matches for selection, and shows the state of the selected one. `matches` maps each match's id to its module. */
   async show(matches: Map<string, string>): Promise<void> {
     this.card.hidden = matches.size === 0;
     offer(
@@ -56,7 +60,7 @@ export class SyncedCard {
 
 type Choice = [value: string, text: string];
 
-/** An open list would close if its options were replaced, so they are only when they differ. */
+/** Sets the options of a `<select>`, but only if they differ, because replacing them would close an open dropdown. */
 function offer(select: HTMLSelectElement, choices: Choice[]): void {
   if (`${[...select.options].map(({ value }) => value)}` === `${choices.map(([value]) => value)}` && select.length === choices.length)
     return;

@@ -1,5 +1,5 @@
-// The view of `rookery dev`: two players, bots, nodes, modules, the log and the playground. Its page is node/assets/dev/index.html. It asks
-// node/tools/src/dev/view.rs for the state.
+// The browser view of `rookery dev`, which shows two players, bots, nodes, modules, the log and the playground. Its page is
+// node/assets/dev/index.html. It asks node/tools/src/dev/view.rs for the state.
 
 import { type Figures, type Module, showFigures } from "./figures.ts";
 import { copyOf, find, type Page, Player } from "./player.ts";
@@ -15,7 +15,7 @@ interface State {
   };
   has_bot: boolean;
   sleeps: boolean;
-  /** Changes with the headers that the view shares with the page. */
+  /** A value that changes whenever the cross-origin isolation headers that the view shares with the page change. The view then reloads. */
   isolation: string;
   /** The page's path. */
   start: string;
@@ -30,7 +30,7 @@ const players = [new Player("Rook"), new Player("Wren")];
 const bots: HTMLIFrameElement[] = [];
 let state: State | undefined;
 
-/** Players and bots are spread over the nodes. */
+/** Returns the URL of the node for the player or bot with this number, so that they are spread over the ready nodes. */
 function serverOf(number: number): string | undefined {
   const ready = state?.nodes.filter((node) => node.is_ready) ?? [];
   return ready[number % ready.length]?.url;
@@ -78,7 +78,10 @@ function showNodes(nodes: State["nodes"]): void {
   }
 }
 
-/** Whether the log was last scrolled to its end. Its height changes with the trouble beside it. */
+/**
+ * Whether the log should stay scrolled to its end. It is remembered from the last scroll, because the log's height changes with the list
+ * of errors beside it.
+ */
 let isFollowing = true;
 
 function showLog(lines: State["board"]["lines"]): void {

@@ -1,5 +1,5 @@
-// Gives Vite the imports `with { type: "json" | "text" | "bytes" }`, with the values that they have in a match. Vite's development server
-// does not pass attributes on to plugins, so each such import is rewritten to name a virtual module.
+// Makes Vite support the imports `with { type: "json" | "text" | "bytes" }`, with the values that they have in a match. Vite's development
+// server does not pass attributes on to plugins, so each such import is rewritten to name a virtual module.
 
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -17,7 +17,7 @@ const IDENTIFIER = /^[\p{ID_Start}_$][\p{ID_Continue}$]*$/u;
 const ATTRIBUTE = /\bwith["']?\s*:?\s*\{\s*["']?type["']?\s*:\s*["'`](json|text|bytes)["'`]/;
 
 /**
- * The code of a data file's module, by its type.
+ * For each import type, a function that generates the code of a data file's module.
  * @type {Record<string, (bytes: Buffer, file: string) => string>}
  */
 const MODULES = {
@@ -39,7 +39,7 @@ const MODULES = {
 
 export function dataFiles() {
   /**
-   * The imported files by their modules' ids. An id has no path, or a request could name any file of the machine.
+   * The imported files by their modules' ids. An id contains no path, because a request could otherwise name any file on the machine.
    * @type {Map<string, { file: string, type: string }>}
    */
   const imported = new Map();
@@ -74,7 +74,7 @@ export function dataFiles() {
     },
 
     /**
-     * Makes a saved file's modules load again. Vite 5 does not do that for `addWatchFile` in a virtual module.
+     * Reloads the virtual modules of a data file that was saved. Vite 5 does not do that for `addWatchFile` in a virtual module.
      * @param {{ file: string, modules: object[], server: { moduleGraph: { getModuleById(id: string): object | undefined } } }} update
      */
     handleHotUpdate({ file, modules, server }) {
@@ -112,7 +112,8 @@ function nameOf(file, type) {
 }
 
 /**
- * Replaces Vite's module for `?raw`, which keeps byte-order marks and the line ends of Windows.
+ * Returns the module for a `?raw` import, with the text that a match would get. Vite's own module keeps byte-order marks and Windows line
+ * endings.
  * @param {string} file
  */
 function asInMatch(file) {

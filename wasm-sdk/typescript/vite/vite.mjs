@@ -19,7 +19,7 @@ const beside = (file) => fileURLToPath(new URL(file, import.meta.url)).replaceAl
 const GAME = beside("game.ts");
 const SERVER_LINE = /^export const server = .*"(http:[^"]+)".*$/m;
 
-/** `rookery dev` shows the page whose URL is in this file. */
+/** The path of the file with the page's URL. `rookery dev` shows the page at that URL. */
 const URL_FILE = beside("page-url");
 
 /** @param {{ server?: string }} [options] */

@@ -18,7 +18,10 @@ namespace Rookery
                 TaskContinuationOptions.ExecuteSynchronously,
                 TaskScheduler.Default);
 
-        /// <summary>Goes on with the task that <paramref name="recover"/> returns for a refusal. With <c>null</c> the refusal stands.</summary>
+        /// <summary>
+        /// If the task fails with a <c>RookeryException</c>, continues with the task that <paramref name="recover"/> returns. If
+        /// that is <c>null</c>, the original error is kept.
+        /// </summary>
         public static Task<T> Catch<T>(this Task<T> task, Func<RookeryException, Task<T>?> recover) =>
             task.ContinueWith(
                 ended => ended.Exception?.InnerException is RookeryException refusal ? recover(refusal) ?? ended : ended,
@@ -26,10 +29,10 @@ namespace Rookery
                 TaskContinuationOptions.ExecuteSynchronously,
                 TaskScheduler.Default).Unwrap();
 
-        /// <summary>Lets nobody wait for the task, and keeps its error from being reported as unobserved.</summary>
+        /// <summary>Fire and forget: ignores the task's result, and keeps its error from being reported as unobserved.</summary>
         public static void Forget(this Task task) => task.Then(_ => { });
 
-        /// <summary>Acts at the start of the next <c>Poll</c>, when the application has had control again.</summary>
+        /// <summary>Runs the action at the start of the next <c>Poll</c>, after control has returned to the application.</summary>
         public static void Later(this Loop loop, Action act) => loop.Watch(() =>
         {
             act();

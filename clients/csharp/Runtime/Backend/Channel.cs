@@ -64,7 +64,9 @@ namespace Rookery
         /// <summary>The players who joined, and those who left. <see cref="Members"/> is already updated.</summary>
         public event Action<IReadOnlyList<string>, IReadOnlyList<string>>? MembersChanged;
 
-        /// <summary>More messages were missed than the server resends. <see cref="HistoryAsync"/> has them.</summary>
+        /// <summary>
+        /// Raised when more chat messages were missed than the server resends. Fetch them with <see cref="HistoryAsync"/>.
+        /// </summary>
         public event Action? Missed;
 
         /// <summary>The session has left the channel.</summary>
@@ -100,7 +102,7 @@ namespace Rookery
             else held.Enqueue(push);
         }
 
-        /// <summary>Raises what was held back while the application had no chance to add handlers.</summary>
+        /// <summary>Raises the events that were buffered until the application had a chance to add handlers.</summary>
         internal void Release()
         {
             while (held?.Count > 0) Tell(held.Dequeue());

@@ -54,7 +54,7 @@ namespace Rookery
             }
         });
 
-        /// <summary>Gives a push to the objects of its channel. Returns whether there are any.</summary>
+        /// <summary>Delivers a server push to every <c>Channel</c> object of its channel. Returns whether there was any.</summary>
         public bool Hear(Json push)
         {
             var channels = Of(push);
@@ -68,7 +68,7 @@ namespace Rookery
             return channels.Count > 0;
         }
 
-        /// <summary>The session has ended, and has left every channel.</summary>
+        /// <summary>Reports every open channel as left. Called when the session has ended.</summary>
         public void End()
         {
             foreach (var channel in open) TellLeft(channel);

@@ -36,7 +36,7 @@ namespace Rookery
         public int MaxMembers { get; }
     }
 
-    /// <summary>Groups, by their ids. A group's chat is the channel <c>"group:" + id</c>.</summary>
+    /// <summary>The API for groups of players, which are addressed by id. A group's chat is the channel <c>"group:" + id</c>.</summary>
     public sealed class Groups
     {
         private readonly RookeryClient client;
@@ -73,7 +73,7 @@ namespace Rookery
         public Task<Relation> LeaveAsync(string group, CancellationToken cancellation = default) =>
             client.RequestAsync("group.leave", new Json { ["group"] = group }, Relation.Of, cancellation);
 
-        /// <summary>Invites a player, or accepts one who asked.</summary>
+        /// <summary>Invites a player to the group, or accepts their request to join.</summary>
         public Task<Relation> AddAsync(string group, string player, CancellationToken cancellation = default) =>
             client.RequestAsync("group.add", new Json { ["group"] = group, ["player"] = player }, Relation.Of, cancellation);
 

@@ -22,7 +22,7 @@ namespace Rookery
             Data = entry["data"].Data();
         }
 
-        /// <summary>A player's id, or any text that the module chose.</summary>
+        /// <summary>Who the score belongs to: a player's id, or any text that the module chose.</summary>
         public string Owner { get; }
 
         /// <summary>The owner's display name, if it has one.</summary>

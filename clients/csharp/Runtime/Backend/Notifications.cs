@@ -75,7 +75,9 @@ namespace Rookery
 
         internal Notifications(RookeryClient client) => this.client = client;
 
-        /// <summary>A notification that is not read yet. Each arrives once, in order, beginning with those that waited. They wait for a handler.</summary>
+        /// <summary>
+        /// Raised for each unread notification, once and in order, starting with the backlog. Delivery starts when a handler is attached.
+        /// </summary>
         public event Action<Notification>? Received
         {
             add

@@ -21,7 +21,7 @@ namespace Rookery
         /// <summary>The items of this page.</summary>
         public IReadOnlyList<T> Items { get; }
 
-        /// <summary>Give this to the next call to get more. It is <c>null</c> on the last page.</summary>
+        /// <summary>The pagination cursor: pass it to the next call to get the next page. It is <c>null</c> on the last page.</summary>
         public string? Cursor { get; }
     }
 
@@ -33,11 +33,11 @@ namespace Rookery
 
         public static Json ToJson(this IEnumerable<string> texts) => Json.Array(texts.Select(text => (Json)text));
 
-        /// <summary>Reads Unix milliseconds. Those beyond the calendar's range give its ends.</summary>
+        /// <summary>Converts Unix milliseconds to a time, clamped to the range of <c>DateTimeOffset</c>.</summary>
         public static DateTimeOffset Time(this Json time) => DateTimeOffset.FromUnixTimeMilliseconds(
             Math.Clamp(time.AsLong(), DateTimeOffset.MinValue.ToUnixTimeMilliseconds(), DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()));
 
-        /// <summary>Reads a payload that is JSON, from either encoding of frames.</summary>
+        /// <summary>Decodes a JSON payload, whether it arrived in a JSON frame or a MessagePack frame.</summary>
         public static Json Data(this Json payload) => Machine.Frames.ReadPayload("json", payload);
     }
 }

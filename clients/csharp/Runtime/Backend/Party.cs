@@ -40,7 +40,9 @@ namespace Rookery
 
         internal Party(RookeryClient client) => this.client = client;
 
-        /// <summary>The party has changed. A player who left or was removed hears it once more, and is not among its members.</summary>
+        /// <summary>
+        /// Raised when the party changes. A player who left or was removed gets one last event, in which they are not a member.
+        /// </summary>
         public event Action<PartyState>? Changed;
 
         /// <summary>Creates a party, or returns the one that the player is in. Others join it by its code.</summary>

@@ -20,13 +20,13 @@ namespace Rookery
             CreatedAt = credential["created_at"].Time();
         }
 
-        /// <summary><c>device</c>, <c>password</c>, <c>provider</c> or <c>external</c>.</summary>
+        /// <summary>The credential's type: <c>device</c>, <c>password</c>, <c>provider</c> or <c>external</c>.</summary>
         public string Kind { get; }
 
         /// <summary>The provider's name, for the kind <c>provider</c>.</summary>
         public string? Provider { get; }
 
-        /// <summary>The player's id at that provider.</summary>
+        /// <summary>The player's id at the sign-in provider.</summary>
         public string? Subject { get; }
 
         /// <summary>When it was added.</summary>
@@ -43,11 +43,11 @@ namespace Rookery
         /// <summary>The ways to sign in to the account, the oldest first.</summary>
         public IReadOnlyList<Credential> Credentials { get; }
 
-        /// <summary>The provider's own access token, if the server got one for a code.</summary>
+        /// <summary>The provider's own access token, if the server obtained one in exchange for an authorization code.</summary>
         public string? ProviderToken { get; }
     }
 
-    /// <summary>The account whose password a code has reset.</summary>
+    /// <summary>The result of a password reset: the account that the reset code belonged to.</summary>
     public sealed class PasswordReset
     {
         internal PasswordReset(Json answer) => (Player, Name, Credentials) = (answer["player"].AsString(), answer["name"].AsString(), Credential.ListOf(answer));
@@ -79,7 +79,9 @@ namespace Rookery
         public Task<ProviderLink> LinkAsync(string provider, Proof proof, CancellationToken cancellation = default) =>
             client.AccountCallAsync("link", proof.ToJson().With("provider", provider), answer => new ProviderLink(answer), cancellation);
 
-        /// <summary>Lets a guest's sign-in with this device, which must be kept secret, reach this account.</summary>
+        /// <summary>
+        /// Links a device id to this account, so that a guest sign-in with that id opens this account. Keep the id secret.
+        /// </summary>
         public Task<IReadOnlyList<Credential>> LinkDeviceAsync(string device, CancellationToken cancellation = default) =>
             List("link", new Json { ["device"] = device }, cancellation);
 

@@ -24,7 +24,9 @@ namespace Rookery
         /// <summary>The value.</summary>
         public Json Value { get; }
 
-        /// <summary>Give this to a write that must not replace a later one.</summary>
+        /// <summary>
+        /// The value's version, for optimistic concurrency: pass it to a write so that the write fails if the value has changed since.
+        /// </summary>
         public string Version { get; }
     }
 

@@ -33,7 +33,7 @@ namespace Rookery
         public string? Match { get; }
     }
 
-    /// <summary>Who is online.</summary>
+    /// <summary>The API for players' online status: set your own, and subscribe to that of others.</summary>
     public sealed class Presence
     {
         private readonly RookeryClient client;

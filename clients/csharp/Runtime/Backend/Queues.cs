@@ -6,25 +6,27 @@ using System.Collections.Generic;
 
 namespace Rookery
 {
-    /// <summary>The options of a ticket.</summary>
+    /// <summary>The options of a matchmaking ticket.</summary>
     public sealed class QueueOptions
     {
         /// <summary>The player's properties, such as <c>skill</c>: an object of at most 4 KiB.</summary>
         public Json? Properties { get; set; }
 
-        /// <summary>What the player asks of the others' properties.</summary>
+        /// <summary>The conditions that the properties of the other matched players must meet.</summary>
         public Json? Query { get; set; }
 
-        /// <summary>The id of the party for which its leader queues.</summary>
+        /// <summary>The party's id, when its leader queues for the whole party.</summary>
         public string? Party { get; set; }
 
         /// <summary>Round trips to regions in milliseconds, as <see cref="RookeryClient.RoundTripsAsync"/> returns them.</summary>
         public IReadOnlyDictionary<string, int>? RoundTrips { get; set; }
 
-        /// <summary>What the match logic's <c>join</c> is given.</summary>
+        /// <summary>The data that is passed to the match logic's <c>join</c>.</summary>
         public Json? Context { get; set; }
 
-        /// <summary>Whether the call leads back to the match that the player has from this queue, after a restart or on another device.</summary>
+        /// <summary>
+        /// Whether queueing returns the match that the player already has from this queue, as after a restart or on another device.
+        /// </summary>
         public bool Resume { get; set; } = true;
 
         internal Json ToRequest(string queue)

@@ -19,27 +19,27 @@ namespace Rookery
         Member,
     }
 
-    /// <summary>How far a <see cref="Relation"/> has come.</summary>
+    /// <summary>The state of a <see cref="Relation"/>: none, pending or active.</summary>
     public enum RelationState
     {
-        /// <summary>It has ended, or never began.</summary>
+        /// <summary>The relation has ended, or never existed.</summary>
         None,
-        /// <summary>It holds.</summary>
+        /// <summary>The relation is in effect.</summary>
         Active,
-        /// <summary>The other player, or the group, has invited.</summary>
+        /// <summary>An invitation from the other player, or from the group, is pending.</summary>
         Invited,
-        /// <summary>This player has asked for the friendship, or the member to be let in.</summary>
+        /// <summary>A request is pending: this player's friend request, or the member's request to join the group.</summary>
         Asked,
     }
 
     /// <summary>What a member may do in a group.</summary>
     public enum GroupRole
     {
-        /// <summary>Takes part.</summary>
+        /// <summary>An ordinary member of the group.</summary>
         Member,
-        /// <summary>Also adds and removes members.</summary>
+        /// <summary>A member who can also add and remove members.</summary>
         Admin,
-        /// <summary>Also gives roles.</summary>
+        /// <summary>The group's owner, who has an admin's rights and can also assign roles.</summary>
         Owner,
     }
 
@@ -79,7 +79,7 @@ namespace Rookery
         /// <summary>The kind of relation.</summary>
         public RelationKind Kind { get; }
 
-        /// <summary>Whether it holds, or who waits for whom.</summary>
+        /// <summary>Whether the relation is active, or is a pending invitation or request.</summary>
         public RelationState State { get; }
 
         /// <summary>The other player of a friendship or a block, or the member of a group.</summary>

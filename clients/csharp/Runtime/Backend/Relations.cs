@@ -15,11 +15,13 @@ namespace Rookery
 
         internal Relations(RookeryClient client, string kind) => (this.client, this.kind) = (client, kind);
 
-        /// <summary>Of friends: invites the player, or accepts their invitation. Of blocks: blocks the player.</summary>
+        /// <summary>On <c>Friends</c>: invites the player, or accepts their invitation. On <c>Blocks</c>: blocks the player.</summary>
         public Task<Relation> AddAsync(string player, CancellationToken cancellation = default) =>
             client.RequestAsync(kind + ".add", new Json { ["player"] = player }, Relation.Of, cancellation);
 
-        /// <summary>Of friends: ends the friendship, or withdraws or declines an invitation. Of blocks: lifts the block.</summary>
+        /// <summary>
+        /// On <c>Friends</c>: ends the friendship, or withdraws or declines an invitation. On <c>Blocks</c>: unblocks the player.
+        /// </summary>
         public Task<Relation> RemoveAsync(string player, CancellationToken cancellation = default) =>
             client.RequestAsync(kind + ".remove", new Json { ["player"] = player }, Relation.Of, cancellation);
 

@@ -28,13 +28,13 @@ namespace Rookery
         /// <summary>The player's party.</summary>
         public Party Party { get; private set; } = null!;
 
-        /// <summary>Who is online.</summary>
+        /// <summary>The API for players' online status.</summary>
         public Presence Presence { get; private set; } = null!;
 
         /// <summary>The player's values on the server.</summary>
         public PlayerStorage Storage { get; private set; } = null!;
 
-        /// <summary>The ways to sign in to the player's account, its export and its deletion.</summary>
+        /// <summary>The API for the player's account: its sign-in methods, data export and deletion.</summary>
         public PlayerAccount Account { get; private set; } = null!;
 
         /// <summary>The player's friends.</summary>
@@ -50,9 +50,9 @@ namespace Rookery
         public Notifications Notifications { get; private set; } = null!;
 
         /// <summary>
-        /// Waits in a queue until a match is formed, and joins it. Cancelling gives the ticket up. Fails with <c>queue.expired</c> if nobody
-        /// fitted in time, and with <c>aborted</c> if a later call asks the same queue for something else. After a restart it returns the
-        /// match that the player has from this queue: see <see cref="QueueOptions.Resume"/>.
+        /// Waits in a queue until a match is formed, and joins it. Cancelling withdraws the ticket. Fails with
+        /// <c>queue.expired</c> if no match was found in time, and with <c>aborted</c> if a later call joins the same queue with other
+        /// options. After a restart it returns the match that the player has from this queue: see <see cref="QueueOptions.Resume"/>.
         /// </summary>
         public Task<Match> QueueAsync(string queue, QueueOptions? options = null, CancellationToken cancellation = default)
         {

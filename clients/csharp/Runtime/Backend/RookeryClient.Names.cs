@@ -17,22 +17,24 @@ namespace Rookery
         /// <summary>The player's id.</summary>
         public string Player { get; }
 
-        /// <summary>The name as the player writes it.</summary>
+        /// <summary>The player's name, in the letter case that the player chose.</summary>
         public string Name { get; }
 
-        /// <summary>Whether the player signs in with this name and a password. Any other player can take the same name.</summary>
+        /// <summary>
+        /// Whether the player has registered this name, and signs in with it and a password. Other players can still use the same name.
+        /// </summary>
         public bool IsRegistered { get; }
     }
 
-    /// <summary>The players who have a name.</summary>
+    /// <summary>The result of a search for players by name.</summary>
     public sealed class FoundPlayers
     {
         internal FoundPlayers(Json answer) => (Players, HasMore) = (answer["players"].ListOf(found => new FoundPlayer(found)), answer["more"].AsBool());
 
-        /// <summary>At most 20: the one who has registered the name, and then the newest.</summary>
+        /// <summary>The players found, at most 20: first the one who registered the name, then the others, newest first.</summary>
         public IReadOnlyList<FoundPlayer> Players { get; }
 
-        /// <summary>Whether further players may have the name.</summary>
+        /// <summary>Whether more players than those listed may have this name.</summary>
         public bool HasMore { get; }
     }
 

@@ -20,7 +20,10 @@ namespace Rookery
         // By queue, the last request. The server may answer a queue's requests in any order, so one is under way at a time.
         private readonly Dictionary<string, Task> turns = new Dictionary<string, Task>(StringComparer.Ordinal);
 
-        /// <summary><paramref name="unasked"/> is called for the pushes of tickets that no call waits for.</summary>
+        /// <summary>
+        /// Creates the tracker of matchmaking tickets. <paramref name="unasked"/> gets the pushes about tickets that no call is
+        /// waiting for.
+        /// </summary>
         public Tickets(RookeryClient client, Action<Json> unasked) => (this.client, this.unasked) = (client, unasked);
 
         public Task<Match> Wait(Json fields, Func<string, Task<Match>> join, CancellationToken cancellation)
@@ -56,7 +59,9 @@ namespace Rookery
             }
         }
 
-        /// <summary>The session is over: fails the calls that wait for a match, and returns their tickets.</summary>
+        /// <summary>
+        /// Fails the calls that still wait for a match, and returns the ids of the open tickets. Called when the session ends.
+        /// </summary>
         public List<string> Stop(Exception error)
         {
             var tickets = new List<string>();
@@ -166,7 +171,7 @@ namespace Rookery
             if (!caller.Result.HasEnded(caller.Cancellation)) caller.Result.Reject(error);
         }
 
-        /// <summary>The caller waits no more. The last one gives the ticket up.</summary>
+        /// <summary>Removes a caller that waits on a ticket. Removing the last caller withdraws the ticket from the queue.</summary>
         private void Forget(Entry entry, Caller caller)
         {
             entry.Callers.Remove(caller);
@@ -190,7 +195,7 @@ namespace Rookery
             public Json Fields { get; }
             public string Queue => Fields["queue"].AsString();
             public List<Caller> Callers { get; } = new List<Caller>();
-            /// <summary>Empty until the server has answered, and when the ticket is used or given up.</summary>
+            /// <summary>The ticket's id. Empty until the server has answered, and again once the ticket is used or withdrawn.</summary>
             public string Ticket { get; set; } = "";
             /// <summary>The match that was formed; empty while the ticket waits.</summary>
             public string Match { get; set; } = "";

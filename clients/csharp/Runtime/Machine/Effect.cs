@@ -8,11 +8,13 @@ namespace Rookery.Machine
     {
         Online,
         Retrying,
-        /// <summary>The session does not try to come back by itself.</summary>
+        /// <summary>The session is disconnected, and does not reconnect automatically.</summary>
         Offline,
     }
 
-    /// <summary>Something that is to be done.</summary>
+    /// <summary>
+    /// An output of the session's state machine: an action for the driver to perform, or an event for the application.
+    /// </summary>
     internal abstract class Effect
     {
         public sealed class Connect : Effect
@@ -23,7 +25,9 @@ namespace Rookery.Machine
             public string Url { get; }
         }
 
-        /// <summary>Opens a second socket beside the current one. <see cref="Close"/> and <see cref="Say"/> may name it.</summary>
+        /// <summary>
+        /// Opens a second socket alongside the current one. <see cref="Close"/> and <see cref="Say"/> effects may refer to it.
+        /// </summary>
         public sealed class Branch : Effect
         {
             public Branch(int socket, string url) => (Socket, Url) = (socket, url);
@@ -32,7 +36,7 @@ namespace Rookery.Machine
             public string Url { get; }
         }
 
-        /// <summary>The second socket takes the place of the current one, which is closed.</summary>
+        /// <summary>Makes the second socket (opened by <c>Branch</c>) the current one, and closes the previous one.</summary>
         public sealed class Switch : Effect
         {
             public Switch(int socket) => Socket = socket;
@@ -64,7 +68,9 @@ namespace Rookery.Machine
 
         public sealed class Renew : Effect { }
 
-        /// <summary>A call is done. An input or a leave has a null message, and only a join has a seat.</summary>
+        /// <summary>
+        /// Completes an application call successfully. The message is null for an input or a leave, and the seat is set only for a join.
+        /// </summary>
         public sealed class Answer : Effect
         {
             public Answer(long call, Json message, int? seat = null) => (Call, Message, Seat) = (call, message, seat);

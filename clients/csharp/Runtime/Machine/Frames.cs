@@ -14,7 +14,10 @@ namespace Rookery.Machine
         /// <summary>The first byte of a frame of synced state. No MessagePack begins with it.</summary>
         public const byte StateFrame = 0xc1;
 
-        /// <summary>Returns a request as MessagePack. Bytes in the place of a payload are for a binary module, all else is JSON.</summary>
+        /// <summary>
+        /// Encodes a request as MessagePack. A payload of bytes is sent as it is, for a binary module; any other payload is
+        /// encoded as JSON.
+        /// </summary>
         public static byte[] Encode(Json message)
         {
             var fields = new Json();
@@ -29,15 +32,18 @@ namespace Rookery.Machine
         /// <summary>Returns a request as JSON text.</summary>
         public static string EncodeText(Json message) => message.ToString();
 
-        /// <summary>Returns the message of a binary frame. Its payloads are as they came: see <see cref="ReadPayload"/>.</summary>
-        /// <exception cref="FormatException">The frame is no message.</exception>
+        /// <summary>Decodes a binary frame into a message. Its payloads are left encoded: see <see cref="ReadPayload"/>.</summary>
+        /// <exception cref="FormatException">The frame is not a valid message.</exception>
         public static Json Decode(ReadOnlySpan<byte> frame) => Checked(MsgPack.Unpack(frame));
 
-        /// <summary>Returns the message of a text frame.</summary>
-        /// <exception cref="FormatException">The frame is no message.</exception>
+        /// <summary>Decodes a text frame into a message.</summary>
+        /// <exception cref="FormatException">The frame is not a valid message.</exception>
         public static Json Decode(string frame) => Checked(JsonReader.ReadRelayed(frame));
 
-        /// <summary>Returns what the match logic said, from either encoding.</summary>
+        /// <summary>
+        /// Decodes a payload from the match logic with the module's codec, whether it arrived in a JSON frame or a MessagePack
+        /// frame.
+        /// </summary>
         /// <exception cref="FormatException">The payload is not of this codec.</exception>
         public static Json ReadPayload(string codec, Json payload)
         {
@@ -45,7 +51,7 @@ namespace Rookery.Machine
             return payload.Kind == JsonKind.Bytes ? JsonReader.ReadRelayed(Encoding.UTF8.GetString(payload.AsBytes())) : payload;
         }
 
-        /// <summary>Returns a copy of what the application wants to send, which it may change afterwards.</summary>
+        /// <summary>Deep-copies an outgoing payload, because the application may modify the original afterwards.</summary>
         /// <exception cref="ArgumentException">There are bytes inside of the value, or it contains itself.</exception>
         public static Json CopyPayload(Json? value)
         {

@@ -10,24 +10,26 @@ namespace Rookery.Machine
     {
         double Now { get; }
 
-        /// <summary>Sends a request on the open connection. The answer is heard, unless the connection ends first.</summary>
+        /// <summary>Sends a request on the open connection. <c>hear</c> gets the answer, unless the connection ends first.</summary>
         void Ask(Json message, Action<Json> hear);
 
-        /// <summary>Sends a compact input on the open connection. Nothing answers it.</summary>
+        /// <summary>Sends a compact (binary) input frame on the open connection. It gets no response.</summary>
         void Write(byte[] frame);
 
-        /// <summary>What the application asked by this call is done, or refused.</summary>
+        /// <summary>Completes an application call: successfully, or with the error <c>refusal</c>.</summary>
         void Settle(long call, Reason? refusal = null);
 
         void Tell(Seat seat, MatchEvent happened);
 
-        /// <summary>Tells the application something that belongs to no call.</summary>
+        /// <summary>Passes a message to the application as a push, unrelated to any call.</summary>
         void Report(Json message);
 
-        /// <summary>The session has nothing to do with the match any more.</summary>
+        /// <summary>Removes the seat from the session, which no longer follows its match.</summary>
         void Forget(Seat seat);
 
-        /// <summary>Where the player went is not decided: the session is to be opened again in a moment.</summary>
+        /// <summary>
+        /// Schedules the session to be reopened shortly. Used when the outcome of the player's transfer is not decided yet.
+        /// </summary>
         void OpenAgain();
     }
 }

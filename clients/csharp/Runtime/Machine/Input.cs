@@ -6,22 +6,22 @@ using System;
 
 namespace Rookery.Machine
 {
-    /// <summary>Something that has happened.</summary>
+    /// <summary>An input of the session's state machine: an event from the application, a socket or the clock.</summary>
     internal abstract class Input
     {
         public sealed class Start : Input { }
 
         public sealed class Stop : Input { }
 
-        /// <summary>The network has changed, or the application is in front again.</summary>
+        /// <summary>A hint to check the connection: the network has changed, or the application has returned to the foreground.</summary>
         public sealed class Hint : Input { }
 
         public sealed class Wake : Input { }
 
-        /// <summary>The application reads synced state from now on.</summary>
+        /// <summary>Enables synced state: the application reads it from now on.</summary>
         public sealed class State : Input { }
 
-        /// <summary>A new access token, or none when no node could be asked for it.</summary>
+        /// <summary>Supplies a renewed access token, or <c>null</c> if no node could be reached to renew it.</summary>
         public sealed class Token : Input
         {
             public Token(string? value) => Value = value;
@@ -29,7 +29,7 @@ namespace Rookery.Machine
             public string? Value { get; }
         }
 
-        /// <summary>The session cannot go on: the account is not valid any more, or a frame can never be read.</summary>
+        /// <summary>Stops the session with a fatal error: the account is no longer valid, or a frame is permanently unreadable.</summary>
         public sealed class SignedOut : Input
         {
             public SignedOut(Reason refusal) => Refusal = refusal;
@@ -44,7 +44,7 @@ namespace Rookery.Machine
             public int Socket { get; }
         }
 
-        /// <summary>A socket to one of the probes has opened.</summary>
+        /// <summary>A probe socket has opened, so the node at this URL is reachable.</summary>
         public sealed class Reached : Input
         {
             public Reached(string url) => Url = url;
@@ -125,7 +125,7 @@ namespace Rookery.Machine
             public int Seat { get; }
             public long Call { get; }
 
-            /// <summary>Whether the player keeps the seat.</summary>
+            /// <summary>Whether the player only stops following the match, and keeps the seat.</summary>
             public bool Detach { get; }
         }
     }

@@ -10,13 +10,13 @@ namespace Rookery.Machine
 {
     internal enum Phase
     {
-        /// <summary>Nothing is tried.</summary>
+        /// <summary>The link is disconnected, and makes no connection attempts.</summary>
         Stopped,
-        /// <summary>Until the next attempt.</summary>
+        /// <summary>The link is waiting for its next connection attempt.</summary>
         Waiting,
         /// <summary>A socket is being opened, and then the session.</summary>
         Connecting,
-        /// <summary>The access token is too old, and the driver asks for another.</summary>
+        /// <summary>The access token has expired, and the driver is renewing it.</summary>
         Renewing,
         Open,
     }
@@ -25,9 +25,11 @@ namespace Rookery.Machine
     {
         Connect,
         Ping,
-        /// <summary>Nobody answers.</summary>
+        /// <summary>The connection or connection attempt has timed out.</summary>
         Dead,
-        /// <summary>The connection is silent, and the node that is now the current place answers.</summary>
+        /// <summary>
+        /// Switch nodes: the connection is silent, and another node has answered a probe and is now <c>Places.Current</c>.
+        /// </summary>
         Move,
     }
 
@@ -58,22 +60,24 @@ namespace Rookery.Machine
         private double everyMs;
         private uint seed;
 
-        /// <summary>The seed decides the jitter of the pauses between attempts.</summary>
+        /// <summary>Creates the state machine for connecting and reconnecting. <c>seed</c> seeds the jitter of the backoff.</summary>
         public Link(Places places, uint seed) => (Places, Lookout, this.seed) = (places, new Lookout(places), seed);
 
         public Places Places { get; }
         public Lookout Lookout { get; }
         public Phase Phase { get; private set; } = Phase.Stopped;
 
-        /// <summary>The number of the current socket. What is heard of others is old.</summary>
+        /// <summary>The number of the current socket. Events from sockets with other numbers are stale.</summary>
         public int Socket { get; private set; }
 
-        /// <summary>Whether a node has drained and no other has taken the session: the server has stopped, and has parked its matches.</summary>
+        /// <summary>
+        /// Whether the server is assumed to have stopped and parked its matches: a node drained, and no other node accepted the session.
+        /// </summary>
         public bool IsParked => attemptsLeft <= 0;
 
         public double NextWake(bool isSeated) => Math.Min(dueAt, Lookout.NextWake(isSeated));
 
-        /// <summary>Something is wanted of the server: the first attempt is made at once.</summary>
+        /// <summary>Starts connecting if the link is stopped. The first attempt is due immediately.</summary>
         public void Start(double now)
         {
             if (Phase != Phase.Stopped) return;
@@ -87,20 +91,20 @@ namespace Rookery.Machine
             Socket = Number();
         }
 
-        /// <summary>What was in the way is gone: the same node is tried again at once.</summary>
+        /// <summary>Retries the same node immediately. Called once the cause of the last failure is resolved.</summary>
         public void Retry(double now) => Enter(Phase.Waiting, now);
 
-        /// <summary>The driver opens a socket. Returns its number.</summary>
+        /// <summary>Begins a connection attempt, and returns the number of the socket that the driver is to open.</summary>
         public int Connecting(double now)
         {
             Enter(Phase.Connecting, now + ConnectMs);
             return Socket = Number();
         }
 
-        /// <summary>Returns a number that no socket has had.</summary>
+        /// <summary>Allocates a new, unique socket number.</summary>
         public int Number() => ++lastSocket;
 
-        /// <summary>The session goes on with a socket that was opened beside the current one.</summary>
+        /// <summary>Makes a socket that was opened alongside the current one the session's socket.</summary>
         public void Adopt(double now, int socket, string url)
         {
             Places.Prefer(url);
@@ -120,7 +124,7 @@ namespace Rookery.Machine
             Heard(now);
         }
 
-        /// <summary>The server said something, so it lives.</summary>
+        /// <summary>Records that a message arrived from the server, which resets the heartbeat timer.</summary>
         public void Heard(double now)
         {
             if (Phase != Phase.Open) return;
@@ -130,17 +134,25 @@ namespace Rookery.Machine
             dueAt = now + heartbeatMs / 3;
         }
 
-        /// <summary>Something was asked on the open connection, and an answer is due: silence now tells more than at rest.</summary>
+        /// <summary>
+        /// Records that a request was sent. While an answer is expected, a silent connection is pinged sooner than an idle one.
+        /// </summary>
         public void Asked(double now)
         {
             Lookout.Asked(now);
             if (Phase == Phase.Open && pings == 0) dueAt = Math.Min(dueAt, now + everyMs);
         }
 
-        /// <summary>A node has said that it drains or stops.</summary>
+        /// <summary>
+        /// Records that a node announced a drain or shutdown. After a limited number of failed attempts, the whole server then
+        /// counts as stopped.
+        /// </summary>
         public void Drained() => attemptsLeft ??= Places.All.Count + SpareAttempts;
 
-        /// <summary>The socket is gone. A session that was open is tried again where it was; a failed attempt, elsewhere.</summary>
+        /// <summary>
+        /// Schedules a reconnect, with backoff, after the socket is lost. An open session retries the same node; a failed attempt
+        /// moves on to the next node.
+        /// </summary>
         public void Lost(double now, double atLeastMs = 0)
         {
             var wasOpen = Phase == Phase.Open;
@@ -157,7 +169,10 @@ namespace Rookery.Machine
             Enter(Phase.Waiting, now + Math.Max(atLeastMs, wasOpen ? pause * Chance() : pause * (0.5 + Chance() / 2)));
         }
 
-        /// <summary>The network changed, or the application is in front again: finds out at once how things are.</summary>
+        /// <summary>
+        /// Checks the connection, or retries, without the usual delay. Called when the network changes or the application returns
+        /// to the foreground.
+        /// </summary>
         public void Hint(double now)
         {
             if (Phase == Phase.Waiting)
@@ -178,7 +193,7 @@ namespace Rookery.Machine
             }
         }
 
-        /// <summary>Returns what is due now.</summary>
+        /// <summary>Runs the link's timers, and returns the action that is due now, if any.</summary>
         public LinkDuty? Wake(double now, bool isSeated)
         {
             var early = Lookout.Wake(now, isSeated);

@@ -38,13 +38,16 @@ namespace Rookery.Machine
 
         public Lookout(Places places) => this.places = places;
 
-        /// <summary>The URLs to which the driver holds sockets beside the session's, on which nothing is said.</summary>
+        /// <summary>
+        /// The URLs of the probes: extra sockets that the driver keeps open to test whether other nodes are reachable. Nothing is
+        /// sent on them.
+        /// </summary>
         public IReadOnlyList<string> Probes { get; private set; } = Array.Empty<string>();
 
         public double NextWake(bool isSeated) =>
             pingedAt != Never ? dueAt : Math.Min(isSeated ? heardAt + SeatedMs : Never, askedAt + AskedMs);
 
-        /// <summary>The open connection carried a message.</summary>
+        /// <summary>Records that a message arrived on the open connection, which ends any probing.</summary>
         public void Heard(double now)
         {
             if (pingedAt != Never) Took(now);
@@ -57,7 +60,10 @@ namespace Rookery.Machine
             if (heardAt != Never) askedAt = Math.Min(askedAt, now);
         }
 
-        /// <summary>A ping was sent. The chance, from 0 to 1, keeps the players of one node from all probing at once.</summary>
+        /// <summary>
+        /// Records that a ping was sent. <c>chance</c>, from 0 to 1, is jitter that keeps a node's players from all probing other
+        /// nodes at once.
+        /// </summary>
         public void Pinged(double now, double chance)
         {
             if (pingedAt != Never) return;
@@ -65,7 +71,7 @@ namespace Rookery.Machine
             dueAt = now + Math.Max(PatienceMs, now < slowUntil ? 2 * slowMs : 0) + chance * ConfirmMs;
         }
 
-        /// <summary>The probe to this URL has opened.</summary>
+        /// <summary>Records that the probe socket to this URL has opened, so the session can switch to that node.</summary>
         public void Reached(double now, string url)
         {
             if (reached != null || !Probes.Contains(url)) return;
@@ -73,7 +79,7 @@ namespace Rookery.Machine
             dueAt = now + ConfirmMs;
         }
 
-        /// <summary>There is no open connection.</summary>
+        /// <summary>Stops monitoring and probing, as when there is no open connection.</summary>
         public void Stop()
         {
             Probes = Array.Empty<string>();
@@ -81,7 +87,10 @@ namespace Rookery.Machine
             heardAt = askedAt = pingedAt = Never;
         }
 
-        /// <summary>Returns what is due now: a ping, or the move to the node that has become the current place.</summary>
+        /// <summary>
+        /// Returns the action that is due now, if any: send a ping, or switch to the node that answered a probe (now
+        /// <c>Places.Current</c>).
+        /// </summary>
         public LinkDuty? Wake(double now, bool isSeated)
         {
             if (now < NextWake(isSeated)) return null;

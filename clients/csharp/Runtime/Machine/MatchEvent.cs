@@ -23,7 +23,7 @@ namespace Rookery.Machine
             public double At { get; }
         }
 
-        /// <summary>The value of a key. The payload of a removed one is absent.</summary>
+        /// <summary>A published value was set or removed. The payload is absent if it was removed.</summary>
         public sealed class Value : MatchEvent
         {
             public Value(string key, Json payload, bool isRemoved, double? at) =>
@@ -42,7 +42,7 @@ namespace Rookery.Machine
             public Json Change { get; }
         }
 
-        /// <summary>The match stands still, or goes on when there is no reason.</summary>
+        /// <summary>The match has paused for the reason <c>Why</c>, or has resumed if that is <c>null</c>.</summary>
         public sealed class Waiting : MatchEvent
         {
             public Waiting(string? why) => Why = why;
@@ -50,7 +50,9 @@ namespace Rookery.Machine
             public string? Why { get; }
         }
 
-        /// <summary>Outputs were missed. The roster is an array of players, or absent.</summary>
+        /// <summary>
+        /// The client missed outputs, and must discard its state of the match. The roster is an array of the current players, or absent.
+        /// </summary>
         public sealed class Reset : MatchEvent
         {
             public Reset(Json roster) => Roster = roster;

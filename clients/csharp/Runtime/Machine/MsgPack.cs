@@ -21,8 +21,8 @@ namespace Rookery.Machine
             return bytes.ToArray();
         }
 
-        /// <summary>Returns the value that the bytes hold. It shares nothing with them.</summary>
-        /// <exception cref="FormatException">They hold none, or more than one.</exception>
+        /// <summary>Decodes one MessagePack value. The result does not reference the input bytes.</summary>
+        /// <exception cref="FormatException">The bytes do not hold exactly one value.</exception>
         public static Json Unpack(ReadOnlySpan<byte> bytes)
         {
             var value = Read(ref bytes, 0);

@@ -16,14 +16,14 @@ namespace Rookery.Machine
 
         public int Count => nodes.Count;
 
-        /// <summary>Returns a copy of the keys, so the map may change while they are passed over.</summary>
+        /// <summary>Returns a copy of the keys, so the map may be modified while iterating over them.</summary>
         public List<string> Keys() => order.Select(entry => entry.Key).ToList();
 
         public LinkedList<(string Key, T Value)>.Enumerator GetEnumerator() => order.GetEnumerator();
 
         public T Get(string key, T fallback) => nodes.TryGetValue(key, out var node) ? node.Value.Value : fallback;
 
-        /// <summary>Sets a value. A key that is there keeps its place.</summary>
+        /// <summary>Sets a value. An existing key keeps its position in the order.</summary>
         public void Set(string key, T value)
         {
             if (nodes.TryGetValue(key, out var node)) node.Value = (key, value);

@@ -22,7 +22,7 @@ namespace Rookery.Machine
         public bool IsLoopback => Host is "localhost" or "0.0.0.0" or "[::1]" or "[::]"
             || (Host.StartsWith("127.", StringComparison.Ordinal) && Host.All(unit => unit is '.' or (>= '0' and <= '9')));
 
-        /// <summary>Returns the place of a URL, or none and the cause.</summary>
+        /// <summary>Parses a server URL. If it is invalid, returns <c>null</c> and gives the reason in <c>cause</c>.</summary>
         public static Place? Parse(string? url, out string cause)
         {
             url = (url ?? "").Trim();

@@ -18,7 +18,10 @@ namespace Rookery.Machine
         private List<string> order;
         private int at;
 
-        /// <summary>The first URL stays for good: it may be a load balancer's. Without learning it is the only one.</summary>
+        /// <summary>
+        /// Creates the list of node URLs to connect to. The first URL is never dropped, since it may be a load balancer's. If
+        /// <c>learns</c> is false, URLs from the server are ignored.
+        /// </summary>
         /// <exception cref="ArgumentException">It is not the URL of a server.</exception>
         public Places(string first, bool learns = true, IEnumerable<string>? further = null)
         {
@@ -31,7 +34,7 @@ namespace Rookery.Machine
 
         public bool Learns { get; }
 
-        /// <summary>All URLs that the application gave. They stay for good.</summary>
+        /// <summary>All URLs that the application gave. They are never dropped from the list.</summary>
         public IReadOnlyList<string> Entrances { get; }
 
         public string Current => order[at];
@@ -43,8 +46,8 @@ namespace Rookery.Machine
         public List<string> Upcoming => Once(order.Skip(at + 1).Concat(order));
 
         /// <summary>
-        /// The cluster's nodes are these now. The current one stays the current one. The chance, from 0 to 1, decides which comes next: the
-        /// players of a node that dies are to spread over the others.
+        /// Replaces the list of the cluster's nodes, and keeps the current node selected. <c>chance</c>, from 0 to 1, picks the
+        /// node to try next, so that the players of a failed node spread over the others.
         /// </summary>
         public void Learn(IEnumerable<string> nodes, double chance = 0)
         {
@@ -56,28 +59,31 @@ namespace Rookery.Machine
             order.Insert(0, here);
         }
 
-        /// <summary>This one of the application's URLs is the nearest, and counts as the first from now on.</summary>
+        /// <summary>Makes <c>url</c>, the nearest of the application's URLs, the first one to try from now on.</summary>
         public void EnterAt(string url)
         {
             first = url;
             Line(Array.Empty<string>());
         }
 
-        /// <summary>The current node does not answer: the next one is tried.</summary>
+        /// <summary>Marks the current node as failed, and moves on to the next.</summary>
         public void Next()
         {
             Fail(Current);
             at = (at + 1) % order.Count;
         }
 
-        /// <summary>The next attempt is at this node, whether it was known or not.</summary>
+        /// <summary>Directs the next connection attempt to this node, adding it to the list if it is unknown.</summary>
         public void Prefer(string node)
         {
             if (!order.Contains(node)) order.Add(node);
             at = order.IndexOf(node);
         }
 
-        /// <summary>A node goes away, and these take its clients. Failed ones come last, or a dead one would always be next.</summary>
+        /// <summary>
+        /// Reorders the list when a node shuts down, so that <c>nodes</c>, which take over its clients, are tried first. Nodes
+        /// that have failed go last, or a dead one would always be next.
+        /// </summary>
         public void Leave(IEnumerable<string> nodes, string? here = null)
         {
             here ??= Current;
@@ -87,7 +93,9 @@ namespace Rookery.Machine
             order.Add(here);
         }
 
-        /// <summary>Returns the nodes' URLs as this client must write them, without those that cannot be reached from here.</summary>
+        /// <summary>
+        /// Rewrites the URLs that nodes advertise into URLs that this client can use, and drops those that it cannot reach.
+        /// </summary>
         public List<string> Reachable(IEnumerable<string> nodes)
         {
             var urls = new List<string>();

@@ -22,7 +22,7 @@ namespace Rookery.Machine
         public bool IsTemporary => Retry ?? Code is "rate_limited" or "not_ready" or "draining" or "unavailable" or "internal"
             or "queue.full" or "world.not_online" or "network" or "backlog_full" or "connection_lost" or "timeout";
 
-        /// <summary>The text for people: the game's own if the game has refused.</summary>
+        /// <summary>The human-readable error text. If the game's logic refused the request, this is the game's own reason.</summary>
         public string Text
         {
             get
@@ -40,7 +40,7 @@ namespace Rookery.Machine
             error["details"],
             error["retry"].HasValue ? error["retry"].AsBool() : (bool?)null);
 
-        /// <summary>Returns the pause that the server asks for, or the fallback.</summary>
+        /// <summary>Returns the retry delay in milliseconds that the server asks for, or the fallback.</summary>
         public double RetryMs(double fallback) => Details["retry_ms"].AsDouble(fallback);
 
         /// <summary>Returns the reason as an <c>error</c> message.</summary>

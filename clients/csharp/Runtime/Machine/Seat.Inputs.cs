@@ -43,7 +43,7 @@ namespace Rookery.Machine
             }
         }
 
-        /// <summary>Sends a value that replaces the one before of the same name.</summary>
+        /// <summary>Sends a latest-wins input: it replaces any earlier value with the same name.</summary>
         public void Latest(string name, Json data)
         {
             if (status == Status.Over) return;

@@ -69,7 +69,7 @@ namespace Rookery.Machine
         public int Key { get; }
         public string Match { get; private set; }
 
-        /// <summary>The highest <c>seq</c> that was heard without a key.</summary>
+        /// <summary>The highest <c>seq</c> received among the match's ordered outputs. Keyed values do not count.</summary>
         public long Seq { get; private set; }
 
         public double NextWake => status == Status.Over ? Never : Math.Min(Math.Min(joinAt, SendAt), leaveAt > host.Now ? leaveAt : Never);
@@ -78,10 +78,15 @@ namespace Rookery.Machine
 
         public bool IsDetaching => IsLeaving && detaches;
 
-        /// <summary>Whether the player keeps the seat of this answer if nobody waits for it.</summary>
+        /// <summary>
+        /// Whether the player keeps the seat from this join answer even if the caller has cancelled. True for a lasting seat that
+        /// they already had.
+        /// </summary>
         public static bool OutlastsAbort(Json joined) => joined["rejoined"].AsBool() && joined["lasting"].AsBool();
 
-        /// <summary>Another join of the application has the seat. A leave that still waits is then done without giving it up.</summary>
+        /// <summary>
+        /// Adds a holder: another join by the application now shares this seat. A pending leave then completes without giving up the seat.
+        /// </summary>
         public void Hold()
         {
             holders++;
@@ -91,7 +96,10 @@ namespace Rookery.Machine
             foreach (var key in values.Keys()) values.Set(key, -1);
         }
 
-        /// <summary>One holder leaves. The last one gives the seat up, or with <paramref name="detach"/> only stops following the match.</summary>
+        /// <summary>
+        /// Removes one holder of the seat. The last holder gives up the seat, or with <paramref name="detach"/> only stops
+        /// following the match.
+        /// </summary>
         public void Leave(long call, bool detach)
         {
             if (--holders != 0)
@@ -103,7 +111,10 @@ namespace Rookery.Machine
             (leaving, detaches, leaveAt) = (call, detach, drains ? host.Now + DrainMs : 0);
         }
 
-        /// <summary>Sends a leave that waits. The session calls it when no join is under way that may lead here.</summary>
+        /// <summary>
+        /// Sends the pending leave or detach request, if it is due. The session calls this only while no join that might return
+        /// this seat is in flight.
+        /// </summary>
         public void SendLeave()
         {
             if (drains && inputs.Count == 0) leaveAt = 0;
@@ -117,20 +128,25 @@ namespace Rookery.Machine
             });
         }
 
-        /// <summary>The connection is lost.</summary>
+        /// <summary>Marks the seat as disconnected. Called when the connection is lost.</summary>
         public void Away()
         {
             if (status == Status.Seated) status = Status.Away;
             joinAt = Never;
         }
 
-        /// <summary>The server has stopped. A node that has sent its players on could not tell them of the pause.</summary>
+        /// <summary>
+        /// Tells the application that the match is parked because the server has stopped. A node that redirected its players
+        /// could not notify them of the pause itself.
+        /// </summary>
         public void Park()
         {
             if (waitsFor != "parked") Hear(new Json { ["type"] = "match.waiting", ["why"] = "parked" });
         }
 
-        /// <summary>There will be no other connection, unless the application asks for one.</summary>
+        /// <summary>
+        /// Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting automatically.
+        /// </summary>
         public void Stop()
         {
             Away();
@@ -138,7 +154,9 @@ namespace Rookery.Machine
             if (IsLeaving) Left();
         }
 
-        /// <summary>A session is open again, and this is what it says of the match; absent if nothing.</summary>
+        /// <summary>
+        /// Restores the seat after the session has reopened. <c>found</c> is the server's entry for this match, or absent if it has none.
+        /// </summary>
         public void Resume(Json found)
         {
             var (why, to) = (found["why"].AsString(), found["to"].AsString());
@@ -161,7 +179,7 @@ namespace Rookery.Machine
             else Join(why == "moved" && to.Length > 0 ? to : Match);
         }
 
-        /// <summary>The session sat down in this match once more, because the application asked for it or this seat did.</summary>
+        /// <summary>Handles the answer to a repeated join, whether the application requested it or this seat rejoined by itself.</summary>
         public void Joined(Json joined)
         {
             if (status == Status.Over) return;
@@ -245,7 +263,7 @@ namespace Rookery.Machine
             }
         }
 
-        /// <summary>The seat is given up.</summary>
+        /// <summary>Finishes leaving: tells the application, abandons the pending inputs, and removes the seat from the session.</summary>
         public void Left()
         {
             status = Status.Over;

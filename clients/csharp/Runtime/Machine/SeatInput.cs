@@ -10,10 +10,10 @@ namespace Rookery.Machine
     {
         public Json Data { get; set; } = Json.Null;
 
-        /// <summary>The seat gives the input its number, and changes it when an earlier input is refused.</summary>
+        /// <summary>The input's sequence number. The seat assigns it, and renumbers the input when an earlier one is refused.</summary>
         public long? N { get; set; }
 
-        /// <summary>Returns the input as a compact frame. The seat uses it only if the input can leave at once.</summary>
+        /// <summary>Encodes the input as a compact binary frame. The seat uses this only if the input can be sent immediately.</summary>
         public Func<long, byte[]>? Compact { get; set; }
     }
 }

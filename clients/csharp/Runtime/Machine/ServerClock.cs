@@ -25,18 +25,23 @@ namespace Rookery.Machine
         private double measuredAt;
         private int pingsLeft;
 
-        /// <summary>The server's Unix time less the client's monotonic time, once a node has told it.</summary>
+        /// <summary>The server's Unix time minus the client's monotonic time. <c>null</c> until a node has reported its time.</summary>
         public double? Offset { get; private set; }
 
-        /// <summary>From when on a ping is wanted. No wake-up is set for it: a silent connection is pinged in any case.</summary>
+        /// <summary>
+        /// When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged anyway.
+        /// </summary>
         public double DueAt { get; private set; }
 
-        /// <summary>A session was opened, perhaps on a node with another time.</summary>
+        /// <summary>Restarts clock synchronization when a session opens, since its node's clock may differ.</summary>
         public void Opened(double now) => (pingsLeft, DueAt) = (PingsMax, now);
 
         public void Pinged(double now) => (pingsLeft, DueAt) = (Math.Max(0, pingsLeft - 1), now + EveryMs);
 
-        /// <summary>The answer to a request that left at <paramref name="sentAt"/> says that it is <paramref name="time"/>.</summary>
+        /// <summary>
+        /// Updates the clock offset from a sample: a request sent at <paramref name="sentAt"/> was answered with the server time
+        /// <paramref name="time"/>.
+        /// </summary>
         public void Heard(double now, double sentAt, double time)
         {
             var tripMs = now - sentAt;

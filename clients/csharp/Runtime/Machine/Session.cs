@@ -23,23 +23,25 @@ namespace Rookery.Machine
         private long lastId;
         private double openAgainAt = Never;
 
-        /// <summary><paramref name="clock"/> may be that of an earlier session.</summary>
+        /// <summary>Creates the session's state machine. <paramref name="clock"/> may be reused from an earlier session.</summary>
         public Session(Places places, uint seed, ServerClock? clock = null) => (link, Clock) = (new Link(places, seed), clock ?? new ServerClock());
 
         public ServerClock Clock { get; }
 
         public double Now { get; private set; }
 
-        /// <summary>What the server said when the session was opened last.</summary>
+        /// <summary>The server's answer to the most recent <c>session.open</c>.</summary>
         public Json? Opened { get; private set; }
 
         /// <summary>The largest frame that the server takes, in bytes, as far as it is known. The driver sends no larger one.</summary>
         public double FrameMax { get; private set; } = Never;
 
-        /// <summary>The URLs to which sockets are wanted beside the session's, while that one is silent.</summary>
+        /// <summary>
+        /// The URLs of other nodes to which the driver should open probe sockets while the session's own socket is silent.
+        /// </summary>
         public IReadOnlyList<string> Probes => link.Lookout.Probes;
 
-        /// <summary>What has gone wrong in the last step, if anything has.</summary>
+        /// <summary>The exception that occurred in the last <c>Step</c>, if any.</summary>
         public Exception? Fault { get; private set; }
 
         public List<Effect> Step(double now, Input input)
@@ -63,7 +65,9 @@ namespace Rookery.Machine
             return effects;
         }
 
-        /// <summary>A frame of synced state arrived on the current socket. It shows that the node lives.</summary>
+        /// <summary>
+        /// Records that a frame of synced state arrived on the current socket, which counts as proof that the node is alive.
+        /// </summary>
         public void HeardFrame(double now) => link.Heard(now);
 
         public double NextWake()

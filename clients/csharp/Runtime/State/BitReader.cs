@@ -69,7 +69,7 @@ namespace Rookery.State
             return zeros == 0 ? 0 : (1 << zeros) - 1 + Bits(zeros);
         }
 
-        /// <summary>Reads a signed word of one of seven widths.</summary>
+        /// <summary>Reads a zigzag-encoded signed integer, whose unary prefix selects one of seven bit widths.</summary>
         public int Number()
         {
             var ones = 0;
@@ -90,7 +90,7 @@ namespace Rookery.State
 
         public string Text() => Encoding.UTF8.GetString(Blob());
 
-        /// <summary>Moves on by so many bits, and returns where they begin.</summary>
+        /// <summary>Advances by <c>width</c> bits, and returns the bit position at which they start.</summary>
         private long Skip(int width)
         {
             var at = At;

@@ -9,7 +9,10 @@ using Copies = System.Collections.Generic.Dictionary<(string Part, Rookery.State
 
 namespace Rookery.State
 {
-    /// <summary>A predicted row, from its spawning through the server's first frame of it. It is also that row's identity on the screen.</summary>
+    /// <summary>
+    /// The prediction state of one row, which lasts from when the client spawns the row and is kept when the server's version
+    /// arrives. It also identifies the row for rendering.
+    /// </summary>
     internal sealed class Motion
     {
         public Motion(Part part, Row row) => (Part, Row, Leaves) = (part, row, part.NewLeaves());
@@ -19,7 +22,7 @@ namespace Rookery.State
         public Leaf[] Leaves { get; set; }
         public Row? Drawn { get; set; }
 
-        /// <summary>The server's row. A spawned row has none until a frame shows it.</summary>
+        /// <summary>The server's version of the row. A row that the client spawned has none until a frame contains it.</summary>
         public Entity? Entity { get; set; }
     }
 
@@ -35,14 +38,18 @@ namespace Rookery.State
 
         public Bodies(string[] names, Func<int> seat) => (this.names, this.seat) = (names, seat);
 
-        /// <summary>It leaves out the names that the schema lacks.</summary>
+        /// <summary>
+        /// The predicted parts of the state, one for each name that the application gave. Names that the schema lacks are left out.
+        /// </summary>
         public List<Part> Parts { get; private set; } = new List<Part>();
 
         public IEnumerable<Motion> Motions => motions.Values;
 
         public void Clear() => motions.Clear();
 
-        /// <summary>A step is due, so the last one is shown whole.</summary>
+        /// <summary>
+        /// Ends the interpolation of the last prediction step, so that its result is drawn in full. Called when the next step is due.
+        /// </summary>
         public void Rest()
         {
             foreach (var motion in motions.Values)
@@ -54,7 +61,10 @@ namespace Rookery.State
         /// <summary>Returns copies of the predicted rows.</summary>
         public Copies Read(Row state) => Owned(state).ToDictionary(body => (body.Part.Name, body.Row.Key), body => body.Row.CopyInto(null));
 
-        /// <summary>Returns copies of all rows in their tables, since a step may make any of them a predicted one.</summary>
+        /// <summary>
+        /// Returns copies of all rows of the predicted tables, even rows that are not predicted, since a step may turn any of
+        /// them into a predicted row.
+        /// </summary>
         public Copies ReadAll(Row state) =>
             Parts.SelectMany(part => part.Rows(state).Select(row => (part.Name, Row: row))).ToDictionary(body => (body.Name, body.Row.Key), body => body.Row.CopyInto(null));
 
@@ -65,8 +75,8 @@ namespace Rookery.State
         }
 
         /// <summary>
-        /// Takes the server's state, and returns whether it differs from the expected rows. A row that the server had may be removed, and one
-        /// that it never had is wrong.
+        /// Takes the server's state, and returns whether the <c>expected</c> rows were mispredicted. A missing row is fine if the
+        /// server had it before and removed it. It is a misprediction if the server never had it.
         /// </summary>
         public bool Hear(Entity truth, Copies? expected)
         {
@@ -82,7 +92,7 @@ namespace Rookery.State
                 : !before.ContainsKey(row.Key));
         }
 
-        /// <summary>The state has made a step from these rows.</summary>
+        /// <summary>Records how each predicted row moved in a prediction step. <c>before</c> holds the rows from before the step.</summary>
         public void Step(Copies before, Row state)
         {
             Follow(state);
@@ -98,7 +108,10 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>A frame has changed the predicted state, which had these rows.</summary>
+        /// <summary>
+        /// Records the correction that a server frame made to the predicted rows, so that it can be smoothed out. <c>before</c>
+        /// holds the rows from before the frame.
+        /// </summary>
         public void Correct(Copies? before, Row state)
         {
             var last = motions;
@@ -121,7 +134,10 @@ namespace Rookery.State
 
         private IEnumerable<(Part Part, Row Row)> Owned(Row state) => Parts.SelectMany(part => part.Rows(state).Where(part.Owns).Select(row => (part, row)));
 
-        /// <summary>Gives each predicted row its motion. A key that the server has given to another row gets a new one.</summary>
+        /// <summary>
+        /// Assigns a <c>Motion</c> to each predicted row, reusing the previous one. If the server has reused the key for a
+        /// different row, that row gets a new <c>Motion</c>.
+        /// </summary>
         private void Follow(Row state)
         {
             var last = motions;

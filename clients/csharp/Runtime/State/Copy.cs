@@ -22,7 +22,7 @@ namespace Rookery.State
         public WireRow? Parent { get; }
         public Key Key { get; }
 
-        /// <summary>The columns, and after them the last movement of each smooth one.</summary>
+        /// <summary>The row's raw column values, followed by the last delta of each smooth (interpolated) column.</summary>
         public int[] Words { get; }
 
         public object?[] Blobs { get; }
@@ -57,13 +57,13 @@ namespace Rookery.State
         /// <summary>The match time of the last frame, in milliseconds.</summary>
         public double Time { get; private set; }
 
-        /// <summary>The last input that the rows show.</summary>
+        /// <summary>The number of the last input whose effect the rows include.</summary>
         public long N { get; private set; }
 
-        /// <summary>How many frames were applied. The first is a view.</summary>
+        /// <summary>How many frames have been applied. The first is always a view (a full snapshot).</summary>
         public long Frames { get; private set; }
 
-        /// <summary>Whether the last frame was a view, which does not say what was removed.</summary>
+        /// <summary>Whether the last frame was a view (a full snapshot), which does not list the removed rows.</summary>
         public bool WasView { get; private set; }
 
         /// <summary>Applies the body of a frame.</summary>

@@ -23,36 +23,40 @@ namespace Rookery.State
         public string[] Path { get; }
         public FieldType Type { get; }
 
-        /// <summary>Where the field is in its table's <see cref="Values"/>.</summary>
+        /// <summary>The field's index in its table's <see cref="Values"/>.</summary>
         public int Place { get; }
 
-        /// <summary>The path from the row.</summary>
+        /// <summary>The field's dotted path, relative to its row.</summary>
         public string Name { get; }
 
-        /// <summary>The path from the root.</summary>
+        /// <summary>The field's dotted path, relative to the root of the state.</summary>
         public string FullName { get; }
 
         public bool IsOptional { get; set; }
         public bool IsSmooth { get; set; }
         public double Jump { get; set; }
 
-        /// <summary>Words for one unit.</summary>
+        /// <summary>The quantization scale: how many steps of the encoded integer make one unit of the value.</summary>
         public double Scale { get; set; }
 
-        /// <summary>The largest word of an angle.</summary>
+        /// <summary>For an angle: the largest encoded value, used as a bit mask to wrap around.</summary>
         public int Mask { get; set; }
 
         public string[] Names { get; set; } = Array.Empty<string>();
 
-        /// <summary>The field's first own column. That of an optional field's <c>bool</c> is the one before.</summary>
+        /// <summary>
+        /// The index of the first column that holds the field's value. An optional field's presence flag is in the column before it.
+        /// </summary>
         public int Column { get; set; }
 
         public bool IsBlob => Type == FieldType.Text || Type == FieldType.Bytes;
 
-        /// <summary>The number of a field that nobody has set.</summary>
+        /// <summary>The numeric value of an unset field: NaN if it is optional, otherwise 0.</summary>
         public double Default => IsOptional ? double.NaN : 0;
 
-        /// <summary>Returns the field's number in a row with these columns: NaN if it is absent, and 0 for texts and bytes.</summary>
+        /// <summary>
+        /// Decodes the field's numeric value from a row's raw columns. Returns NaN if it is absent, and 0 for strings and bytes.
+        /// </summary>
         public double Read(int[] words)
         {
             if (IsOptional && words[Column - 1] == 0) return double.NaN;
@@ -69,7 +73,7 @@ namespace Rookery.State
             };
         }
 
-        /// <summary>Returns a number as the node will send it.</summary>
+        /// <summary>Quantizes a value the way the node does when it sends this field.</summary>
         public double Round(double value)
         {
             if (!(Type is FieldType.Int or FieldType.Fixed or FieldType.Angle or FieldType.Float)) return value;
@@ -79,7 +83,7 @@ namespace Rookery.State
             return Type == FieldType.Angle ? Wrap(word) * (Turn / (Mask + 1)) : Math.Clamp(word, int.MinValue, int.MaxValue) / Scale;
         }
 
-        /// <summary>Returns how far a smooth field moves from one value to another: an angle by the shorter arc.</summary>
+        /// <summary>Returns the signed distance between two values of an interpolated field. An angle takes the shorter arc.</summary>
         public double Distance(double from, double to)
         {
             if (Type != FieldType.Angle) return to - from;

@@ -11,7 +11,10 @@ namespace Rookery.State
 {
     internal static class Items
     {
-        /// <summary>Returns for each place after the frame the place that its item had before. A plain value that differs is another item.</summary>
+        /// <summary>
+        /// Matches list items across a frame: maps each index after the frame to the index that its item had before. A plain
+        /// (non-struct) value that differs counts as a different item.
+        /// </summary>
         public static Dictionary<int, int> Origins(Table table, SortedDictionary<int, Row> before, SortedDictionary<int, Row> after)
         {
             var origins = Pairs(Names(before, null), Names(after, null), new Dictionary<int, int>());
@@ -37,7 +40,9 @@ namespace Rookery.State
 
         public static bool ArePlain(Table table) => table.Fields.Count > 0 && !table.HasStructs;
 
-        /// <summary>Returns texts that are equal if the items are, or this field of theirs.</summary>
+        /// <summary>
+        /// Returns a comparison key for each list item, by index: the serialized item, or only its <c>field</c> if one is given.
+        /// </summary>
         private static SortedDictionary<int, string> Names(SortedDictionary<int, Row> items, Field? field)
         {
             var names = new SortedDictionary<int, string>();
@@ -51,7 +56,9 @@ namespace Rookery.State
 
         private static bool AreDistinct(SortedDictionary<int, string> names) => names.Values.Distinct(StringComparer.Ordinal).Count() == names.Count;
 
-        /// <summary>Pairs items of the same name that have no partner yet: first those in the same place, then in their order.</summary>
+        /// <summary>
+        /// Pairs unmatched old and new list items that have the same comparison key: first those at the same index, then the rest in order.
+        /// </summary>
         private static Dictionary<int, int> Pairs(SortedDictionary<int, string> before, SortedDictionary<int, string> after, Dictionary<int, int> known)
         {
             var (found, taken) = (new Dictionary<int, int>(), new HashSet<int>(known.Values));

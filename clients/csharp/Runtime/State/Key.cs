@@ -7,15 +7,15 @@ using System.Globalization;
 
 namespace Rookery.State
 {
-    /// <summary>A map's key or a list's index. The root has the default, and so has the only row of an optional struct.</summary>
+    /// <summary>A map's key or a list's index. The root row has the default key, as does the single row of an optional struct.</summary>
     public readonly struct Key : IEquatable<Key>
     {
         private Key(int number, string? text) => (Number, Text) = (number, text);
 
-        /// <summary>The number, seat or index; 0 for a text.</summary>
+        /// <summary>The key's numeric value (a number, seat or list index); 0 for a string key.</summary>
         public int Number { get; }
 
-        /// <summary>The text; <c>null</c> for a number.</summary>
+        /// <summary>The key's string value; <c>null</c> for a numeric key.</summary>
         public string? Text { get; }
 
         /// <summary>Makes the key of a number, a seat or an index.</summary>

@@ -15,7 +15,7 @@ namespace Rookery.State
         // Every name repeats the paths above it, so without a limit a schema would take a multiple of its size.
         private const int PathMax = 1024;
 
-        /// <exception cref="FormatException">It is not a schema.</exception>
+        /// <exception cref="FormatException">The JSON is not a valid schema of synced state.</exception>
         public Layout(Json json)
         {
             Json = json;

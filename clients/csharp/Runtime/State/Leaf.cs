@@ -12,16 +12,20 @@ namespace Rookery.State
 
         public Field Field { get; }
 
-        /// <summary>Whether the step function has ever changed it.</summary>
+        /// <summary>Whether the application's step function has ever changed this field.</summary>
         public bool IsStepped { get; set; }
 
-        /// <summary>The movement of a smooth field in the last step.</summary>
+        /// <summary>How far this interpolated field moved in the last prediction step.</summary>
         public double Stride { get; set; }
 
-        /// <summary>How far from the prediction a smooth field is still drawn.</summary>
+        /// <summary>
+        /// The remaining correction of an interpolated field: the offset between where it is drawn and its predicted value.
+        /// </summary>
         public double Error { get; set; }
 
-        /// <summary>Returns the share of a correction that is left after some time.</summary>
+        /// <summary>
+        /// Returns the fraction of a correction that remains after decaying exponentially from <c>since</c> to <c>now</c>.
+        /// </summary>
         public static double Fade(double? since, double now)
         {
             const double FadeMs = 100;
@@ -34,7 +38,9 @@ namespace Rookery.State
             return first is null || second is null ? first == second : first.IsSame(Field, second, Field);
         }
 
-        /// <summary>Returns the movement between two rows, if it is one that is blended.</summary>
+        /// <summary>
+        /// Returns how far this field moved between two versions of a row, or <c>null</c> if the change is not to be interpolated.
+        /// </summary>
         public double? Way(Row? from, Row? to)
         {
             if (!Field.IsSmooth || !(from?.Holder(Field.Table) is { } start) || !(to?.Holder(Field.Table) is { } end)) return null;
@@ -42,7 +48,10 @@ namespace Rookery.State
             return Math.Abs(way) <= Field.Jump ? way : (double?)null;
         }
 
-        /// <summary>A frame has changed the predicted row.</summary>
+        /// <summary>
+        /// Records the correction that a server frame made to this predicted field, so that it fades out instead of snapping. A
+        /// change that is not interpolated snaps.
+        /// </summary>
         public void Correct(Row? before, Row after)
         {
             if (Way(after, before) is { } error) Error += error;

@@ -19,13 +19,13 @@ namespace Rookery.State
 
         public ListChanges(Tree tree) => this.tree = tree;
 
-        /// <summary>The lists whose handlers hear of items.</summary>
+        /// <summary>The lists changed by this frame whose changes are reported per item instead of per index.</summary>
         public List<ListChange> Settled { get; } = new List<ListChange>();
 
-        /// <summary>Returns whether a row was or is in a touched place of such a list.</summary>
+        /// <summary>Returns whether the row is, or was, at a changed index of a list whose changes are reported per item.</summary>
         public bool Has(Row row) => rows.Count > 0 && rows.Contains(row);
 
-        /// <summary>Copies the items that are about to change.</summary>
+        /// <summary>Snapshots the list items that are about to change. Call it before a frame's changes are applied.</summary>
         public void Begin(List<Change> changes, Listener[] listeners)
         {
             touched.Clear();
@@ -47,7 +47,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Finds the items after the changes were applied.</summary>
+        /// <summary>Matches the old and new items of each changed list. Call it after the frame's changes are applied.</summary>
         public void Settle()
         {
             for (var at = Settled.Count - 1; at >= 0; at--)
@@ -56,7 +56,10 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Handlers for what is in the items know those by their places.</summary>
+        /// <summary>
+        /// Returns whether a list's changes are to be tracked per item: it has a listener, and nothing inside its items has one.
+        /// Listeners inside the items identify them by index.
+        /// </summary>
         private static bool IsHeard(Row parent, Table table, Listener[] listeners)
         {
             var isHeard = false;
@@ -88,7 +91,10 @@ namespace Rookery.State
 
         public HashSet<Entity> Entities { get; } = new HashSet<Entity>();
 
-        /// <summary>Copies the items that are about to change. Returns false if places say all there is to say.</summary>
+        /// <summary>
+        /// Snapshots the list items that are about to change. Returns false if per-index changes are enough, so that items need
+        /// no tracking.
+        /// </summary>
         public bool Keep()
         {
             if (Entities.Count == 1 && !Items.ArePlain(table)) return false;
@@ -104,7 +110,10 @@ namespace Rookery.State
             return true;
         }
 
-        /// <summary>Finds the items, moves the rows of structs with them, and adds the rows to a set. Returns false if that cannot be done.</summary>
+        /// <summary>
+        /// Matches the list's old and new items, moves each struct's row object to its new index, and adds the affected rows to
+        /// <c>rows</c>. Returns false if the items cannot be matched.
+        /// </summary>
         public bool Settle(HashSet<Row> rows)
         {
             var entities = Entities.Where(entity => tree.RowOf(entity) != null).ToDictionary(entity => entity.Key.Number);
@@ -127,7 +136,7 @@ namespace Rookery.State
             return true;
         }
 
-        /// <summary>Makes the calls for one listener.</summary>
+        /// <summary>Calls one listener's add, change and remove handlers for this list's changes.</summary>
         public void Tell(Listener listener, Listeners listeners)
         {
             if (!listener.IsFor(tree.RowOf(parent), table)) return;

@@ -9,7 +9,9 @@ using System.Linq;
 
 namespace Rookery.State
 {
-    /// <summary>Handlers for the rows of a table by its name, or for those of one map or list.</summary>
+    /// <summary>
+    /// A subscription to synced state: handlers for all rows of a named table, or for the rows of one particular map or list.
+    /// </summary>
     internal sealed class Listener : IDisposable
     {
         public string Name { get; set; } = "";
@@ -18,20 +20,22 @@ namespace Rookery.State
         public Action<Row, Row>? Change { get; set; }
         public Action<Row>? Remove { get; set; }
 
-        /// <summary>Whether the handlers pick the row of the player's seat.</summary>
+        /// <summary>Whether the handlers are only interested in the row of the player's own seat.</summary>
         public bool IsOwn { get; set; }
 
-        /// <summary>None once it is disposed.</summary>
+        /// <summary>The registry that this listener belongs to; <c>null</c> once the listener is disposed.</summary>
         public Listeners? Owner { get; set; }
 
-        /// <summary>Returns whether the listener is for this row. A list of lists has one name, which means the outer one.</summary>
+        /// <summary>
+        /// Returns whether the listener subscribes to this row. Nested lists share one name, which refers to the outer list.
+        /// </summary>
         public bool IsFor(Row row) => IsFor(row.Parent, row.Table);
 
         public bool IsFor(Row? parent, Table table) => Collection.Owner is null
             ? table.Name == Name && table.Path.Length > 0 && !table.IsOfRoot
             : parent?.SetOf(table) is { } set && set == Collection.Set;
 
-        /// <summary>Returns whether the listener is for something in the rows of this table.</summary>
+        /// <summary>Returns whether the listener subscribes to something nested inside the rows of this table.</summary>
         public bool IsBelow(Table table) => Collection.Owner is null
             ? Name != table.Name && Table.IsUnder(Name, table.Name)
             : Collection.Set?.Table is { } own && own.Index > table.Index && Table.IsUnder(own.Name, table.Name);
@@ -53,7 +57,7 @@ namespace Rookery.State
 
         public Listeners(Tree tree, Action<Exception> failed) => (this.tree, this.failed, lists) = (tree, failed, new ListChanges(tree));
 
-        /// <summary>Adds handlers, and runs <c>Add</c> for what is there.</summary>
+        /// <summary>Registers a listener, and calls its <c>Add</c> handler for the rows that already exist.</summary>
         public Listener Add(Listener listener, List<Entity> entities)
         {
             listener.Owner = this;
@@ -62,7 +66,10 @@ namespace Rookery.State
             return listener;
         }
 
-        /// <summary>The player has another seat, whose row may be there already.</summary>
+        /// <summary>
+        /// Calls <c>Add</c> again on the listeners for the player's own row. Used when the player's seat changes, since the new
+        /// seat's row may already exist.
+        /// </summary>
         public void Reseat(List<Entity> entities)
         {
             foreach (var listener in all.Where(listener => listener.IsOwn)) CallForPresent(listener, entities);
@@ -89,7 +96,9 @@ namespace Rookery.State
             all = Array.Empty<Listener>();
         }
 
-        /// <summary>Applies the changes. <see cref="CallHandlers"/> comes next.</summary>
+        /// <summary>
+        /// Applies a frame's changes to the live state, and records which handlers to call. Call <see cref="CallHandlers"/> afterwards.
+        /// </summary>
         public void Apply(List<Change> changes)
         {
             due = all;
@@ -139,7 +148,10 @@ namespace Rookery.State
             return false;
         }
 
-        /// <summary>Copies a row that is about to change if somebody listens. A field with a rule of its own counts as one of its row.</summary>
+        /// <summary>
+        /// Saves a copy of a row that is about to change, if it has a listener. A field with its own visibility rule counts as
+        /// part of the row that contains it.
+        /// </summary>
         private void Note(Entity changed)
         {
             for (var entity = changed; entity != null; entity = entity.Table.Key == KeyType.None ? entity.Parent : null)
@@ -155,7 +167,10 @@ namespace Rookery.State
 
         private bool IsForField(Listener listener) => listener.Collection.Owner is null && !HasCollection(tree.Root.Table, listener.Name);
 
-        /// <summary>Calls a listener of the root or of one of its fields. Such a field is added and removed when it gets and loses its value.</summary>
+        /// <summary>
+        /// Calls a listener of the root or of a root field. <c>Add</c> runs when the field gains a value, and <c>Remove</c> when
+        /// it loses it.
+        /// </summary>
         private void CallForField(Listener listener, Row root, Row before)
         {
             if (!IsForField(listener) || root.IsSame(before, listener.Name)) return;

@@ -9,7 +9,10 @@ using Rookery.Machine;
 
 namespace Rookery.State
 {
-    /// <summary>Gives a match its synced state. Handlers that are attached to the match right after the task also hear the events that came during it.</summary>
+    /// <summary>
+    /// Extension methods for reading a match's synced state. Handlers that are attached to the match right after <c>SyncAsync</c>
+    /// also get the events that arrived while it was waiting.
+    /// </summary>
     public static class MatchState
     {
         /// <summary>Returns a live copy of the match's synced state, once the first view has arrived.</summary>

@@ -25,20 +25,20 @@ namespace Rookery.State
         /// <summary>Whether the entity is in the newest state.</summary>
         public bool IsThere { get; set; } = true;
 
-        /// <summary>The entities below this one, by their tables' ids and their keys.</summary>
+        /// <summary>The child entities, by table id and then by key.</summary>
         public Dictionary<string, Dictionary<Key, Entity>>? Children { get; set; }
 
         /// <summary>The entity's row in the newest state.</summary>
         public Row? Live { get; set; }
 
-        /// <summary>Its row in the past that is shown.</summary>
+        /// <summary>The entity's row in the delayed, interpolated state that is rendered.</summary>
         public Row? Shown { get; set; }
 
         public Entity? Child(Table table, Key key) =>
             Children != null && Children.TryGetValue(table.Id, out var rows) && rows.TryGetValue(key, out var child) ? child : null;
     }
 
-    /// <summary>A row that is dropped is removed together with its parent.</summary>
+    /// <summary>How a row changed. <c>Drop</c> means that it was removed together with its parent.</summary>
     internal enum ChangeKind { Add, Change, Remove, Drop }
 
     internal readonly struct Change
@@ -60,17 +60,18 @@ namespace Rookery.State
         private Copy? copy;
         private long frames;
 
-        /// <summary>The root is there from the first view on.</summary>
+        /// <summary>The root entity of the state; <c>null</c> until the first view (full snapshot) arrives.</summary>
         public Entity? Root { get; private set; }
 
         public Layout? Layout { get; private set; }
 
-        /// <summary>Returns whether the copy has a frame that was not read.</summary>
+        /// <summary>Returns whether the decoded state <c>next</c> contains a frame that this mirror has not read yet.</summary>
         public bool IsBehind(Copy next) => next != copy || next.Frames != frames;
 
         /// <summary>
-        /// Returns the changes since the last call, in a list that the next call uses again: removals first with children before their
-        /// parents, then the others with parents first. The rows of another match are other rows whatever their keys.
+        /// Returns the changes since the last call, in a list that the next call reuses. Removals come first, children before
+        /// parents; then the other changes, parents first. If <c>isAnotherMatch</c> is set, rows count as new even if their keys are the
+        /// same.
         /// </summary>
         public List<Change> Read(Copy next, bool isAnotherMatch)
         {

@@ -37,7 +37,9 @@ namespace Rookery.State
             types = schema.Items.Select(type => new InputField(type)).ToArray();
         }
 
-        /// <summary>Rounds the input's rounded fields in place, and returns whether <see cref="Pack"/> takes it.</summary>
+        /// <summary>
+        /// Quantizes the input's fields in place as the schema requires, and returns whether <see cref="Pack"/> can encode it.
+        /// </summary>
         public bool Prepare(Json input)
         {
             var type = Array.IndexOf(tags, input["type"]);
@@ -45,8 +47,9 @@ namespace Rookery.State
         }
 
         /// <summary>
-        /// Returns the first field for which the match is sure to drop the input, and what it wants there. The offer lacks the types and the
-        /// optional fields that cannot be packed, so those are not judged. Nor is a missing field, which may have a default.
+        /// Validates an input against the match's input schema. Returns the first field that is certain to make the match drop
+        /// it, and what is expected there. Not checked are the input types and optional fields that cannot be packed (the node's schema
+        /// omits them), and missing fields, which may have defaults.
         /// </summary>
         public (string Field, string Why)? Misfit(Json input)
         {
@@ -55,7 +58,9 @@ namespace Rookery.State
             return ($"{tags[type].AsStringOrNull() ?? tags[type].ToString()}.{misfit.Field}", misfit.Why);
         }
 
-        /// <summary>Returns the frame of a prepared input, which also confirms so many frames.</summary>
+        /// <summary>
+        /// Encodes an input that passed <c>Prepare</c> as a binary frame. The frame also acknowledges <c>received</c> frames of state.
+        /// </summary>
         public byte[] Pack(Json input, long received, long n, long? shown)
         {
             bitsUsed = 0;
@@ -73,7 +78,10 @@ namespace Rookery.State
             return bytes.AsSpan(0, (bitsUsed + 7) / 8).ToArray();
         }
 
-        /// <summary><paramref name="known"/> counts the keys that the schema has.</summary>
+        /// <summary>
+        /// Quantizes a struct's fields in place, and returns whether it fits the schema. <paramref name="known"/> counts the keys
+        /// that are already accounted for, such as the <c>type</c> tag.
+        /// </summary>
         private static bool Prepare(InputField of, Json given, int known)
         {
             var fits = given.Kind == JsonKind.Object;
@@ -142,7 +150,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Writes a number in the first form that holds it exactly.</summary>
+        /// <summary>Writes a number in the first of the available encodings that represents it exactly.</summary>
         private void PutValue(InputField field, double value)
         {
             for (var form = 0; form < FloatForm; form++)
@@ -233,10 +241,13 @@ namespace Rookery.State
             public Json[] Values { get; }
             public InputField[] Fields { get; }
 
-            /// <summary>The value that was sent last; of an enum its position.</summary>
+            /// <summary>The value last sent for this field; for an enum, its index.</summary>
             public double Last { get; set; }
 
-            /// <summary>Returns what the field takes, unless it takes this value.</summary>
+            /// <summary>
+            /// Returns <c>null</c> if the value is valid for this field, and otherwise a description of what is
+            /// expected.
+            /// </summary>
             public string? Wanted(Json value) => Kind switch
             {
                 "struct" => value.Kind == JsonKind.Object ? null : "an object",

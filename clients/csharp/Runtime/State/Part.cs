@@ -19,10 +19,12 @@ namespace Rookery.State
         public string Name { get; }
         public Table Table { get; }
 
-        /// <summary>They say which fields the step function has changed, in any row.</summary>
+        /// <summary>One entry per field of this part, recording whether the step function has changed that field in any row.</summary>
         public Leaf[] Leaves { get; }
 
-        /// <summary>Returns the part with this name, if the schema has it.</summary>
+        /// <summary>
+        /// Resolves a name given to <c>World.PredictRows</c> against a schema. Returns <c>null</c> if the schema has no such name.
+        /// </summary>
         public static Part? Of(Table root, string name, int seat)
         {
             if (root.Children.Find(child => child.Key != KeyType.Index && child.HasStructs && Table.IsUnder(name, child.Name)) is { } table)
@@ -35,7 +37,7 @@ namespace Rookery.State
             return own.Count > 0 ? new Part(name, root, own, null, seat) : null;
         }
 
-        /// <summary>Returns whether a row of the table is one of the predicted ones. It may be of an earlier schema.</summary>
+        /// <summary>Returns whether this row of the table is one of the predicted rows. The row may belong to an earlier schema.</summary>
         public bool Owns(Row row)
         {
             if (owner is null) return Table.Key != KeyType.Seat || row.Key == seat;
@@ -47,7 +49,7 @@ namespace Rookery.State
         public IEnumerable<Row> Rows(Row state) =>
             Table.Parent is null ? new[] { state } : (IEnumerable<Row>?)state.SetOf(Table)?.Rows.Values ?? Array.Empty<Row>();
 
-        /// <summary>Returns leaves for one row.</summary>
+        /// <summary>Creates fresh per-field prediction state (a <c>Leaf</c> for each field) for one row.</summary>
         public Leaf[] NewLeaves() => Array.ConvertAll(Leaves, leaf => new Leaf(leaf.Field));
     }
 }

@@ -19,7 +19,9 @@ namespace Rookery.State
         private readonly Queue<Waiting> waiting = new Queue<Waiting>();
         private Values rootValues;
 
-        /// <summary>Begins with these entities, parents first.</summary>
+        /// <summary>
+        /// Creates the delayed state that is interpolated for rendering, starting from these entities. Parents must come first.
+        /// </summary>
         public Past(List<Entity> entities)
         {
             foreach (var entity in entities) Apply(ChangeKind.Add, entity, entity.Table, entity.Values);
@@ -27,10 +29,10 @@ namespace Rookery.State
 
         public Row Root => tree.Root;
 
-        /// <summary>The entities that have rows in the root's tables.</summary>
+        /// <summary>The entities whose rows are direct children of the root in the delayed state.</summary>
         public HashSet<Entity> TopLevel { get; } = new HashSet<Entity>();
 
-        /// <summary>Gives the root its own values again, after a prediction has written to it.</summary>
+        /// <summary>Restores the root row's values from the server, after a prediction has overwritten them.</summary>
         public void RestoreRoot() => rootValues.CopyTo(Root.Values);
 
         public void Add(double time, List<Change> changes, double tickMs)
@@ -54,7 +56,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Makes the tree show a match time that is no earlier than the last one.</summary>
+        /// <summary>Advances the delayed state to this match time, interpolating smooth fields. The time must not go backwards.</summary>
         public void Show(double time, double tickMs)
         {
             Reach(time);
@@ -94,7 +96,7 @@ namespace Rookery.State
             values.Numbers.CopyTo(row.Reached ??= new double[values.Numbers.Length], 0);
         }
 
-        /// <summary>A change with the values that its entity had then.</summary>
+        /// <summary>A buffered change, with a snapshot of its entity's values at the time of the change.</summary>
         private readonly struct Waiting
         {
             public Waiting(double time, Change change)

@@ -43,10 +43,12 @@ namespace Rookery.State
             aheadMax = Math.Clamp(AheadMs / stepMs, 4, AheadMax);
         }
 
-        /// <summary>The predicted rows, if the row is the root.</summary>
+        /// <summary>
+        /// The set of predicted rows when several are predicted, in which case <c>Row</c> is the state's root. Otherwise <c>null</c>.
+        /// </summary>
         public Bodies? Bodies { get; set; }
 
-        /// <summary>What each tick of the match does to those rows.</summary>
+        /// <summary>The application's function that simulates one match tick on the predicted rows.</summary>
         public Action<Row>? Tick { get; set; }
 
         public Row? Row { get; private set; }
@@ -76,7 +78,7 @@ namespace Rookery.State
             world.Forget(this);
         }
 
-        /// <summary>Forgets the row and its inputs.</summary>
+        /// <summary>Discards the predicted row and the pending inputs.</summary>
         public void Clear()
         {
             Row = null;
@@ -84,10 +86,13 @@ namespace Rookery.State
             Bodies?.Clear();
         }
 
-        /// <summary>The match may have gone back to a save, so no frame may ever count the inputs that it had acknowledged.</summary>
+        /// <summary>
+        /// Drops the pending inputs that the match has already acknowledged. After a reset the match may have been restored from
+        /// a save, so no frame might ever confirm them.
+        /// </summary>
         public void Reset() => pending.RemoveAll(input => input.IsApplied);
 
-        /// <summary>Takes the server's row, and replays the inputs that it does not show.</summary>
+        /// <summary>Resets the prediction to the server's row, and replays the inputs that the server's row does not include yet.</summary>
         public void Reconcile()
         {
             var found = isStopped ? null : find();
@@ -115,7 +120,10 @@ namespace Rookery.State
             Bodies?.Correct(earlierRows, row);
         }
 
-        /// <summary>Puts the rows on the screen: between their last two steps, and with what is left of the corrections.</summary>
+        /// <summary>
+        /// Writes the predicted rows into the rendered state, interpolated between their last two steps and offset by the
+        /// remaining corrections.
+        /// </summary>
         public void Draw(Screen screen, double now)
         {
             if (Row != null)
@@ -155,7 +163,10 @@ namespace Rookery.State
             if (!isApplied && pending.Remove(input)) Reconcile();
         }
 
-        /// <summary>Makes a step. <paramref name="starts"/> gets the rows that the input spawns as they are before the tick.</summary>
+        /// <summary>
+        /// Runs one prediction step: applies the input, and then the tick function. Rows that the input spawns are added to
+        /// <paramref name="starts"/> as they are before the tick.
+        /// </summary>
         private void Apply(Row row, Pending input, Copies? starts = null)
         {
             step(row, input.Input.Data);
@@ -184,7 +195,7 @@ namespace Rookery.State
         {
             public SeatInput Input { get; set; } = null!;
 
-            /// <summary>The row after this input.</summary>
+            /// <summary>The predicted row after this input, to compare with the server's.</summary>
             public Row? Expected { get; set; }
 
             public Copies? ExpectedRows { get; set; }

@@ -19,22 +19,27 @@ namespace Rookery.State
         public string Match { get; }
         public Copy Copy { get; }
 
-        /// <summary>Whether the seat has joined anew since the schema, so that another schema and view are on their way.</summary>
+        /// <summary>
+        /// Whether the seat has rejoined since this channel's schema arrived, so that a new schema and full snapshot are on their way.
+        /// </summary>
         public bool IsStale { get; set; }
 
-        /// <summary>The bytes of all frames since the schema.</summary>
+        /// <summary>The total size of the frames received since the schema, in bytes.</summary>
         public long Bytes { get; set; }
 
-        /// <summary>The frames and bytes that the node knows to have arrived.</summary>
+        /// <summary>How many frames and bytes the client has acknowledged to the node.</summary>
         public (long Frames, long Bytes) Confirmed { get; set; }
 
-        /// <summary>The last input of which the seat has heard that it is shown; none if it has written one since.</summary>
+        /// <summary>
+        /// The last input number that was reported to the seat as included in a frame; <c>null</c> if the seat has sent a compact
+        /// input since.
+        /// </summary>
         public long? Told { get; set; }
 
-        /// <summary>How fast the node wants paced inputs to be made, and up to which match time.</summary>
+        /// <summary>The factor by which the node wants the input rate scaled, and the match time until which that applies.</summary>
         public (double Factor, double Until)? Pace { get; set; }
 
-        /// <summary>None until the node offers a schema of inputs.</summary>
+        /// <summary>The encoder of bit-packed inputs; <c>null</c> until the node offers an input schema.</summary>
         public Packer? Packer { get; set; }
     }
 
@@ -70,19 +75,25 @@ namespace Rookery.State
 
         public Action<Reason> Warn { get; }
 
-        /// <summary>Begins a connection. <paramref name="write"/> must not keep its bytes, which the next confirmation overwrites.</summary>
+        /// <summary>
+        /// Starts a new connection, and drops the previous one's channels. <paramref name="write"/> must not keep the array that
+        /// it gets, because the next acknowledgement reuses it.
+        /// </summary>
         public void Connect(Action<byte[]> write, Action<Json> hear)
         {
             channels.Clear();
             (this.write, this.hear) = (write, hear);
         }
 
-        /// <summary>The watcher is called after each frame, with the id of its match.</summary>
+        /// <summary>Registers a callback that runs after each frame of synced state, with the id of the frame's match.</summary>
         public void Watch(Action<string> watcher) => watchers = watchers.Append(watcher).ToArray();
 
         public void Unwatch(Action<string> watcher) => watchers = watchers.Where(other => other != watcher).ToArray();
 
-        /// <summary>Passes a message on.</summary>
+        /// <summary>
+        /// Forwards a server message to the session. If the message ends or restarts a seat, first drops or invalidates that
+        /// match's state channel.
+        /// </summary>
         public void Hear(Json message)
         {
             if (Find(message["match"].AsString()) is { } channel)
@@ -94,7 +105,8 @@ namespace Rookery.State
             hear?.Invoke(message);
         }
 
-        /// <exception cref="FormatException">The frame is damaged. The session then resumes on a new connection, which brings a new view.</exception>
+        /// <exception cref="FormatException">The frame of synced state is corrupt. The session then resumes on a new connection, which
+        /// starts with a full snapshot.</exception>
         public void HearFrame(ReadOnlyMemory<byte> frame)
         {
             var reader = new BitReader(frame);
@@ -142,13 +154,18 @@ namespace Rookery.State
         /// <summary>Returns whether a schema has arrived for the match.</summary>
         public bool Has(string match) => Find(match) != null;
 
-        /// <summary>Returns the match's channel, once it has a view.</summary>
+        /// <summary>Returns the match's state channel, or <c>null</c> until it has received a view (a full snapshot).</summary>
         public StateChannel? ChannelOf(string match) => Find(match) is { IsStale: false } channel && channel.Copy.Frames > 0 ? channel : null;
 
-        /// <summary>Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.</summary>
+        /// <summary>
+        /// Returns the factor by which to scale the seat's input rate, so that inputs reach a paced match just in time. 1 is the
+        /// normal rate.
+        /// </summary>
         public double PaceOf(string match) => Find(match) is { Pace: { } pace } channel && channel.Copy.Time <= pace.Until ? pace.Factor : 1;
 
-        /// <summary>Warns, once for each field, of an input that the match will drop. The node acknowledges it like any other.</summary>
+        /// <summary>
+        /// Warns, once per field, about an input that the match will drop as invalid. The node acknowledges such an input like any other.
+        /// </summary>
         public void CheckInput(string match, Json data)
         {
             if (ChannelOf(match)?.Packer?.Misfit(data) is not { } misfit || !misfits.Add(misfit.Field)) return;
@@ -156,7 +173,10 @@ namespace Rookery.State
             Warn(new Reason("input_misfit", text, new Json { ["match"] = match, ["field"] = misfit.Field }));
         }
 
-        /// <summary>Returns an input for the seat. <paramref name="shown"/> is the match time on the player's screen.</summary>
+        /// <summary>
+        /// Builds a <c>SeatInput</c> from the data, with a compact encoding where possible. <paramref name="shown"/> is the match
+        /// time on the player's screen.
+        /// </summary>
         public SeatInput Input(string match, Json data, double? shown)
         {
             CheckInput(match, data);
@@ -194,7 +214,10 @@ namespace Rookery.State
             write?.Invoke(frame);
         }
 
-        /// <summary>Writes a head that confirms all that has arrived on the channel, notes that it does, and returns its length.</summary>
+        /// <summary>
+        /// Writes a frame header that acknowledges everything received on the channel, records the acknowledgement, and returns
+        /// the header's length.
+        /// </summary>
         private int WriteHead(StateChannel channel, int flags)
         {
             channel.Confirmed = (channel.Copy.Frames, channel.Bytes);

@@ -31,7 +31,9 @@ namespace Rookery.State
         private bool isHeld = true;
         private double readAt;
 
-        /// <summary>A frame of this match time has arrived.</summary>
+        /// <summary>
+        /// Records that a frame with the match time <c>time</c> arrived at <c>now</c>, and updates the interpolation delay.
+        /// </summary>
         public void Hear(double now, double time, double tickMs)
         {
             arrivals.Enqueue((now, time - now));
@@ -56,7 +58,9 @@ namespace Rookery.State
             return shown = Math.Max(shown, Math.Min(time, newest));
         }
 
-        /// <summary>Returns the delay that most frames stay within.</summary>
+        /// <summary>
+        /// Returns the jitter: the 95th percentile of recent frames' delay, relative to the fastest frame. Stalled frames are ignored.
+        /// </summary>
         private double Jitter(double best)
         {
             Array.Clear(greatest, 0, greatest.Length);

@@ -19,22 +19,27 @@ namespace Rookery.State
         internal Table Table { get; private set; }
         internal Values Values { get; private set; }
 
-        /// <summary>The rows of each of the table's children.</summary>
+        /// <summary>This row's child rows: one set for each child table.</summary>
         internal RowSet[] Sets => sets;
 
-        /// <summary>Whether the application may write to it.</summary>
+        /// <summary>Whether this is a predicted row, which the application may write to.</summary>
         internal bool IsPredicted { get; set; }
 
-        /// <summary>In the past: the numbers of the last frame that was reached, from which the row is blended.</summary>
+        /// <summary>
+        /// For a row of the delayed, rendered state: its numeric values in the last applied frame, from which it is interpolated.
+        /// </summary>
         internal double[]? Reached { get; set; }
 
-        /// <summary>In the newest state: the row before the frame, if somebody listens. Each frame uses it again.</summary>
+        /// <summary>
+        /// For a row of the newest state: a copy from before the current frame, made only if the row has a listener. Each frame
+        /// reuses the object.
+        /// </summary>
         internal Row? Before { get; set; }
 
         /// <summary>The number of the frame for which <see cref="Before"/> was filled.</summary>
         internal long NotedIn { get; set; }
 
-        /// <summary>Gives the row the fields of another schema. It keeps the maps and lists that both have.</summary>
+        /// <summary>Switches the row to a table of another schema. Maps and lists that exist in both schemas are kept.</summary>
         internal void Reshape(Table table)
         {
             if (table != Table) Shape(table);
@@ -51,7 +56,8 @@ namespace Rookery.State
         }
 
         /// <summary>
-        /// Makes this row equal to another. A predicted row gets maps and lists of its own, and any other shares them with the source.
+        /// Copies another row into this one. A predicted row gets deep copies of the maps and lists; any other row shares them
+        /// with the source.
         /// </summary>
         internal Row CopyFrom(Row source)
         {
@@ -72,7 +78,9 @@ namespace Rookery.State
             return this;
         }
 
-        /// <summary>Takes the key and all that is in another row of its table, which must not be used afterwards.</summary>
+        /// <summary>
+        /// Moves the key, values and children of another row of the same table into this one. The source must not be used afterwards.
+        /// </summary>
         internal Row Take(Row source)
         {
             (Key, Values, sets, Reached) = (source.Key, source.Values, source.sets, source.Reached);
@@ -83,14 +91,14 @@ namespace Rookery.State
             return this;
         }
 
-        /// <summary>Gives the row another key, for the time of a handler. Returns the one that it had.</summary>
+        /// <summary>Changes the row's key for the duration of a handler call, and returns the previous key.</summary>
         internal Key Rekey(Key key)
         {
             (Key, key) = (key, Key);
             return key;
         }
 
-        /// <summary>Returns a copy, in <paramref name="spare"/> if there is one.</summary>
+        /// <summary>Returns a copy of this row, reusing the object <paramref name="spare"/> if one is given.</summary>
         internal Row CopyInto(Row? spare, bool isPredicted = false) => (spare ?? new Row(Table, Parent, Key) { IsPredicted = isPredicted }).CopyFrom(this);
 
         /// <summary>Compares the values at or below a path from the root. Maps and lists do not count.</summary>

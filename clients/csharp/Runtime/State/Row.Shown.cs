@@ -8,10 +8,13 @@ namespace Rookery.State
 {
     public sealed partial class Row
     {
-        /// <summary>In the past: the entity whose row this is.</summary>
+        /// <summary>For a row of the delayed, rendered state: the entity that it represents.</summary>
         internal Entity? Entity { get; set; }
 
-        /// <summary>Gives the past a copy of this row and of all in it, with which it goes on. Returns that copy.</summary>
+        /// <summary>
+        /// Replaces this row in the delayed, interpolated state with a deep copy, and returns the copy. A prediction can then
+        /// write to this object, which the application holds.
+        /// </summary>
         internal Row HandOver(Row? parent)
         {
             var own = new Row(Table, parent, Key) { Entity = Entity, Reached = Reached };
@@ -24,7 +27,9 @@ namespace Rookery.State
             return own;
         }
 
-        /// <summary>Makes this row equal to another. The rows in it stay the same objects.</summary>
+        /// <summary>
+        /// Copies another row's values and children into this one. Existing child rows are updated in place, so they keep their identity.
+        /// </summary>
         internal Row Follow(Row source)
         {
             Reshape(source.Table);

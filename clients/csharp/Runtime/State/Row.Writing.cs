@@ -42,7 +42,7 @@ namespace Rookery.State
             Write(field, 0, value.ToArray());
         }
 
-        /// <summary>Takes an optional value or an optional struct from a predicted row.</summary>
+        /// <summary>Removes an optional value or an optional struct from a predicted row.</summary>
         public void Unset(string name)
         {
             NeedPredicted();
@@ -80,7 +80,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Rounds all that is in the row as the node will.</summary>
+        /// <summary>Recursively rounds all of the row's numbers the way the node will.</summary>
         internal void Round()
         {
             foreach (var field in Table.Fields) Values.Numbers[field.Place] = field.Round(Values.Numbers[field.Place]);

@@ -31,7 +31,7 @@ namespace Rookery.State
         /// <summary>Reads a number.</summary>
         public double GetDouble(string name) => Holder(name, out var field)?.Values.Numbers[field.Place] ?? 0;
 
-        /// <summary>Reads a number in the precision of most engines.</summary>
+        /// <summary>Reads a number as a <c>float</c>, the precision that most engines use.</summary>
         public float GetFloat(string name) => (float)GetDouble(name);
 
         /// <summary>Reads a text, or the name of an enum's value.</summary>
@@ -40,34 +40,37 @@ namespace Rookery.State
         /// <summary>Reads bytes.</summary>
         public ReadOnlyMemory<byte> GetBytes(string name) => Holder(name, out var field)?.BlobOf(field) as byte[];
 
-        /// <summary>Returns the place of an enum's value among these names, or 0 if it is none of them.</summary>
+        /// <summary>Returns the index of an enum field's value in <c>names</c>, or 0 if it is not among them.</summary>
         public int GetEnum(string name, string[] names) => Math.Max(0, Array.IndexOf(names, GetString(name)));
 
-        /// <summary>Returns the row of an optional struct, or of a field with a rule of its own, if it is there.</summary>
+        /// <summary>
+        /// Returns the child row that holds an optional struct or a field with its own visibility rule, or <c>null</c> if it is absent.
+        /// </summary>
         public Row? Child(string name) => Table.SinglesByName.TryGetValue(name, out var table) ? Holder(table) : null;
 
         /// <summary>Returns a map whose keys are numbers or seats.</summary>
         public StateMap<int, Row> IntMap(string name) => IntMap(name, row => row);
 
-        /// <summary>Returns a map whose keys are numbers or seats, with its rows as <paramref name="wrap"/> gives them.</summary>
+        /// <summary>Returns a map whose keys are numbers or seats, with each row converted by <paramref name="wrap"/>.</summary>
         public StateMap<int, TValue> IntMap<TValue>(string name, Func<Row, TValue> wrap) =>
             new StateMap<int, TValue>(new Collection(this, name), key => key.Number, number => number, wrap);
 
         /// <summary>Returns a map whose keys are texts.</summary>
         public StateMap<string, Row> TextMap(string name) => TextMap(name, row => row);
 
-        /// <summary>Returns a map whose keys are texts, with its rows as <paramref name="wrap"/> gives them.</summary>
+        /// <summary>Returns a map whose keys are strings, with each row converted by <paramref name="wrap"/>.</summary>
         public StateMap<string, TValue> TextMap<TValue>(string name, Func<Row, TValue> wrap) =>
             new StateMap<string, TValue>(new Collection(this, name), key => key.ToString(), text => text, wrap);
 
         /// <summary>Returns a list.</summary>
         public StateList<Row> List(string name) => List(name, row => row);
 
-        /// <summary>Returns a list, with its rows as <paramref name="wrap"/> gives them.</summary>
+        /// <summary>Returns a list, with each row converted by <paramref name="wrap"/>.</summary>
         public StateList<TValue> List<TValue>(string name, Func<Row, TValue> wrap) => new StateList<TValue>(new Collection(this, name), wrap);
 
         /// <summary>
-        /// Returns a copy of all that is in the row. Maps are objects. What is absent is left out of a struct, and <c>null</c> in a map or a list.
+        /// Returns a deep copy of the row as JSON. Maps become objects. An absent value is omitted from a struct, and is
+        /// <c>null</c> in a map or a list.
         /// </summary>
         public Json ToJson() => RowJson.Of(this);
 
@@ -82,7 +85,7 @@ namespace Rookery.State
             ? field.Names[(int)Values.Numbers[field.Place]]
             : BlobOf(field) as string;
 
-        /// <summary>Returns whether anything at or below this path from the root is there.</summary>
+        /// <summary>Returns whether any value exists at or below this path, which is relative to the root.</summary>
         internal bool HasUnder(string name)
         {
             foreach (var field in Table.Fields)
@@ -97,7 +100,10 @@ namespace Rookery.State
             return Table.Name == name && Table.HasStructs;
         }
 
-        /// <summary>Returns this row, or the only row of a table below it.</summary>
+        /// <summary>
+        /// Returns the row that holds the given table's fields: this row, or the single row of a nested table without keys.
+        /// <c>null</c> if there is none.
+        /// </summary>
         internal Row? Holder(Table table)
         {
             if (table == Table) return this;

@@ -19,10 +19,10 @@ namespace Rookery.State
         /// <summary>The length of a list, which may have gaps.</summary>
         public int Length { get; private set; }
 
-        /// <summary>The row of a table without keys.</summary>
+        /// <summary>The single row of a table without keys (such as an optional struct), if it exists.</summary>
         public Row? Single => Find(default);
 
-        /// <summary>What a gap in a list reads as.</summary>
+        /// <summary>A row with default values, which stands in for a gap in a list.</summary>
         public Row Blank => blank?.Table == Table ? blank : blank = new Row(Table, null, default);
 
         public Row? Find(Key key) => Rows.TryGetValue(key, out var row) ? row : null;

@@ -23,7 +23,10 @@ namespace Rookery.State
 
         public Screen(Past past) => this.past = past;
 
-        /// <summary>Begins a drawing, before the past is blended. The past is shown in the place of parts that are not predicted any more.</summary>
+        /// <summary>
+        /// Begins rendering a frame; call it before the delayed state is interpolated. Parts that are no longer predicted go back
+        /// to showing the delayed state.
+        /// </summary>
         public void Begin(double now)
         {
             (fade, drawnAt) = (Leaf.Fade(drawnAt, now), now);
@@ -36,7 +39,10 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Shows a row of the past with these values. Without any it stays as it was drawn last.</summary>
+        /// <summary>
+        /// Overrides a row of the delayed, rendered state with predicted values. If <c>values</c> is <c>null</c>, the row stays
+        /// as it was last drawn.
+        /// </summary>
         public void CoverRow(Entity entity, Row? values)
         {
             if (entity.Shown is null || (values is null && !objects.ContainsKey(entity))) return;
@@ -46,7 +52,7 @@ namespace Rookery.State
             Put(entity.Shown.Table, shown.Key, shown);
         }
 
-        /// <summary>Shows the rows of a prediction of several.</summary>
+        /// <summary>Overlays the rows of a multi-row prediction on the rendered state.</summary>
         public void Cover(Predictor predictor, Bodies bodies, Row state)
         {
             foreach (var part in bodies.Parts)
@@ -60,7 +66,9 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Ends a drawing: the objects that no prediction has filled follow the past.</summary>
+        /// <summary>
+        /// Finishes rendering a frame: row objects that no prediction has written to get their values from the delayed state.
+        /// </summary>
         public void End()
         {
             foreach (var pair in objects)
@@ -126,7 +134,9 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>Returns the stand of a predicted row, with its values.</summary>
+        /// <summary>
+        /// Returns the render state (<c>Stand</c>) of a predicted row, creating it if needed, with the predicted values written to it.
+        /// </summary>
         private Stand Lead(Stand? last, Motion motion, Entity? entity)
         {
             var drawn = motion.Drawn!;
@@ -141,7 +151,10 @@ namespace Rookery.State
             return new Stand(shown) { Motion = motion, Entity = motion.Entity, Offsets = offsets }.Draw(drawn, 1);
         }
 
-        /// <summary>Returns the stand of a row that follows the past again, with its values, until it has got there.</summary>
+        /// <summary>
+        /// Blends a row that is no longer predicted back to the delayed state. Returns its render state (<c>Stand</c>), or
+        /// <c>null</c> once the blend is complete.
+        /// </summary>
         private Stand? Release(Part part, Stand? stand, Entity? entity)
         {
             if (stand is null || !(entity?.Shown is { } own)) return null;
@@ -158,7 +171,10 @@ namespace Rookery.State
             foreach (var own in past.TopLevel.Select(entity => entity.Shown!).Where(own => own.Table.Id == table.Id)) Put(table, own.Key, own);
         }
 
-        /// <summary>Returns the object that is shown for a row of the past: the past's own until now, or that of a spawned row.</summary>
+        /// <summary>
+        /// Takes over the object that is rendered for an entity, so that a prediction can write to it. That is <c>spawned</c> if
+        /// given, else the object that was shown so far.
+        /// </summary>
         private Row TakeOver(Entity entity, Row? spawned = null)
         {
             var shown = objects[entity] = spawned ?? objects.GetValueOrDefault(entity) ?? entity.Shown!;
@@ -166,26 +182,31 @@ namespace Rookery.State
             return shown;
         }
 
-        /// <summary>Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment.</summary>
+        /// <summary>
+        /// Sets or removes a row of a top-level table in the rendered state. Just after a module upgrade that state may still
+        /// lack the table.
+        /// </summary>
         private void Put(Table table, Key key, Row? row)
         {
             if (row is null) past.Root.SetOf(table)?.Remove(key);
             else past.Root.SetOf(table)?.Add(row);
         }
 
-        /// <summary>A row that is predicted, or has just been.</summary>
+        /// <summary>The render state of a row that is predicted, or is being blended back from a prediction.</summary>
         private sealed class Stand
         {
             public Stand(Row shown) => Object = shown;
 
             public Row Object { get; }
 
-            /// <summary>None once the row follows the past again.</summary>
+            /// <summary>The row's prediction state; <c>null</c> once the row follows the server's delayed state again.</summary>
             public Motion? Motion { get; set; }
 
             public Entity? Entity { get; set; }
 
-            /// <summary>How far from its place each leaf is still drawn, after the row has passed from the past to the prediction or back.</summary>
+            /// <summary>
+            /// Each field's remaining visual offset, which fades out after the row switches between interpolation and prediction.
+            /// </summary>
             public Leaf[] Offsets { get; set; } = Array.Empty<Leaf>();
 
             public Stand Draw(Row values, double fade)

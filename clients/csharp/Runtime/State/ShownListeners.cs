@@ -17,10 +17,10 @@ namespace Rookery.State
 
         public ShownListeners(Action<Exception> failed) => this.failed = failed;
 
-        /// <summary>Whether handlers are running. The drawing must not change meanwhile.</summary>
+        /// <summary>Whether handlers are running. The rendered state must not change while they are.</summary>
         public bool IsTelling { get; private set; }
 
-        /// <summary>Adds handlers, and runs <c>Add</c> for what is in the last drawing, if there is one.</summary>
+        /// <summary>Registers handlers, and calls <c>Add</c> for the rows in the last rendered state, if there is one.</summary>
         public IDisposable Add(string name, (Action<Row>? Add, Action<Row, Row>? Change, Action<Row>? Remove) handlers, Row? root)
         {
             var listener = new ShownListener(name, handlers, failed, gone => all = all.Where(other => other != gone).ToArray());
@@ -44,7 +44,7 @@ namespace Rookery.State
         }
     }
 
-    /// <summary>Handlers with the rows that they have heard of.</summary>
+    /// <summary>One <c>OnShown</c> subscription: its handlers, and the rows that have been reported to them.</summary>
     internal sealed class ShownListener : IDisposable
     {
         private readonly string name;
@@ -71,7 +71,7 @@ namespace Rookery.State
             disposed(this);
         }
 
-        /// <summary>Notes the calls that lead to this drawing.</summary>
+        /// <summary>Compares the rendered state with the previous one, and records the handler calls for the differences.</summary>
         public void Compare(Row root)
         {
             drawing++;
@@ -116,7 +116,10 @@ namespace Rookery.State
             return false;
         }
 
-        /// <summary>Finds the rows in and below a row's tables. A list of lists has one name, which means the outer one.</summary>
+        /// <summary>
+        /// Recursively finds the subscribed table's rows below <c>holder</c>, and records each. Nested lists share one name,
+        /// which refers to the outer list.
+        /// </summary>
         private void Visit(Row holder)
         {
             foreach (var set in holder.Sets)
@@ -150,7 +153,10 @@ namespace Rookery.State
             if (handlers.Change != null || id.Nth > 0 || row.Parent is null) known.Last = row.CopyInto(known.Last);
         }
 
-        /// <summary>A row goes by its object. A plain value in a list goes by the row that has the list, itself, and how many like it came so far.</summary>
+        /// <summary>
+        /// Identifies an item across rendered frames. A row is identified by reference. A plain value in a list is identified by
+        /// the row that owns the list, the value, and its occurrence number among equal values.
+        /// </summary>
         private readonly struct Id : IEquatable<Id>
         {
             private readonly Row row;
@@ -182,7 +188,7 @@ namespace Rookery.State
             public Row Row { get; set; }
             public long SeenIn { get; set; }
 
-            /// <summary>Copies of the row in this drawing, and in the one before its last change.</summary>
+            /// <summary>A copy of the row as it was last rendered. <c>Before</c> is the copy from before its last change.</summary>
             public Row? Last { get; set; }
 
             public Row? Before { get; set; }

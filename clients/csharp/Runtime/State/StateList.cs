@@ -8,7 +8,10 @@ using System.Collections.Generic;
 
 namespace Rookery.State
 {
-    /// <summary>A list of the state. It follows the frames. A row that is hidden reads as one with defaults. <c>foreach</c> does not allocate.</summary>
+    /// <summary>
+    /// A live view of a list in the synced state, updated by each frame. A hidden row reads as default values. <c>foreach</c>
+    /// does not allocate.
+    /// </summary>
     public readonly struct StateList<TValue> : IReadOnlyList<TValue>
     {
         internal StateList(Collection collection, Func<Row, TValue> wrap) => (Collection, Wrap) = (collection, wrap);
@@ -31,7 +34,7 @@ namespace Rookery.State
 
         IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-        /// <summary>Goes through a list.</summary>
+        /// <summary>Enumerates a list.</summary>
         public struct Enumerator : IEnumerator<TValue>
         {
             private readonly StateList<TValue> list;

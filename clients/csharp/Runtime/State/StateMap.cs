@@ -9,7 +9,7 @@ using System.Linq;
 
 namespace Rookery.State
 {
-    /// <summary>A map or a list by its place, so that it is found again after a change of the schema.</summary>
+    /// <summary>Refers to a map or list by its owner row and name, so that it can be found again after a schema change.</summary>
     internal readonly struct Collection
     {
         public Collection(Row owner, string name) => (Owner, Name) = (owner, name);
@@ -19,7 +19,10 @@ namespace Rookery.State
         public RowSet? Set => Owner?.CollectionOf(Name);
     }
 
-    /// <summary>A map of the state. It follows the frames, and its rows are in no particular order. <c>foreach</c> does not allocate.</summary>
+    /// <summary>
+    /// A live view of a map in the synced state, updated by each frame. Its rows are in no particular order. <c>foreach</c> does
+    /// not allocate.
+    /// </summary>
     public readonly struct StateMap<TKey, TValue> : IReadOnlyDictionary<TKey, TValue> where TKey : notnull
     {
         internal StateMap(Collection collection, Func<Key, TKey> fromKey, Func<TKey, Key> toKey, Func<Row, TValue> wrap) =>
@@ -58,7 +61,7 @@ namespace Rookery.State
         /// <exception cref="InvalidOperationException">The map is not in a predicted row or state.</exception>
         public TValue Add(TKey key) => Wrap(Collection.Owner!.Add(Collection.Name, ToKey(key)));
 
-        /// <summary>In a step function: removes the row with this key. Do not call it while you go through the map itself.</summary>
+        /// <summary>In a step function: removes the row with this key. Do not call it while enumerating the same map.</summary>
         /// <exception cref="InvalidOperationException">The map is not in a predicted row or state.</exception>
         public void Remove(TKey key) => Collection.Owner!.Remove(Collection.Name, ToKey(key));
 
@@ -69,7 +72,7 @@ namespace Rookery.State
 
         IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-        /// <summary>Goes through a map. Do not call <c>Poll</c> or <c>At</c> meanwhile.</summary>
+        /// <summary>Enumerates a map. Do not call <c>Poll</c> or <c>At</c> during the enumeration.</summary>
         public struct Enumerator : IEnumerator<KeyValuePair<TKey, TValue>>
         {
             private readonly StateMap<TKey, TValue> map;

@@ -18,7 +18,7 @@ namespace Rookery.State
         public int Index { get; }
         public ColumnKind Kind { get; }
 
-        /// <summary>Where a smooth column wraps.</summary>
+        /// <summary>The bit mask at which the value of a smooth (interpolated) column wraps around.</summary>
         public int Mask { get; }
     }
 
@@ -38,16 +38,16 @@ namespace Rookery.State
         public string[] Path { get; }
         public KeyType Key { get; }
 
-        /// <summary>Tables of two schemas with the same id have the same rows.</summary>
+        /// <summary>Identifies the table across schema versions: tables with the same id hold the same rows.</summary>
         public string Id { get; }
 
-        /// <summary>Where the table is among its parent's children.</summary>
+        /// <summary>The table's index among its parent's children.</summary>
         public int Place { get; }
 
-        /// <summary>The path from the parent's row.</summary>
+        /// <summary>The table's dotted path, relative to its parent's row.</summary>
         public string LocalName { get; }
 
-        /// <summary>The path from the root.</summary>
+        /// <summary>The table's dotted path, relative to the root of the state.</summary>
         public string Name { get; }
 
         /// <summary>Whether the table holds only fields of the root.</summary>
@@ -60,16 +60,18 @@ namespace Rookery.State
         public List<Column> Smooth { get; } = new List<Column>();
         public List<Column> Others { get; } = new List<Column>();
 
-        /// <summary>The fields of a row, with those of the tables below it that have at most one row.</summary>
+        /// <summary>A row's fields by path, including those of nested tables that have at most one row.</summary>
         public Dictionary<string, Field> FieldsByName { get; } = new Dictionary<string, Field>(StringComparer.Ordinal);
 
-        /// <summary>The maps and lists of a row, likewise.</summary>
+        /// <summary>A row's maps and lists by path, including those in nested tables that have at most one row.</summary>
         public Dictionary<string, Table> CollectionsByName { get; } = new Dictionary<string, Table>(StringComparer.Ordinal);
 
-        /// <summary>The tables with at most one row, likewise.</summary>
+        /// <summary>
+        /// A row's nested tables that have at most one row (such as optional structs), by path, including those nested in each other.
+        /// </summary>
         public Dictionary<string, Table> SinglesByName { get; } = new Dictionary<string, Table>(StringComparer.Ordinal);
 
-        /// <summary>Values that the past has no more use for.</summary>
+        /// <summary>A pool of <c>Values</c> that the interpolation buffer has finished with, for reuse.</summary>
         public Stack<Values> Spare { get; } = new Stack<Values>();
 
         /// <summary>Whether the rows are structs, and not plain values or collections.</summary>
@@ -77,11 +79,16 @@ namespace Rookery.State
 
         public static string Join(string above, string below) => above.Length == 0 ? below : below.Length == 0 ? above : $"{above}.{below}";
 
-        /// <summary>Returns whether a name is <paramref name="above"/> or lies below it. All lie below the empty name.</summary>
+        /// <summary>
+        /// Returns whether a dotted path equals <paramref name="above"/> or is nested under it. Every path is under the empty one.
+        /// </summary>
         public static bool IsUnder(string name, string above) =>
             above.Length == 0 || (name.StartsWith(above, StringComparison.Ordinal) && (name.Length == above.Length || name[above.Length] == '.'));
 
-        /// <summary>Enters the parts of this table, or of one below it, into the dictionaries.</summary>
+        /// <summary>
+        /// Adds the fields and child tables of <c>table</c>, which is this table or a nested one, to the by-name dictionaries
+        /// under <c>prefix</c>.
+        /// </summary>
         public void Learn(Table table, string prefix)
         {
             foreach (var field in table.Fields) FieldsByName.TryAdd(Join(prefix, field.Name), field);

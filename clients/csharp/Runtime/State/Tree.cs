@@ -11,10 +11,10 @@ namespace Rookery.State
 
         public Tree(bool isPast) => this.isPast = isPast;
 
-        /// <summary>It has no fields until the first view.</summary>
+        /// <summary>The root row. It has no fields until the first view (full snapshot) arrives.</summary>
         public Row Root { get; } = new Row(new Table(0, null, System.Array.Empty<string>(), KeyType.None, ""), null, default);
 
-        /// <summary>Returns the row that has changed, also if it is gone.</summary>
+        /// <summary>Applies one entity's change to the tree, and returns the affected row, even if it was removed.</summary>
         public Row? Apply(ChangeKind kind, Entity entity, Table table, in Values values)
         {
             var row = kind == ChangeKind.Add ? Add(entity, table) : RowOf(entity);

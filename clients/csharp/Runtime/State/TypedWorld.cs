@@ -7,7 +7,7 @@ using System.Collections.Generic;
 
 namespace Rookery.State
 {
-    /// <summary>Gives the root of a state its generated type.</summary>
+    /// <summary>Wraps the root row of a synced state in its generated type.</summary>
     public sealed class Schema<TState>
     {
         /// <summary>Makes a schema from the function that wraps the root.</summary>

@@ -15,10 +15,12 @@ namespace Rookery.State
             foreach (var field in table.Fields) Numbers[field.Place] = field.Default;
         }
 
-        /// <summary>A number for each field: 0 or 1 for a <c>bool</c>, the place of an enum's name, and NaN for what is absent.</summary>
+        /// <summary>
+        /// One number per field: 0 or 1 for a <c>bool</c>, the index of the name for an enum, and NaN for an absent value.
+        /// </summary>
         public double[] Numbers { get; }
 
-        /// <summary>The texts and bytes, which nobody changes in place. There are none if the table has none.</summary>
+        /// <summary>The string and byte values, which are never modified in place. Empty if the table has no such fields.</summary>
         public object?[] Blobs { get; }
 
         public static bool IsSameBlob(object? one, object? other) =>

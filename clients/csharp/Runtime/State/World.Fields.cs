@@ -30,7 +30,10 @@ namespace Rookery.State
             });
         }
 
-        /// <summary>Calls a handler with the new and the previous value of a field of one row: now or when it appears, and after each change.</summary>
+        /// <summary>
+        /// Calls a handler with the new and previous value of one field of one row: immediately (or when the row appears), and
+        /// after each change.
+        /// </summary>
         public IDisposable OnField<TKey, TValue, T>(StateMap<TKey, TValue> map, TKey key, Func<TValue, T> field, Action<T, T?> changed)
             where TKey : notnull
         {

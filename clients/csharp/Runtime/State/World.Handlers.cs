@@ -34,16 +34,18 @@ namespace Rookery.State
             where TKey : notnull => On(map.Collection, map.FromKey, map.Wrap, add, change, remove);
 
         /// <summary>
-        /// Calls the handlers for the rows of a list of the newest state. <c>add</c> and <c>remove</c> get the item that came or went, and the
-        /// index that the list gains or loses, at its end. <c>change</c> gets each index that has other values.
+        /// Subscribes handlers to the rows of a list in the newest state. <c>add</c> and <c>remove</c> get the item that was
+        /// added or removed, and the index that the list gains or loses at its end. <c>change</c> is called for each index whose values
+        /// differ.
         /// </summary>
         public IDisposable On<TValue>(
             StateList<TValue> list, Action<int, TValue>? add = null, Action<int, TValue, TValue>? change = null, Action<int, TValue>? remove = null) =>
             On(list.Collection, key => key.Number, list.Wrap, add, change, remove);
 
         /// <summary>
-        /// Like <c>On</c>, but for the state that <c>At</c> returns: the handlers get its rows, and run within <c>At</c>, for what differs from
-        /// the call before. So a sprite that is made in <c>add</c> and destroyed in <c>remove</c> exists exactly while its row is drawn.
+        /// Like <c>On</c>, but for the rendered state that <c>At</c> returns. The handlers get that state's rows, and run inside
+        /// <c>At</c> for whatever differs from the previous call. So a sprite that is created in <c>add</c> and destroyed in <c>remove</c>
+        /// exists exactly while its row is drawn.
         /// </summary>
         /// <exception cref="ArgumentException">The state has nothing of this name.</exception>
         public IDisposable OnShown(string name, Action<Row>? add = null, Action<Row, Row>? change = null, Action<Row>? remove = null)
@@ -53,7 +55,7 @@ namespace Rookery.State
         }
 
         /// <summary>Calls the handlers for the rows of a top-level map as <c>At</c> draws it, with their keys.</summary>
-        /// <exception cref="ArgumentException">The map is in a row. Name its table instead.</exception>
+        /// <exception cref="ArgumentException">The map is nested in a row. Pass its table's name instead.</exception>
         public IDisposable OnShown<TKey, TValue>(
             StateMap<TKey, TValue> map, Action<TKey, TValue>? add = null, Action<TKey, TValue, TValue>? change = null, Action<TKey, TValue>? remove = null)
             where TKey : notnull
@@ -70,23 +72,27 @@ namespace Rookery.State
                 past?.Root);
         }
 
-        /// <summary>Predicts several rows, and those that the player spawns. A spawned row is the server's row with the same key.</summary>
+        /// <summary>
+        /// Predicts several rows, including rows that the player spawns. A spawned row is matched to the server's row by its
+        /// key.
+        /// </summary>
         /// <param name="names">
         /// The rows that are drawn as predicted. <c>ships</c> is the player's row of a map by seat, all rows of another map, or a struct or
         /// field of the root. <c>shots.by</c> is the rows whose field <c>by</c> is the player's seat.
         /// </param>
         /// <param name="step">Applies an input of the player's seat to the state, as the match logic does.</param>
-        /// <param name="tick">What each tick of the match does to these rows. It runs after each input.</param>
-        /// <param name="hz">How many inputs a second are made: by default as many as the match has ticks.</param>
+        /// <param name="tick">Simulates one tick of the match on these rows. It runs after each input.</param>
+        /// <param name="hz">Inputs per second. Default: the match's tick rate.</param>
         /// <exception cref="ArgumentException">The schema lacks a name, or the rate is above 240.</exception>
         public Prediction<Row> PredictRows(IEnumerable<string> names, Action<Row, Json, int> step, Action<Row>? tick = null, double? hz = null) =>
             PredictRows(names, row => row, step, tick, hz);
 
         /// <summary>Predicts a row of a top-level table of structs.</summary>
         /// <param name="table">The table's name.</param>
-        /// <param name="key">The row's key. One that is the player's seat follows it through transfers.</param>
+        /// <param name="key">The row's key. If the key is the player's seat, the prediction follows the seat when a transfer changes
+        /// it.</param>
         /// <param name="step">Applies an input to the row, as the match logic does.</param>
-        /// <param name="hz">How many inputs a second are made: by default as many as the match has ticks.</param>
+        /// <param name="hz">Inputs per second. Default: the match's tick rate.</param>
         /// <exception cref="ArgumentException">There is no such table, its keys are of another kind, or the rate is above 240.</exception>
         public Prediction<Row> Predict(string table, Key key, Action<Row, Json> step, double? hz = null) => Predict(table, key, row => row, step, hz);
 

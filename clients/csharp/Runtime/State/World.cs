@@ -9,7 +9,7 @@ using Rookery.Machine;
 
 namespace Rookery.State
 {
-    /// <summary>What a world needs of its match.</summary>
+    /// <summary>The interface through which a <c>World</c> (a client's copy of synced state) uses its match.</summary>
     internal interface IWorldHost
     {
         Receiver Receiver { get; }
@@ -20,13 +20,15 @@ namespace Rookery.State
         bool IsSynced { get; }
         double Now { get; }
 
-        /// <summary><paramref name="settled"/> hears the refusal, or <c>null</c> once the input is applied.</summary>
+        /// <summary>
+        /// Sends an input. <paramref name="settled"/> is called with the error if it is refused, or with <c>null</c> once it is applied.
+        /// </summary>
         void Submit(SeatInput input, Action<RookeryException?> settled);
 
         /// <summary>Reports what a function of the application has thrown.</summary>
         void Failed(Exception error);
 
-        /// <summary>Passes the match's events on to the world, and returns what ends that.</summary>
+        /// <summary>Forwards the match's events to the world, and returns an action that unsubscribes.</summary>
         Action Follow(World world);
     }
 
@@ -81,7 +83,7 @@ namespace Rookery.State
         /// <summary>The match time of the newest frame, in milliseconds.</summary>
         public double Time { get; private set; }
 
-        /// <summary>The match time that <c>At</c> showed last.</summary>
+        /// <summary>The match time of the state that <c>At</c> last returned.</summary>
         public double? ShownTime { get; private set; }
 
         /// <summary>Counts the frames that have changed something.</summary>
@@ -93,10 +95,10 @@ namespace Rookery.State
         /// <summary>The number of frames since the last join, resume or change of the schema.</summary>
         public long Frames => channel?.Copy.Frames ?? 0;
 
-        /// <summary>The size of those frames.</summary>
+        /// <summary>The total size in bytes of the frames since the last join, resume or schema change.</summary>
         public long Bytes => channel?.Bytes ?? 0;
 
-        /// <summary>The last input that the state shows.</summary>
+        /// <summary>The number of the last input whose effect the state includes.</summary>
         internal long LastInput { get; private set; }
 
         internal double Now => host.Now;
@@ -104,14 +106,14 @@ namespace Rookery.State
         private double TickMs => host.TickHz > 0 ? 1000 / host.TickHz : DefaultTickMs;
 
         /// <summary>
-        /// Sends an input in a compact frame, with the match time that <c>At</c> showed last. It is applied once, and in order with those of
-        /// <c>Match.SendAsync</c>. A refusal goes to the client's event for errors.
+        /// Sends an input in a compact frame, together with the match time that <c>At</c> last rendered. It is applied once, and
+        /// in order with the inputs of <c>Match.SendAsync</c>. A refusal is reported through the client's <c>Error</c> event.
         /// </summary>
         public void Send(Json input) => Submit(input, null);
 
         /// <summary>
-        /// Returns the state to draw now: a moment in the past, with smooth fields blended and predicted rows as predicted. Its rows are not
-        /// those of <see cref="Root"/>, and the next call changes them in place.
+        /// Returns the state to render now: slightly delayed, with smooth fields interpolated and predicted rows at their
+        /// predicted values. Its rows are separate objects from those of <see cref="Root"/>, and the next call changes them in place.
         /// </summary>
         public Row At() => At(Now);
 
@@ -132,7 +134,7 @@ namespace Rookery.State
             return past.Root;
         }
 
-        /// <summary>How much faster than usual predicted inputs are to be made.</summary>
+        /// <summary>The factor by which to scale the rate of predicted inputs. 1 is the normal rate.</summary>
         internal double Pace => host.Receiver.PaceOf(host.Id);
 
         /// <summary>Stops following the match; the state stays as it is. It happens by itself when the match is over or left.</summary>
@@ -183,7 +185,7 @@ namespace Rookery.State
             Tell(changes);
         }
 
-        /// <summary>Sends an input, unless the match is over. <paramref name="settled"/> hears whether it was applied.</summary>
+        /// <summary>Sends an input, unless the match is over. <paramref name="settled"/> is called with whether it was applied.</summary>
         internal SeatInput? Submit(Json data, Action<bool>? settled)
         {
             if (host.IsOver) return null;
@@ -206,7 +208,7 @@ namespace Rookery.State
             if (match == host.Id) Read();
         }
 
-        /// <summary>Takes what is new in the match's copy.</summary>
+        /// <summary>Applies any newly decoded frames of the match to this world.</summary>
         private void Read()
         {
             if (isDisposed || host.IsOver || !(host.Receiver.ChannelOf(host.Id) is { } next) || !mirror.IsBehind(next.Copy)) return;

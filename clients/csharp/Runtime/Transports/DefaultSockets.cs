@@ -19,7 +19,10 @@ namespace Rookery.Transports
         private readonly RemoteCertificateValidationCallback? trust;
         private readonly int bufferMax;
 
-        /// <summary><paramref name="bufferMax"/> limits a message, what waits to be polled and what waits to be sent, each in bytes.</summary>
+        /// <summary>
+        /// Creates the default socket factory. <paramref name="bufferMax"/> is the limit in bytes for each of: one message, the
+        /// receive queue and the send queue.
+        /// </summary>
         public DefaultSockets(RemoteCertificateValidationCallback? trust, int bufferMax = 16 << 20) => (this.trust, this.bufferMax) = (trust, bufferMax);
 
         public ISocket Connect(string url, string protocol)

@@ -22,13 +22,18 @@ namespace Rookery.Transports
         private const int HeadStartMs = 250;
         private const int ConnectMs = 8000;
 
-        /// <summary>Mono and Unity's IL2CPP have the class library of version 4.</summary>
+        /// <summary>Whether the runtime is Mono or Unity's IL2CPP, detected by their class library's major version of 4.</summary>
         public static bool IsMono => Environment.Version.Major == 4;
 
-        /// <summary>Whether this is .NET in a browser, which sends its own <c>User-Agent</c> and lets no socket have another.</summary>
+        /// <summary>
+        /// Whether this is .NET in a browser, where the browser sets the <c>User-Agent</c> and a socket cannot override it.
+        /// </summary>
         public static bool IsBrowser => RuntimeInformation.IsOSPlatform(OSPlatform.Create("BROWSER"));
 
-        /// <summary>Returns false if only the runtime can reach the URL: through the system's proxy, or from a browser.</summary>
+        /// <summary>
+        /// Returns whether the library can connect to the URL directly. False if it must use the runtime's own client: behind a
+        /// system proxy, or in a browser.
+        /// </summary>
         public static bool IsDirect(Uri uri)
         {
             var http = new UriBuilder(uri) { Scheme = uri.Scheme is "https" or "wss" ? "https" : "http" }.Uri;

@@ -19,7 +19,7 @@ namespace Rookery.Transports
 {
     internal sealed class HttpExchange
     {
-        /// <summary>Firewalls such as AWS WAF refuse a request without a <c>User-Agent</c>.</summary>
+        /// <summary>The <c>User-Agent</c> header's value. Firewalls such as AWS WAF refuse requests without one.</summary>
         public const string UserAgent = "rookery-csharp/0.6.0";
 
         private const int HeadMax = 64 * 1024;

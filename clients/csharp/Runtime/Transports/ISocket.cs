@@ -14,8 +14,8 @@ namespace Rookery
     }
 
     /// <summary>
-    /// One WebSocket. No method may block, and no message may be dropped: a socket that cannot go on reports that it is closed. To dispose
-    /// it closes it, after what was sent has left.
+    /// One WebSocket. No method may block, and no message may be dropped: a socket that cannot continue must report that it is
+    /// closed. Disposing it closes it, after flushing what was sent.
     /// </summary>
     public interface ISocket : IDisposable
     {
@@ -56,7 +56,7 @@ namespace Rookery
         /// <summary>What happened.</summary>
         public SocketEventKind Kind { get; }
 
-        /// <summary>A text message, or why the socket was closed.</summary>
+        /// <summary>The content of a text message, or the reason why the socket was closed.</summary>
         public string Text => text ?? "";
 
         /// <summary>A binary message. It is valid until the socket is asked for its next event.</summary>

@@ -5,8 +5,8 @@
 namespace Rookery
 {
     /// <summary>
-    /// Keeps one text for each key. The texts are secret: whoever has one can play as the player. If a method throws, the account lasts as
-    /// long as the client.
+    /// Persistent storage for account tokens: one string per key. The strings are secret, since anyone who has one can play as
+    /// the player. If a method throws, the sign-in lasts only as long as the client object.
     /// </summary>
     public interface ITokenStore
     {

@@ -48,7 +48,9 @@ namespace Arena
 
         private static bool IsInside(double coordinate) => coordinate >= 0 && coordinate <= Flying.Size;
 
-        /// <summary>Other players choose their names, so no control character may reach the terminal.</summary>
+        /// <summary>
+        /// Cuts or pads a text to the screen's width. It strips control characters, because other players choose their own names.
+        /// </summary>
         private static string Fit(string text) => new string(text.Where(sign => !char.IsControl(sign)).Take(Width).ToArray()).PadRight(Width);
     }
 }

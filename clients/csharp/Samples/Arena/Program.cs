@@ -88,7 +88,10 @@ With --seconds the ship flies by itself for so long, and no terminal is needed."
             Console.WriteLine($"{synced.State.Pilots.Count} pilots, {synced.Frames} frames, {me.Predictions} predictions, {me.Mispredictions} wrong");
         }
 
-        /// <summary>Tasks end inside of <c>Poll</c>. A game calls that in each frame, and simply awaits them.</summary>
+        /// <summary>
+        /// Polls the client until the task completes, since tasks complete only inside <c>Poll</c>. A real game calls <c>Poll</c>
+        /// each frame, and simply awaits its tasks.
+        /// </summary>
         private static T Wait<T>(RookeryClient client, T task) where T : Task
         {
             for (; !task.IsCompleted; Thread.Sleep(5)) client.Poll();

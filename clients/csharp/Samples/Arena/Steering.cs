@@ -32,7 +32,10 @@ namespace Arena
             return aim;
         }
 
-        /// <summary>A terminal does not tell when a key is released, so a direction holds until the next. Returns false to quit.</summary>
+        /// <summary>
+        /// Reads the pending key presses, and returns false to quit. A terminal does not report key releases, so a direction
+        /// holds until the next is pressed.
+        /// </summary>
         public bool ReadKeys()
         {
             while (Console.KeyAvailable)

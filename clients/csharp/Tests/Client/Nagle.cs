@@ -15,7 +15,7 @@ namespace Rookery.Tests.Client
     {
         private const int Tcp = 6, NoDelay = 1;
 
-        /// <summary>Checks the other end of a connection within this process.</summary>
+        /// <summary>Checks that Nagle's algorithm is off on the client's end of this connection, which must be in this process.</summary>
         public static void CheckOffAtPeerOf(TcpClient accepted)
         {
             bool IsPeer(int descriptor)

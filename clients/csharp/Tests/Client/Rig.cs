@@ -37,7 +37,7 @@ namespace Rookery.Tests.Client
 
         public static string CodeOf(Task task) => (task.Exception?.InnerException as RookeryException)?.Code ?? task.Status.ToString();
 
-        /// <summary>Returns the result without ever blocking.</summary>
+        /// <summary>Returns a completed task's result. Throws instead of blocking if the task is not complete.</summary>
         public static T Result<T>(Task<T> task) => task.IsCompleted ? task.GetAwaiter().GetResult() : throw new InvalidOperationException("the task is open");
 
         public static Rig Online(FakeStore? store = null, FrameEncoding encoding = FrameEncoding.Json)
@@ -103,7 +103,7 @@ namespace Rookery.Tests.Client
             return Result(join);
         }
 
-        /// <summary>Cuts the connection, and lets the next one be refused for its token.</summary>
+        /// <summary>Closes the connection, and refuses the next one as if its access token had expired.</summary>
         public void ExpireToken()
         {
             Socket.Events.Enqueue(SocketEvent.Closed());

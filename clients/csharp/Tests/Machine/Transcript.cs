@@ -16,7 +16,7 @@ namespace Rookery.Tests.Machine
         /// <summary>Returns the value with bytes in the place of each <c>{"$bytes": hex}</c>.</summary>
         public static Json WithBytes(Json value) => value["$bytes"].AsStringOrNull() is { } hex ? Bytes(hex) : Map(value, WithBytes);
 
-        /// <summary>Returns the value without the texts for people, which each client words as it likes.</summary>
+        /// <summary>Returns the value without its human-readable error messages, which differ between clients.</summary>
         public static Json WithoutTexts(Json value) =>
             Map(value["code"].HasValue && value["message"].Kind == JsonKind.String ? value.With("message", null) : value, WithoutTexts);
 

@@ -33,7 +33,10 @@ namespace Rookery.Tests.Nodes
 
         public string Key => Path.Combine(folder, "node.key");
 
-        /// <summary>Runs `body` with a trusted certificate. For that the test called `name`, which is the caller, runs again in a new process.</summary>
+        /// <summary>
+        /// Runs `body` with a trusted certificate. To make it trusted, the calling test, whose name is `name`, is run again in a new
+        /// process.
+        /// </summary>
         public static void Trusting(string name, Action<Certificate> body)
         {
             if (Environment.GetEnvironmentVariable(Variable) is { } trusted)

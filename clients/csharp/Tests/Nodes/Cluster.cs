@@ -18,7 +18,7 @@ namespace Rookery.Tests.Nodes
         /// <summary>The text of a configuration file for all nodes.</summary>
         public string Toml { get; set; } = "";
 
-        /// <summary>With it the nodes serve TLS.</summary>
+        /// <summary>If set, the nodes serve TLS with this certificate.</summary>
         public Certificate? Certificate { get; set; }
 
         /// <summary>Whether players reach each node through a <see cref="Relay"/>, which can cut their sockets.</summary>
@@ -79,7 +79,7 @@ namespace Rookery.Tests.Nodes
             return Json.Parse(answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync().GetAwaiter().GetResult());
         }
 
-        /// <summary>A client that <see cref="Until"/> and <see cref="Wait"/> poll, and that ends with the cluster.</summary>
+        /// <summary>Creates a client that <see cref="Until"/> and <see cref="Wait"/> poll, and that is disposed with the cluster.</summary>
         public RookeryClient Client(int node = 0, RookeryOptions? options = null)
         {
             clients.Add(new RookeryClient(nodes[node].Url, options));

@@ -17,7 +17,10 @@ namespace Rookery.Tests.Nodes
         public const int Seats = 5;
         public const double InputHz = 5;
 
-        /// <summary>`sum` depends on the order of the inputs, and `x` is a fraction, which some cultures write with a comma.</summary>
+        /// <summary>
+        /// The test match's script. Its `sum` depends on the order of the inputs, and `x` is a fraction, which some cultures write with a
+        /// comma.
+        /// </summary>
         public const string Script = @"
 import { t } from 'rookery';
 const Walker = t.struct({ steps: t.int(), sum: t.int(), x: t.fixed(1 / 16).smooth() });
@@ -45,7 +48,7 @@ export default class {
         private int sum;
         private double x;
 
-        /// <summary>One who predicts sends compact inputs, and the others send messages.</summary>
+        /// <summary>Joins and syncs a match. A player that predicts sends compact inputs, and any other sends ordinary messages.</summary>
         public Ledger(Cluster cluster, RookeryClient client, string match, bool predicts)
         {
             Match = cluster.Wait(client.JoinMatchAsync(match));
@@ -78,7 +81,7 @@ export default class {
 
         public int Heard { get; private set; }
 
-        /// <summary>Depends on the order of all that was heard.</summary>
+        /// <summary>A hash of the order in which this player received all messages.</summary>
         public int Order { get; private set; }
 
         public int Reconnects { get; private set; }

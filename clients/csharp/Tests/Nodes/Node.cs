@@ -49,15 +49,15 @@ namespace Rookery.Tests.Nodes
 
         public string Name { get; }
 
-        /// <summary>Where players reach it.</summary>
+        /// <summary>The URL at which players reach the node.</summary>
         public string Url { get; }
 
         public string Peer { get; }
 
-        /// <summary>The URL of its operators' listener.</summary>
+        /// <summary>The URL of the node's listener for operators.</summary>
         public string Ops { get; }
 
-        /// <summary>What stands between it and its players, if the cluster was started so.</summary>
+        /// <summary>The relay between the node and its players, if the cluster was started with relays.</summary>
         public Relay? Relay { get; }
 
         public bool IsAlive { get; private set; } = true;
@@ -78,7 +78,7 @@ namespace Rookery.Tests.Nodes
             process.Dispose();
         }
 
-        /// <summary>A certificate is for a name.</summary>
+        /// <summary>Builds a loopback URL. For HTTPS it uses `localhost`, because the certificate is for that name.</summary>
         internal static string UrlOf(string scheme, int port) => $"{scheme}://{(scheme == "https" ? "localhost" : "127.0.0.1")}:{port}";
     }
 }

@@ -11,7 +11,7 @@ namespace Rookery.Tests.Nodes
 {
     public static class Pump
     {
-        /// <summary>How long a test waits for what is bound to happen, on a machine that is busy.</summary>
+        /// <summary>How long a test waits for something that must happen. It is generous, for busy machines.</summary>
         public static TimeSpan Patience => TimeSpan.FromSeconds(90);
 
         /// <summary>Polls the clients until the condition holds.</summary>

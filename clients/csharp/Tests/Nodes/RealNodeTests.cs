@@ -169,7 +169,9 @@ export default class {
         [Test(OnlyByName = true)]
         public static void APauseOfAMinute() => Pause(60);
 
-        /// <summary>Two players are not polled, with inputs under way, while a third plays on.</summary>
+        /// <summary>
+        /// Stops polling two clients for `seconds`, with inputs in flight, while a third plays on. Then checks that they catch up.
+        /// </summary>
         private static void Pause(double seconds)
         {
             using var cluster = new Cluster();

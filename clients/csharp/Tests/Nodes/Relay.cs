@@ -26,7 +26,10 @@ namespace Rookery.Tests.Nodes
 
         public int Port { get; }
 
-        /// <summary>Cuts each connection by this chance, after a moment in which one of its directions loses all. Returns how many.</summary>
+        /// <summary>
+        /// Cuts each connection with probability `chance`, after briefly dropping all data in one of its directions. Returns how many it
+        /// cuts.
+        /// </summary>
         public int Cut(double chance, Random random)
         {
             var chosen = Wires().Where(wire => wire.Deaf is null && random.NextDouble() < chance).ToList();
@@ -73,7 +76,7 @@ namespace Rookery.Tests.Nodes
 
         private sealed class Wire
         {
-            /// <summary>The side that nothing reaches any more.</summary>
+            /// <summary>The side of the connection whose incoming data is dropped, if any.</summary>
             public volatile TcpClient? Deaf;
 
             public Wire(TcpClient player) => Player = player;

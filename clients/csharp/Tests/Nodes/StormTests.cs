@@ -23,7 +23,10 @@ namespace Rookery.Tests.Nodes
         [Test(OnlyByName = true)]
         public static void LongOverTls() => Certificate.Trusting("StormTests.LongOverTls", certificate => Storm(100, 120, 0.05, certificate));
 
-        /// <summary>Each second every socket is cut by `chance`. Halfway, the node that runs the first match is killed.</summary>
+        /// <summary>
+        /// Runs a cluster in which every socket is cut with probability `chance` each second. Halfway, the node that runs the first match
+        /// is killed.
+        /// </summary>
         private static void Storm(int clients, int seconds, double chance, Certificate? certificate)
         {
             using var cluster = new Cluster(new ClusterOptions { Nodes = 3, HasRelays = true, IsDirect = true, Certificate = certificate });
@@ -53,7 +56,7 @@ namespace Rookery.Tests.Nodes
                 + $"{players.Sum(player => player.Predictions)} predictions");
         }
 
-        /// <summary>Players of each node, encoding and way of sending meet in the matches.</summary>
+        /// <summary>Seats the players in matches, mixing nodes, encodings and ways of sending inputs within each match.</summary>
         private static List<Ledger> Seat(Cluster cluster, int clients)
         {
             var (players, match) = (new List<Ledger>(), "");

@@ -41,7 +41,7 @@ namespace Rookery.Tests.Synced
             return Bits(0, zeros).Bit(true).Bits(value + 1, zeros);
         }
 
-        /// <summary>Writes a word or a text.</summary>
+        /// <summary>Writes one cell of a row: an integer or a string.</summary>
         public BitWriter Cell(object cell)
         {
             if (cell is string text) return Encoding.UTF8.GetBytes(text).Aggregate(Count(Encoding.UTF8.GetByteCount(text)), (all, part) => all.Bits(part, 8));
@@ -52,7 +52,10 @@ namespace Rookery.Tests.Synced
         }
     }
 
-    /// <summary>One client's channel. It knows the types that the tests' own schemas use; the transcripts have all.</summary>
+    /// <summary>
+    /// Encodes the frames of synced state for one client's channel. It supports only the types that the tests' own schemas use. The
+    /// transcripts cover all types.
+    /// </summary>
     internal sealed class FrameWriter
     {
         private readonly Json schema;

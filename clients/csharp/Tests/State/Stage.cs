@@ -61,10 +61,10 @@ namespace Rookery.Tests.Synced
         public bool IsSynced { get; set; } = true;
         public double Now { get; set; }
 
-        /// <summary>The match time less the clock's.</summary>
+        /// <summary>The match time minus the test clock's time.</summary>
         public long Skew { get; set; } = 5000;
 
-        /// <summary>The seat's last applied input.</summary>
+        /// <summary>The number of the seat's last applied input.</summary>
         public long N { get; set; }
 
         public Json State { get; set; } = Parse("{'cars':{'1':{'name':'Ana'}}}");

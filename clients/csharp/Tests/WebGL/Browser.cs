@@ -17,7 +17,7 @@ namespace Rookery.Tests.WebGL
         public Tab Open(string folder = "game") => new Tab(this, folder);
     }
 
-    /// <summary>The package's store, as one tab runs it.</summary>
+    /// <summary>The Unity package's token store, as it runs in one simulated browser tab.</summary>
     internal sealed class Tab : ITokenStore
     {
         private readonly Unity.PlayerPrefsTokenStore store = new Unity.PlayerPrefsTokenStore();

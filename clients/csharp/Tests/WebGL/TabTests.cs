@@ -98,7 +98,7 @@ namespace Rookery.Tests.WebGL
             return rig;
         }
 
-        /// <summary>Returns the refresh token that the tab has shown.</summary>
+        /// <summary>Makes the tab renew its tokens, and returns the refresh token that it sent.</summary>
         private static string Renew(Rig rig, int next)
         {
             rig.ExpireToken();

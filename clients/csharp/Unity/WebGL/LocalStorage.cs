@@ -20,7 +20,9 @@ namespace Rookery.Unity
             }
         }
 
-        /// <summary>Returns false if the storage is full or blocked. The item is then gone.</summary>
+        /// <summary>
+        /// Writes an item to <c>localStorage</c>. Returns false if the storage is full or blocked; the item is then removed.
+        /// </summary>
         public static bool TryWrite(string item, string text) => RookerySave(item, text) != 0;
 
         [DllImport("__Internal")] private static extern int RookeryLoad(string item, byte[] buffer, int size);

@@ -5,11 +5,11 @@ extends RefCounted
 ## A line is a dictionary with its number in [code]message[/code], the sender's id in [code]from[/code], the
 ## [code]text[/code], and the Unix time in milliseconds in [code]at[/code].
 
-## A line was written, perhaps by this player. Each arrives once and in order, also across reconnects.
+## Emitted for each chat line, including this player's own. Each arrives once and in order, even across reconnects.
 signal message_received(line: Dictionary)
 ## Players have joined or left. [member members] is up to date.
 signal members_changed(joined: Array, left: Array)
-## More lines were missed than the server sends again. [method history] has them.
+## Emitted when more chat lines were missed than the server resends. Fetch them with [method history].
 signal missed
 ## The player is not in the channel any more.
 signal closed
@@ -32,7 +32,7 @@ func _init(driver: _Driver, joined: Dictionary) -> void:
 	members.assign(joined.members)
 
 
-## Writes a line. The result's value is its number.
+## Sends a chat line. The result's value is the line's number.
 func send(text: String) -> RookeryResult:
 	return await _ask("channel.send", {"text": text}, "message", self)
 

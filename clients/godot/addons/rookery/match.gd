@@ -17,13 +17,13 @@ signal player_left(player: Dictionary)
 ## Players have joined, left, disconnected or reconnected. [param change] has the lists [code]joined[/code],
 ## [code]left[/code], [code]away[/code] and [code]back[/code].
 signal players_changed(change: Dictionary)
-## The match is paused for the reason [param why], or goes on if that is empty. See [member waiting].
+## Emitted when the match pauses, with the reason in [param why], and with an empty string when it resumes. See [member waiting].
 signal waiting_changed(why: String)
 ## Missed messages are no longer available: discard what you have built from them. The published values come again.
 signal reset
 ## The player has come back after the grace period, so [member seat] is new. It follows [signal reset].
 signal reseated(previous_seat: int)
-## The player was transferred to another match, for which this object stands from now on.
+## The player was transferred to another match, which this object now represents.
 signal moved
 ## The match is over for this client. [param why] is [code]ended[/code] with the match's [param result],
 ## [code]failed[/code], [code]lost[/code], [code]kicked[/code], [code]replaced[/code], [code]refused[/code] or
@@ -47,7 +47,7 @@ var module := ""
 var code := ""
 ## This player's seat.
 var seat := 0
-## The ticks of the match in a second, or 0 if it has none.
+## The match's tick rate in ticks per second, or 0 if it does not tick.
 var tick_hz := 0.0
 ## Whether the module has synced state, which [member world] shows.
 var is_synced := false
@@ -69,11 +69,12 @@ var world: RookeryWorld
 var _driver: _Driver
 var _key: int
 var _is_binary := false
-## The events whose signals are held back. `players` and `values` change with the signals, and the world at once.
+## The events whose signals have not been emitted yet. [code]players[/code] and [code]values[/code] are updated when a signal is emitted,
+## but [code]world[/code] is updated immediately.
 var _held: Array[Dictionary] = []
 var _is_held := true
 var _end := {}
-## The seat of which the game has been told.
+## The seat number that was last reported to the game.
 var _told_seat := 0
 
 
@@ -90,7 +91,7 @@ func _init(driver: _Driver, joined: Dictionary) -> void:
 
 
 ## Sends an input: numbers, texts, booleans, arrays and dictionaries, or bytes for a binary module. The match applies
-## it once and in order, also across reconnects. Await the call only if you want to know when it has.
+## it once and in order, also across reconnects. Await the call only if you want to know when it has been applied.
 func send(data: Variant) -> RookeryResult:
 	var outcome := _refusal_of(data)
 	if outcome:

@@ -1,9 +1,9 @@
 class_name RookeryPrediction
 extends RefCounted
-## Rows that run ahead of the server, from [method RookeryWorld.predict] or [method RookeryWorld.predict_rows].
+## Client-side prediction of rows, from [method RookeryWorld.predict] or [method RookeryWorld.predict_rows].
 ##
-## Each input moves the rows here at once, and is kept until a frame shows it. Each frame replays the other inputs on
-## the server's rows. [RookeryPredictor] does all this for the own player without code.
+## Each input is applied to the rows immediately, and is kept until a server frame includes it. On each frame the remaining inputs are
+## replayed on the server's rows. [RookeryPredictor] does all this for the local player without code.
 
 const _Motion := preload("state/motion.gd")
 const _Paths := preload("state/paths.gd")
@@ -18,11 +18,11 @@ const _BEHIND_MS := 250.0
 # So many of the first predictions are not wrong by chance.
 const _WRONG_TO_WARN := 30
 
-## How often a frame has shown a predicted input.
+## How many times a prediction has been checked against a server frame that included the predicted input.
 var predictions := 0
-## How often the server's row then differed, in a field that the step function writes.
+## How many predictions were wrong: the server's row differed in a field that the step function writes.
 var mispredictions := 0
-## The row, or for several rows the state, after all inputs so far. It is null while there is none.
+## The predicted row after all inputs so far, or the whole state if several rows are predicted. It is null while the row does not exist.
 var predicted: Variant:
 	get:
 		return _scope.subject(_state) if _scope else null
@@ -32,7 +32,7 @@ var _step: Callable
 var _tick: Callable
 var _scope: _Scope
 var _state := {}
-## The predicted rows as the last frame had them, and the motion of each after the last step.
+## The predicted rows as they were in the last server frame. [code]_motions[/code] has each row's motion after the last step.
 var _known := {}
 var _motions := {}
 var _pending: Array[_Pending] = []
@@ -69,8 +69,8 @@ func _init(host: _Host, step: Callable, tick: Callable) -> void:
 	_tick = tick
 
 
-## Makes the steps that are due. Call it in each frame, before [member RookeryWorld.shown] is read.
-## For each step, [param read_input] gets [member predicted] and returns the input, or null for no step.
+## Runs the prediction steps that are due. Call it every frame, before [member RookeryWorld.shown] is read. For each step, [param
+## read_input] gets [member predicted] and returns the input, or null to skip the step.
 func advance(read_input: Callable) -> void:
 	if _is_stopped:
 		return

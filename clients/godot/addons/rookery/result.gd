@@ -19,12 +19,12 @@ var ok: bool:
 	get:
 		_is_seen = true
 		return _error.is_empty()
-## What went wrong, for programs, such as [code]match.full[/code] or [code]network[/code]. Empty after a success.
+## The machine-readable error code, such as [code]match.full[/code] or [code]network[/code]. Empty after a success.
 var code: String:
 	get:
 		_is_seen = true
 		return _error.get("code", "")
-## What went wrong, for people. If the game's own logic has refused, this is its text.
+## The human-readable error message. If the game's own logic refused the call, this is its text.
 var message: String:
 	get:
 		_is_seen = true

@@ -18,7 +18,7 @@ signal removed(row: Variant, key: Variant)
 
 ## The table's name, such as [code]racers[/code] or [code]players.hand[/code].
 var table: String
-## During a signal: the keys of the rows that the row is in, from the outermost on.
+## While a signal is being emitted: the keys of the row's ancestor rows, outermost first.
 var parents := []
 
 var _is_stopped := false

@@ -1,6 +1,6 @@
 class_name RookeryWorld
 extends RefCounted
-## A match's synced state: the newest one, the one to draw, and inputs that are predicted.
+## A match's synced state: gives the newest state and the interpolated one to draw, and sends and predicts inputs.
 ##
 ## It is [member RookeryMatch.world], and stays the same object when the connection, the schema or the match changes.
 ## Structs and maps are dictionaries, and lists are arrays. They are changed in place: do not write to them.
@@ -10,7 +10,7 @@ extends RefCounted
 ## game_match.world.changed.connect(func(): $Laps.text = str(state.laps))
 ## [/codeblock]
 
-## The first view has arrived.
+## Emitted when the first full snapshot of the state has arrived.
 signal became_ready
 ## A frame has changed [member state].
 signal changed
@@ -37,7 +37,7 @@ const _TICK_MS := 50.0
 # A node takes 300 inputs a second.
 const _HZ_MAX := 240.0
 
-## Whether the first view has arrived. It never does in a match without synced state.
+## Whether the first full snapshot of the state has arrived. It never does in a match without synced state.
 var is_ready: bool:
 	get:
 		return _mirror.root != null
@@ -45,8 +45,8 @@ var is_ready: bool:
 var state: Dictionary:
 	get:
 		return _tree.root
-## The state to draw in this frame: a moment in the past, with smooth fields blended and predicted rows as predicted.
-## Its dictionaries are not those of [member state], and are renewed when it is first read in a frame.
+## The state to draw in this frame: slightly delayed, with smooth fields interpolated and predicted rows at their predicted values. Its
+## dictionaries are separate from those of [member state], and are updated when it is first read in a frame.
 var shown: Dictionary:
 	get:
 		_draw_once()
@@ -91,8 +91,8 @@ func rows(table: String) -> RookeryRows:
 	return listener
 
 
-## Like [method rows], but for [member shown]: the signals are emitted when that is renewed. So a sprite that is made
-## and freed by them exists exactly while its row is drawn. [RookerySpawner] is built on this.
+## Like [method rows], but for [member shown]: the signals are emitted when that state is updated for a frame. So a sprite that they create
+## and free exists exactly while its row is drawn. [RookerySpawner] is built on this.
 func shown_rows(table: String) -> RookeryRows:
 	var listener := _listener_of(table)
 	_shown_listeners.add(listener)
@@ -101,19 +101,19 @@ func shown_rows(table: String) -> RookeryRows:
 
 
 ## Sends an input in a compact frame, with [member shown_time]. It is applied once, and in order with those of
-## [method RookeryMatch.send]. A refusal goes to the client's signal of errors.
+## [method RookeryMatch.send]. A refusal is reported through the client's [code]error_reported[/code] signal.
 func send(input: Variant) -> void:
 	_send(input, Callable())
 
 
 ## Predicts the player's row of a top-level table. [param step] takes the row and an input, and changes the row as the
-## match logic does. [param hz] is how many inputs a second are made: by default as many as the match has ticks.
+## match logic does. [param hz] is the number of inputs per second, by default the match's tick rate.
 func predict(table: String, step: Callable, hz := 0.0) -> RookeryPrediction:
 	return _predict([table], true, step, Callable(), hz)
 
 
 ## Predicts several rows, and those that the player spawns. [param step] takes the state, an input and the seat.
-## [param tick] takes the state, and does what each tick of the match then does to these rows.[br]
+## [param tick] takes the state, and simulates the match tick that follows on these rows.[br]
 ## Among [param names], [code]ships[/code] is the player's row of a [code]t.bySeat[/code], all rows of another map, or a
 ## struct or field of the root. [code]shots.by[/code] is the rows whose field [code]by[/code] is the player's seat.
 func predict_rows(names: PackedStringArray, step: Callable, tick := Callable(), hz := 0.0) -> RookeryPrediction:

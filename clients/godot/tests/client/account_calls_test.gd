@@ -3,7 +3,7 @@ extends "../case.gd"
 const Places := preload("res://addons/rookery/session/places.gd")
 
 
-## Has each node give the same answer.
+## Account calls with a fake transport, in which every node gives the same answer.
 class Calls:
 	extends "res://addons/rookery/driver/account_calls.gd"
 

@@ -1,5 +1,5 @@
 extends "../case.gd"
-## The spawner, the binder and the predictor in a tree, on a world in virtual time.
+## Tests the spawner, the binder and the predictor in a scene tree, on synced state in virtual time.
 
 const Frames := preload("../state/frames.gd")
 const Stage := preload("../state/stage.gd")

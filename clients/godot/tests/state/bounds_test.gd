@@ -1,5 +1,5 @@
 extends "../case.gd"
-## The warning of a number that the match will not take.
+## Tests the warning about a number in an input that the match would reject.
 
 const Frames := preload("frames.gd")
 const Stage := preload("stage.gd")

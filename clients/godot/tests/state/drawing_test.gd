@@ -8,7 +8,7 @@ const NAMES: PackedStringArray = ["ships", "shots.by", "crates.holder", "ball"]
 const TABLES := ["ships", "shots", "crates"]
 
 var _events := []
-## The dictionaries that the signals gave, by the names of the events.
+## The row dictionaries that the signals delivered, by the row's name in the transcript's events.
 var _sprites := {}
 var _rows := {}
 

@@ -1,5 +1,5 @@
 extends RefCounted
-## Writes whole views of a small race, for tests that need no recorded frames.
+## Encodes frames with the full state of a small race, for tests that need no recorded frames.
 
 const Writer := preload("res://addons/rookery/state/writer.gd")
 
@@ -19,7 +19,7 @@ static func schema(tables := SCHEMA) -> PackedByteArray:
 	return PackedByteArray([Writer.MARK, 4]) + (MATCH_ID + JSON.stringify(tables)).to_utf8_buffer()
 
 
-## `cars` has `[x, hp, colours of flags]` by seat.
+## Encodes a frame with the race's full state. `cars` has `[x, hp, colours of flags]` by seat.
 static func view(time: int, n: int, round_number: int, cars: Dictionary) -> PackedByteArray:
 	var writer := Writer.new()
 	for number: int in [3, time, n]:

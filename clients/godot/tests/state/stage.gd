@@ -1,10 +1,10 @@
 extends RookeryWorld
-## A world without a session, in virtual time.
+## A copy of synced state for tests, which runs without a session and in virtual time.
 
 const Receiver := preload("res://addons/rookery/state/receiver.gd")
 
 var now := 0.0
-## The inputs that were sent, and what hears whether each was applied.
+## The inputs that were sent. `settlers` has the callback of each, which is told whether it was applied.
 var inputs: Array[Dictionary] = []
 var settlers: Array[Callable] = []
 var written: Array[PackedByteArray] = []

@@ -17,7 +17,7 @@ static func bytes_of(value: Dictionary) -> PackedByteArray:
 	return value["$bytes"].hex_decode()
 
 
-## Returns a value as a transcript has it, without what is absent.
+## Converts a value to the form used in transcripts, leaving out absent fields.
 static func plain(value: Variant) -> Variant:
 	if value is PackedByteArray:
 		return {"$bytes": value.hex_encode()}

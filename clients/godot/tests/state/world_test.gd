@@ -1,5 +1,5 @@
 extends "../case.gd"
-## What the transcripts leave open: one predicted row, compact inputs, texts and damaged frames.
+## Tests what the transcripts do not cover: one predicted row, compact inputs, texts and damaged frames.
 
 const Frames := preload("frames.gd")
 const Reader := preload("res://addons/rookery/state/reader.gd")

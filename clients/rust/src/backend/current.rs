@@ -1,4 +1,4 @@
-//! The matches and queues that the player is in, through any of their sessions.
+//! Looks up the matches and queues that the player is in, across all of their sessions.
 
 use rookery_protocol::client::{CurrentSeat, OwnMatch, ReservedSeat, WaitingTicket};
 use serde::Deserialize;

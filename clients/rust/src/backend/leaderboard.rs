@@ -24,7 +24,7 @@ impl Rookery {
 }
 
 impl Leaderboard {
-    /// Chooses a part of the board that is ranked by itself.
+    /// Selects a bucket: a subdivision of the board with its own ranking.
     #[must_use]
     pub fn bucket(self, bucket: &str) -> Self {
         self.with("bucket", bucket)

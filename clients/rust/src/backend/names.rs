@@ -1,4 +1,4 @@
-//! The player's own name, and other players by theirs.
+//! Renames the player, and finds other players by name.
 
 use rookery_protocol::client::FoundPlayer;
 use serde::Deserialize;
@@ -11,9 +11,9 @@ use crate::rookery::Rookery;
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct FoundPlayers {
-    /// At most 20: the one who has registered the name, and then the newest.
+    /// The players found, at most 20: first the one who registered the name, then the others, newest first.
     pub players: Vec<FoundPlayer>,
-    /// Whether further players may have the name.
+    /// Whether more players than those listed may have this name.
     pub more: bool,
 }
 

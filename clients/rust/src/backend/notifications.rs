@@ -1,5 +1,6 @@
-//! A player's notifications. The server may push one twice, late or not at all, so a push is delivered only if it is the next one. In any
-//! other case the list says what is missing. Nothing piles up for a reader that is slow: the server keeps it.
+//! Delivers a player's notifications once and in order. The server may push one twice, late or not at all, so a push is delivered only if
+//! it is the next in sequence. Otherwise the missing ones are fetched with `notification.list`. Nothing is buffered for a slow reader,
+//! since the server stores them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,12 +16,12 @@ use crate::rookery::{Rookery, read_answer};
 
 const RETRY_MS: u64 = 2000;
 
-/// Tells inboxes that the server may have something new.
+/// The state that inboxes watch to learn that the server may have new notifications.
 #[derive(Debug, Default)]
 pub(crate) struct News {
-    /// How often a session was opened. Pushes may have been lost before each time.
+    /// How many times a session has been opened. Pushes may have been lost before each opening.
     connections: u64,
-    /// A new guest may take the place of one whose account is gone.
+    /// The id of the session's player. It changes when a new guest replaces one whose account no longer exists.
     player: String,
     /// The pushed notification with the highest number on this connection.
     newest: Option<Notification>,
@@ -36,7 +37,7 @@ impl News {
         };
     }
 
-    /// Notes a push, and returns whether it is a notification above all so far.
+    /// Records a push, and returns whether it is a notification with a higher number than any pushed on this connection so far.
     pub(crate) fn hear(&mut self, push: &Message) -> bool {
         let newest = self.newest.as_ref().map(|newest| newest.number);
         let is_new = push.kind == "notification.received" && push.number("number") > newest;
@@ -53,10 +54,11 @@ pub struct Inbox {
     game: Rookery,
     news: watch::Receiver<News>,
     player: String,
-    /// The number up to which notifications are read, delivered or in `ready`.
+    /// The highest notification number that is already marked read, delivered, or queued in `ready`.
     last: Option<u64>,
     ready: VecDeque<Notification>,
-    /// The connection, and the pushed number, up to which the lists so far were complete.
+    /// The connection count and the highest pushed number as of the last complete listing. It shows whether the server has to be asked
+    /// again.
     complete: Option<(u64, u64)>,
 }
 
@@ -138,7 +140,7 @@ impl Inbox {
         }
     }
 
-    /// Takes what is new in a page, and returns whether no more pages follow.
+    /// Queues the new notifications of a page, and returns whether it was the last page.
     fn take(&mut self, page: NotificationPage) -> bool {
         let is_empty = page.notifications.is_empty();
         let before = self.last.unwrap_or_default().max(page.read);

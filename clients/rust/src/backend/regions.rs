@@ -1,4 +1,4 @@
-//! Measures round trips to regions, on sockets without a session: a node answers each request on such a socket at once, with a refusal.
+//! Measures the round-trip time to each region. It uses sockets without a session, on which a node refuses each request immediately.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use crate::error::Error;
 use crate::rookery::Rookery;
 use crate::socket::connect;
 
-/// The shortest of these counts, since a busy process or network only adds time.
+/// How many pings are sent to a node. The fastest is used, since a busy process or network only adds time.
 const PINGS: usize = 3;
-/// Two nodes of a region are measured together, so one that is down costs no time.
+/// How many nodes per region are measured in parallel, so that one node being down causes no delay.
 const NODES: usize = 2;
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -57,7 +57,7 @@ impl Rookery {
     }
 }
 
-/// Returns the shortest round trip to a node in whole milliseconds. The error is that it does not answer.
+/// Returns the shortest round trip to a node in whole milliseconds, or `Err` if the node does not answer.
 async fn round_trip(node: String) -> Result<u32, ()> {
     let mut socket = connect(&node, Encoding::Json).await.map_err(drop)?;
     let mut shortest = TIMEOUT;

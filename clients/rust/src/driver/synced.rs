@@ -1,4 +1,5 @@
-//! The task's part in synced state: gives frames to the session and then to the seat's copy, and tells the copy what became of predicted inputs.
+//! The client task's handling of synced state: passes frames to the session and then to the seat's `SyncedCopy`, and reports the outcome of
+//! predicted inputs to that copy.
 
 use std::sync::Arc;
 
@@ -34,7 +35,8 @@ impl Driver {
         applied
     }
 
-    /// Tells the seat's copy of a join or a transfer, and returns it. A session without state has none.
+    /// Reports a join or a transfer to the seat's copy of the synced state, creating the copy if needed, and returns it. Returns `None` if
+    /// the session does not use synced state.
     pub(super) fn seat_copy(&mut self, seat: SeatId, joined: &Joined) -> Option<Arc<SharedCopy>> {
         if !self.session.has_state() {
             return None;
@@ -45,7 +47,8 @@ impl Driver {
         Some(Arc::clone(copy))
     }
 
-    /// A compact input is done or refused. No call waits for it, so a refusal is a push, unless the match's events or the status say it.
+    /// Handles the outcome of a compact input. No caller waits for it, so a refusal is reported as a push, unless the match's events or the
+    /// status already report the cause.
     pub(super) fn compact_ended(&mut self, seat: SeatId, ticket: Option<Ticket>, result: Result<(), Error>) {
         if let Some((copy, ticket)) = self.copies.get(&seat).zip(ticket) {
             copy.lock().drop_ticket(ticket);

@@ -1,4 +1,5 @@
-//! Moves the session to the sign-in of the newest access token. A change of the password revokes all sign-ins but the caller's.
+//! Reopens the session with the newest access token. This is needed before a password change, which revokes every sign-in except the
+//! caller's.
 
 use tokio::sync::oneshot;
 
@@ -7,7 +8,7 @@ use crate::machine::{LinkState, Message};
 
 #[derive(Default)]
 pub(super) struct Uniting {
-    /// The calls that wait for the move.
+    /// The callers that wait for the session to be reopened with the newest access token.
     pub(super) waiting: Vec<oneshot::Sender<Result<(), Error>>>,
     opening_with: String,
     /// The access token with which the session was opened last.
@@ -25,7 +26,8 @@ impl Uniting {
         self.opened_with.clone_from(&self.opening_with);
     }
 
-    /// Answers those who wait. Returns whether the session must resume on a new socket first.
+    /// Replies to the waiting callers if the session already uses this access token or is offline. Otherwise returns whether it must now
+    /// reconnect with that token.
     pub(super) fn needs_socket(&mut self, link: LinkState, access_token: &str) -> bool {
         self.waiting.retain(|reply| !reply.is_closed());
         if link == LinkState::Offline || self.opened_with == access_token {

@@ -1,10 +1,11 @@
-//! Counts frames that cannot be read. Each costs its connection, and resuming brings the frame again, so without a limit the client loops.
+//! Counts unreadable frames. Each one closes its connection, and resuming delivers the same frame again, so without a limit the client
+//! would loop.
 
 #![deny(clippy::disallowed_methods)]
 
 use crate::machine::Time;
 
-/// So many frames, each within [`WITHIN_MS`] of the one before, stop the session.
+/// The number of unreadable frames, each within [`WITHIN_MS`] of the previous one, that stops the session.
 const FRAMES_MAX: u32 = 3;
 const WITHIN_MS: Time = 30_000;
 
@@ -15,7 +16,7 @@ pub(super) struct Unreadable {
 }
 
 impl Unreadable {
-    /// Notes a frame, and returns whether the session has to stop. After that the count begins anew.
+    /// Records an unreadable frame, and returns whether the session has to stop. If so, the count restarts.
     pub(super) fn is_last(&mut self, now: Time) -> bool {
         let earlier = if now < self.last_at + WITHIN_MS { self.count } else { 0 };
         (self.count, self.last_at) = ((earlier + 1) % FRAMES_MAX, now);

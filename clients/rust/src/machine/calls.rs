@@ -1,4 +1,4 @@
-//! What the application asked for and has no answer to. It is asked again on the next connection, unless it could then happen twice.
+//! Tracks the application's unanswered requests. A request is resent on the next connection, unless it could then take effect twice.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -38,11 +38,11 @@ enum State {
     Sent {
         due_at: Time,
     },
-    /// A call of a function is sent again then.
+    /// A function call is backing off, and is retried at `until`.
     Paused {
         until: Time,
     },
-    /// Nobody waits for the answer, but what comes of it may have to be undone.
+    /// Nobody waits for the answer any more, but its result, such as a seat, may have to be undone.
     Unwanted,
 }
 
@@ -50,15 +50,15 @@ enum State {
 struct Call {
     message: Message,
     state: State,
-    /// Until when a seat may still come of the request, also if nobody waits for it.
+    /// The time until which the request may still result in a seat, even if nobody waits for it.
     expected_until: Option<Time>,
-    /// The `id` under which it was sent last.
+    /// The message `id` with which the request was last sent.
     request: i64,
-    /// A `match.abort` has followed that request.
+    /// Whether a `match.abort` was sent for this request.
     is_aborted: bool,
     /// How often the request was sent, on all connections.
     sends: u32,
-    /// Its key was never sent before. One that the application has chosen may have been.
+    /// Whether the call's idempotency key is known to be new. A key that the application chose may have been sent before.
     is_fresh: bool,
     pauses: u32,
 }
@@ -126,7 +126,7 @@ impl Calls {
         }
     }
 
-    /// Sends what waits, except for joins that may lead to one of the matches that are being left.
+    /// Sends the unsent requests, except joins that may concern a match in `leaving`.
     pub(super) fn send(&mut self, leaving: &[String], wire: &mut Wire) {
         for (id, call) in &mut self.calls {
             if call.state != State::Unsent || leaving.iter().any(|target| call.message.may_join(target)) {
@@ -151,7 +151,7 @@ impl Calls {
         sent.any(|call| call.message.may_join(target))
     }
 
-    /// Refuses what has waited too long, and ends pauses.
+    /// Fails the requests that have timed out, and requeues those whose retry delay is over.
     pub(super) fn wake(&mut self, wire: &mut Wire) {
         for (id, call) in &mut self.calls {
             call.expected_until.take_if(|until| wire.now >= *until);
@@ -175,7 +175,7 @@ impl Calls {
         }
     }
 
-    /// The request got an error. A call with a key is repeated if that may help, and all else is refused.
+    /// Handles an error answer. A function call with an idempotency key is retried if that may help; any other request fails.
     pub(super) fn failed(&mut self, id: CallId, error: Error, wire: &mut Wire) {
         let Some(mut call) = self.calls.remove(&id).filter(|call| call.state != State::Unwanted) else {
             return;
@@ -212,13 +212,13 @@ impl Calls {
         wire.refuse(id, call.with_key(error));
     }
 
-    /// The request is answered. Returns it, and whether somebody waits for the answer.
+    /// Removes an answered request. Returns its message, and whether a caller still waits for the answer.
     pub(super) fn answered(&mut self, call: CallId) -> Option<(Message, bool)> {
         let call = self.calls.remove(&call)?;
         Some((call.message, call.state != State::Unwanted))
     }
 
-    /// The connection ended before the answers.
+    /// Handles a lost connection: fails the in-flight requests that are unsafe to repeat, and queues the others for resending.
     pub(super) fn lose(&mut self, wire: &mut Wire) {
         self.calls.retain(|id, call| {
             let is_lost = call.due_at().is_some() && call.is_once();
@@ -250,7 +250,7 @@ impl Call {
         (ONCE.contains(&kind) && self.key().is_none()) || (kind == "match.send" && self.message.get("n").is_none())
     }
 
-    /// The key of a call of a function, by which it counts once however often it is sent.
+    /// Returns the idempotency key, if this is a function call with one. The key makes the call take effect once however often it is sent.
     fn key(&self) -> Option<&str> {
         self.message
             .get("key")?
@@ -258,7 +258,7 @@ impl Call {
             .filter(|_| self.message.kind == "function.call")
     }
 
-    /// Adds the key to an error's details. With it the application can ask again without paying twice.
+    /// Adds the call's idempotency key to an error's details, so that the application can retry without the call taking effect twice.
     fn with_key(&self, mut error: Error) -> Error {
         error.details.extend(self.key().map(|key| ("key".into(), key.into())));
         error

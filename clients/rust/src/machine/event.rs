@@ -31,7 +31,7 @@ pub enum Input {
     Hint,
     /// The time of [`Session::next_wake`](super::Session::next_wake) has come.
     Wake,
-    /// A new access token, or none when no node could be asked for it.
+    /// Supplies a renewed access token, or `None` if no node could be reached to renew it.
     Token(Option<String>),
     /// The account is not valid any more.
     SignedOut(Error),
@@ -60,7 +60,7 @@ pub enum Input {
         /// The reason in the close frame, if any.
         reason: String,
     },
-    /// Sends a request and reports its answer. A message that already has an id from 0 up keeps it.
+    /// Sends a request and reports its answer. If the message already has a non-negative id, that id is kept.
     Request {
         /// The application's call.
         call: CallId,
@@ -69,7 +69,8 @@ pub enum Input {
     },
     /// Sends a message that has no answer. It is dropped when there is no connection.
     Tell(Message),
-    /// Cancels a call. A seat that results from it is left again. From a lasting one that the player had before, the session detaches.
+    /// Cancels a call. If the call still results in a seat, the session leaves it again, or only detaches if it is a lasting seat that the
+    /// player already had.
     Cancel(CallId),
     /// Sends an input, which is applied once and in order.
     Send {
@@ -92,7 +93,7 @@ pub enum Input {
     /// The application fell behind and its unread events were dropped: fetches the match's current state and reports a
     /// reset.
     Overflow(SeatId),
-    /// Undoes one [`Effect::Joined`] of the seat. The seat is given up when all of them are undone.
+    /// Releases one reference to the seat, of which each [`Effect::Joined`] adds one. The seat is given up when the last is released.
     Leave {
         /// The joined match.
         seat: SeatId,
@@ -106,7 +107,7 @@ pub enum Input {
 pub struct CompactInput {
     /// The joined match.
     pub seat: SeatId,
-    /// The application's call. It is done when a frame shows the input's effects, or none will.
+    /// The application's call. It completes when a frame includes the input's effects, or when it is certain that none will.
     pub call: CallId,
     /// The payload.
     pub data: Payload,
@@ -192,8 +193,8 @@ pub enum LinkState {
 /// An event of a joined match.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MatchEvent {
-    /// The session rejoined the match. The players may have changed. If the seat is another than before, the grace period had run out: the
-    /// match logic's `join` has run again, and a [`MatchEvent::Reset`] follows.
+    /// The session rejoined the match. The players may have changed. If the seat differs from the previous one, the grace period had run
+    /// out: the match logic's `join` has run again, and a [`MatchEvent::Reset`] follows.
     Seated(Joined),
     /// A message from the match logic. Each arrives once and in order.
     Data {
@@ -258,7 +259,7 @@ pub struct Joined {
     pub module: String,
     /// The player's seat.
     pub seat: u64,
-    /// Outputs above this number follow.
+    /// The output sequence number at the time of the join. The client will receive the outputs numbered above it.
     pub seq: u64,
     /// The last input of the seat that was applied.
     pub n: u64,

@@ -1,5 +1,5 @@
-//! What goes on after a lost connection besides matches: channels, watched players, the player's own status, tickets of queues, and
-//! unconfirmed results. It is noted from the answers, and asked for again when the session is open again.
+//! Tracks the session's subscriptions other than matches, and restores them after a reconnect: chat channels, watched players, the player's
+//! own status, matchmaking tickets, and unconfirmed match results. It learns of them from the answers to requests.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,20 +14,21 @@ use super::{Effect, Message};
 
 #[derive(Debug, Default)]
 pub(super) struct Follow {
-    /// The last line that was heard of each channel.
+    /// The number of the last chat line received, by channel.
     channels: BTreeMap<String, u64>,
-    /// How each watched player was: whether online, and the status.
+    /// The last known presence of each watched player: whether they are online, and their status.
     watched: BTreeMap<String, (Tree, Tree)>,
     status: Option<String>,
     tickets: BTreeSet<String>,
-    /// The receipts of results that are not settled yet, by match.
+    /// The receipts of match results that the server has announced but not yet confirmed as written, by match id.
     unconfirmed: BTreeMap<String, u64>,
-    /// The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`.
+    /// Whether the previous connection still delivered chat lines while this one was opening. The client may then have newer lines than
+    /// `channel.joined` reports.
     pub(super) has_overlapped: bool,
 }
 
 impl Follow {
-    /// The channels as `resume` names them.
+    /// Returns the joined channels with their last line numbers, for the `resume` field of `session.open`.
     pub(super) fn channels(&self) -> Tree {
         Tree::Map(
             self.channels
@@ -37,13 +38,13 @@ impl Follow {
         )
     }
 
-    /// The unconfirmed results as `resume` names them, if there are any.
+    /// Returns the receipts of unconfirmed match results for the `resume` field of `session.open`, or `None` if there are none.
     pub(super) fn unconfirmed(&self) -> Option<Tree> {
         let receipts = self.unconfirmed.iter().map(|(id, receipt)| (id.clone(), int(*receipt)));
         (!self.unconfirmed.is_empty()).then(|| Tree::Map(receipts.collect()))
     }
 
-    /// Notes what an answer changes.
+    /// Updates the tracked subscriptions after a request has been answered.
     pub(super) fn note(&mut self, asked: &Message, answer: &Message) {
         match asked.kind.as_str() {
             "channel.join" => {
@@ -68,7 +69,7 @@ impl Follow {
         self.watched.extend(players.iter().filter_map(presence));
     }
 
-    /// A session is open again.
+    /// Restores the player's status and watched players, and rechecks the tickets, after the session has reopened.
     pub(super) fn ask_again(&self, wire: &mut Wire) {
         if let Some(status) = &self.status {
             wire.say(Message::new("presence.set").with_text("status", status));
@@ -86,7 +87,8 @@ impl Follow {
         }
     }
 
-    /// What changed while nobody could hear it is told like any other change.
+    /// Handles the `presence.watch` answer after a reconnect: reports the changes that happened while disconnected like any other presence
+    /// change.
     pub(super) fn watches_answered(&mut self, answer: &Message, wire: &mut Wire) {
         for player in answer.list("players") {
             let Some((name, now)) = presence(player) else {
@@ -103,7 +105,7 @@ impl Follow {
         }
     }
 
-    /// A ticket may have expired while nobody could hear it.
+    /// Handles a `queue.status` answer after a reconnect: reports `queue.expired` if the ticket expired while the client was disconnected.
     pub(super) fn ticket_answered(&mut self, ticket: &str, answer: &Message, wire: &mut Wire) {
         let is_gone = answer.text("state") == "expired" || answer.text("code") == ErrorCode::QueueUnknown.as_str();
         if is_gone && self.tickets.remove(ticket) {
@@ -111,7 +113,7 @@ impl Follow {
         }
     }
 
-    /// Notes what a push changes. Returns whether it is news.
+    /// Updates the tracked subscriptions from a push. Returns false if the push is a duplicate.
     pub(super) fn hear(&mut self, push: &Message) -> bool {
         let channel = push.text("channel");
         match push.kind.as_str() {
@@ -157,7 +159,7 @@ impl Follow {
     }
 }
 
-/// A player with how they are.
+/// Parses a presence entry into the player's id, and their `online` and `status` values.
 fn presence(player: &Tree) -> Option<(String, (Tree, Tree))> {
     let name = player.get("player")?.as_text()?.to_owned();
     let field = |name| player.get(name).cloned().unwrap_or_default();

@@ -1,12 +1,12 @@
-//! Reads JSON that a game has written. JavaScript writes, and nodes pass on, some JSON that serde refuses, and a player can often cause it.
-//! Such a text is mended and read again: half of a surrogate pair becomes U+FFFD, and a number beyond `f64` or a value that is nested too
+//! Parses a game's JSON leniently. JavaScript writes, and nodes pass on, some JSON that serde rejects, and a player can often provoke it.
+//! Such a text is repaired and parsed again: a lone surrogate becomes U+FFFD, and a number beyond `f64` or a value that is nested too
 //! deeply becomes null.
 
 #![deny(clippy::disallowed_methods)]
 
 use serde::de::DeserializeOwned;
 
-/// serde_json reads so many levels of arrays and objects.
+/// The deepest nesting of arrays and objects that serde_json parses.
 const DEPTH_MAX: usize = 127;
 /// The length of an escape such as `\ud83d`.
 const ESCAPE_LEN: usize = 6;
@@ -46,7 +46,7 @@ fn mend(mut rest: &[u8]) -> Vec<u8> {
     mended
 }
 
-/// Returns the length of the escape at the start, and what has to stand in its place.
+/// Returns the length of the escape sequence at the start of `text`, and its replacement if serde would reject it.
 fn escape(text: &[u8]) -> (usize, Option<&'static str>) {
     let unit = |at: usize| {
         let digits = text.get(at..at + ESCAPE_LEN)?.strip_prefix(b"\\u")?;
@@ -59,7 +59,7 @@ fn escape(text: &[u8]) -> (usize, Option<&'static str>) {
     }
 }
 
-/// Returns the length of the number at the start, and what has to stand in its place.
+/// Returns the length of the number at the start of `text`, and its replacement if serde would reject it.
 fn number(text: &[u8]) -> (usize, Option<&'static str>) {
     let len = text.iter().take_while(|byte| b"0123456789+-.eE".contains(byte)).count();
     let value = str::from_utf8(&text[..len]).ok().and_then(|digits| digits.parse().ok());

@@ -1,5 +1,5 @@
-//! Which socket the session has, whether its other end still lives, and when to try another one. It is told the time and what happened,
-//! and says what to do next. It knows nothing of what is said over the socket.
+//! The connection state machine: tracks the session's socket, detects a dead peer, and decides when to reconnect. It gets the time and
+//! events, and returns what to do next. It knows nothing about the messages on the socket.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,13 +8,13 @@ use super::{Places, SocketId, Time, earlier, is_due};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Nothing is tried.
+    /// The link is disconnected, and makes no connection attempts.
     Stopped,
-    /// Until the next attempt.
+    /// The link is waiting for its next connection attempt.
     Waiting,
     /// A socket is being opened, and then the session.
     Connecting,
-    /// The access token is too old, and the driver gets another.
+    /// The access token has expired, and the driver is renewing it.
     Renewing,
     /// The session is open.
     Open,
@@ -24,9 +24,9 @@ pub(super) enum Phase {
 pub(super) enum Duty {
     Connect,
     Ping,
-    /// Nobody answers.
+    /// The connection or connection attempt has timed out, and is to be abandoned.
     GiveUp,
-    /// The connection is silent, and the node that is now the current place answers.
+    /// Switch nodes: the connection is silent, and another node has answered a probe and is now the one to try.
     Move,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Link {
     pub(super) places: Places,
     pub(super) phase: Phase,
     pub(super) lookout: Lookout,
-    /// The current socket. What is heard of others is old.
+    /// The id of the current socket. Events from other sockets are stale.
     pub(super) socket: SocketId,
     last_socket: u64,
     heartbeat_ms: Time,
@@ -60,13 +60,14 @@ pub(super) struct Link {
     attempts_left: Option<usize>,
     pings: u32,
     ping_every_ms: Time,
-    /// The next place was chosen while an attempt was made, so its failure does not choose another one.
+    /// Whether the next node to try has already been chosen during the current attempt, so that its failure does not advance to yet another
+    /// node.
     is_chosen: bool,
     seed: u32,
 }
 
 impl Link {
-    /// `seed` decides the jitter of the pauses between attempts.
+    /// Creates a stopped link. `seed` seeds the jitter of the backoff between attempts.
     pub(super) fn new(places: Places, seed: u32) -> Self {
         Self {
             places,
@@ -89,7 +90,7 @@ impl Link {
         earlier(self.due_at, self.lookout.next_wake(stake))
     }
 
-    /// Something is wanted of the server: the first attempt is made at once.
+    /// Starts connecting if the link is stopped. The first attempt is due immediately.
     pub(super) fn start(&mut self, now: Time) {
         if self.phase == Phase::Stopped {
             self.attempts = 0;
@@ -102,12 +103,12 @@ impl Link {
         self.socket = self.number();
     }
 
-    /// What was in the way is gone: the same node is tried again at once.
+    /// Retries the same node immediately. Called once the cause of the last failure is resolved.
     pub(super) fn retry(&mut self, now: Time) {
         self.enter(Phase::Waiting, Some(now));
     }
 
-    /// The driver opens a socket. Returns its number.
+    /// Begins a connection attempt, and returns the id of the socket that the driver is to open.
     pub(super) fn connecting(&mut self, now: Time) -> SocketId {
         self.enter(Phase::Connecting, Some(now + CONNECT_MS));
         self.is_chosen = false;
@@ -115,13 +116,13 @@ impl Link {
         self.socket
     }
 
-    /// Returns a number that no socket has had.
+    /// Allocates a new, unique socket id.
     pub(super) fn number(&mut self) -> SocketId {
         self.last_socket += 1;
         SocketId(self.last_socket)
     }
 
-    /// The session goes on with a socket that was opened beside the current one.
+    /// Makes a socket that was opened alongside the current one the session's socket.
     pub(super) fn adopt(&mut self, now: Time, socket: SocketId, url: &str) {
         self.places.prefer(url);
         self.connecting(now);
@@ -142,7 +143,7 @@ impl Link {
         self.heard(now);
     }
 
-    /// The server said something, so it lives.
+    /// Records that a message arrived from the server, which resets the heartbeat timer.
     pub(super) fn heard(&mut self, now: Time) {
         if self.phase == Phase::Open {
             self.lookout.heard(now);
@@ -152,7 +153,7 @@ impl Link {
         }
     }
 
-    /// Something was asked on the open connection, and an answer is due: silence now tells more than it does at rest.
+    /// Records that a request was sent. While an answer is expected, a silent connection is pinged sooner than an idle one.
     pub(super) fn asked(&mut self, now: Time) {
         self.lookout.asked(now);
         if self.phase == Phase::Open && self.pings == 0 {
@@ -160,7 +161,8 @@ impl Link {
         }
     }
 
-    /// The socket is no more, or is left. A session that was open is tried again where it was; an attempt that failed, elsewhere.
+    /// Schedules a reconnect, with backoff, after the socket is lost or abandoned. An open session retries the same node; a failed attempt
+    /// moves on to the next node.
     pub(super) fn lost(&mut self, now: Time, at_least_ms: Time) {
         let was_open = self.phase == Phase::Open;
         self.socket = self.number();
@@ -184,23 +186,24 @@ impl Link {
         self.enter(Phase::Waiting, Some(now + at_least_ms.max(pause as Time)));
     }
 
-    /// Whether a node has drained and no other has taken the session: the server has stopped, and has parked its matches.
+    /// Whether the server is assumed to have stopped and parked its matches: a node drained, and no other node accepted the session.
     pub(super) fn is_parked(&self) -> bool {
         self.attempts_left == Some(0)
     }
 
-    /// A node has said that it drains or stops.
+    /// Records that a node announced a drain or shutdown. After a limited number of failed attempts, the whole server then counts as
+    /// stopped.
     pub(super) fn drained(&mut self) {
         self.attempts_left.get_or_insert(self.places.len() + SPARE_ATTEMPTS);
     }
 
-    /// The current node goes away, and `nodes` take its clients.
+    /// Directs the next attempts to `nodes`, which take over the clients of the current node as it shuts down.
     pub(super) fn leave(&mut self, nodes: &[String]) {
         self.places.leave(nodes);
         self.is_chosen = true;
     }
 
-    /// Nobody answers on the open connection: another node is more likely to.
+    /// Moves on to the next node after the open connection has stopped responding, since another node is more likely to answer.
     pub(super) fn avoid(&mut self) {
         if self.phase == Phase::Open && !self.is_chosen {
             self.places.next();
@@ -213,7 +216,7 @@ impl Link {
         self.is_chosen = true;
     }
 
-    /// The network changed: finds out at once how things are.
+    /// Checks the connection, or retries, without the usual delay. Called when the network may have changed.
     pub(super) fn hint(&mut self, now: Time) {
         match self.phase {
             Phase::Waiting => {
@@ -231,7 +234,7 @@ impl Link {
         }
     }
 
-    /// Returns what is due now.
+    /// Runs the link's timers, and returns the action that is due now, if any.
     pub(super) fn wake(&mut self, now: Time, stake: Stake) -> Option<Duty> {
         let duty = match self.lookout.wake(now, stake, &self.places) {
             Some(Alarm::Move(url)) => {
@@ -279,7 +282,7 @@ impl Link {
         self.due_at = due_at;
     }
 
-    /// A number from 0 to 1 that the seed decides.
+    /// Returns the next pseudo-random number from 0 to 1 of the seeded generator.
     fn chance(&mut self) -> f64 {
         self.seed = self.seed.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         f64::from(self.seed) / 4_294_967_296.0

@@ -1,8 +1,8 @@
 //! Finds out early that the node of an open connection is gone, as when its host has vanished and nothing closes the socket.
 //!
-//! Silence alone proves little: the client's own network may be slow or away. So when a ping has no answer, sockets to other nodes are
-//! opened beside the silent one, and the session moves only if one of them opens while the silence lasts. Without that proof the slower
-//! rule of `link.rs` decides. `clients/typescript/src/lookout.ts` has the same rules.
+//! Silence alone proves little: the client's own network may be slow or down. So when a ping has no answer, probe sockets to other nodes
+//! are opened, and the session switches nodes only if one opens while the connection is still silent. Otherwise the slower timeout of
+//! `link.rs` applies. `clients/typescript/src/lookout.ts` has the same rules.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -30,13 +30,13 @@ pub(super) enum Stake {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Alarm {
     Ping,
-    /// The connection is silent, and the node at this URL answers.
+    /// Switch to the node at this URL: it has answered a probe while the current connection is silent.
     Move(String),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Lookout {
-    /// The URLs to which the driver holds sockets beside the session's, on which nothing is said.
+    /// The URLs of the probes: extra sockets that the driver keeps open to test whether other nodes are reachable. Nothing is sent on them.
     pub(super) probes: Vec<String>,
     heard_at: Option<Time>,
     asked_at: Option<Time>,
@@ -56,7 +56,7 @@ impl Lookout {
         earlier(seated.map(|at| at + SEATED_MS), self.asked_at.map(|at| at + ASKED_MS))
     }
 
-    /// The open connection carried a message.
+    /// Records that a message arrived on the open connection, which ends any probing.
     pub(super) fn heard(&mut self, now: Time) {
         self.note_ping_time(now);
         self.stop();
@@ -69,7 +69,7 @@ impl Lookout {
         }
     }
 
-    /// A ping was sent. `chance`, from 0 to 1, keeps the players of one node from all probing at once.
+    /// Records that a ping was sent. `chance`, from 0 to 1, is jitter that keeps a node's players from all probing other nodes at once.
     pub(super) fn pinged(&mut self, now: Time, chance: f64) {
         if self.pinged_at.is_none() {
             let slow_ms = if now < self.slow_until { self.slow_ms } else { 0 };
@@ -78,7 +78,7 @@ impl Lookout {
         }
     }
 
-    /// The probe to this URL has opened.
+    /// Records that the probe socket to this URL has opened, so the session can switch to that node.
     pub(super) fn reached(&mut self, now: Time, url: String) {
         if self.reached.is_none() && self.probes.contains(&url) {
             self.reached = Some(url);
@@ -86,7 +86,7 @@ impl Lookout {
         }
     }
 
-    /// There is no open connection.
+    /// Stops monitoring and probing, as when there is no open connection. The remembered ping time is kept.
     pub(super) fn stop(&mut self) {
         *self = Self {
             slow_ms: self.slow_ms,
@@ -95,7 +95,7 @@ impl Lookout {
         };
     }
 
-    /// Returns what is due now.
+    /// Returns the action that is due now, if any: send a ping, or switch to a node that answered a probe.
     pub(super) fn wake(&mut self, now: Time, stake: Stake, places: &Places) -> Option<Alarm> {
         if !is_due(self.next_wake(stake), now) {
             return None;

@@ -1,4 +1,4 @@
-//! Messages of either side, and how they become frames of either encoding. Payloads are JSON values for modules of codec `json`, and
+//! Client and server messages, and their encoding as JSON or MessagePack frames. Payloads are JSON values for modules of codec `json`, and
 //! [`Tree::Bytes`] for those of codec `binary`.
 
 #![deny(clippy::disallowed_methods)]
@@ -16,10 +16,10 @@ use serde_json::Value;
 use super::json;
 use crate::payload::Payload;
 
-/// Fields of requests that belong to a module. In MessagePack they are bytes.
+/// The request fields that hold a module's payload. In MessagePack they are encoded as bytes.
 const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 
-/// The type of a [`Message`] that stands for a client's frame of synced state, and its only field.
+/// The pseudo type of a [`Message`] that wraps an outgoing binary frame of synced state. It is also the name of that message's only field.
 const STATE_FRAME: &str = "state.frame";
 
 /// One message: its type, the number that an answer shares with its request, and its other fields.
@@ -33,7 +33,7 @@ pub struct Message {
     pub fields: BTreeMap<String, Tree>,
 }
 
-/// Hides a room's password.
+/// Formats the message without its `password` field, so that a room's password is not logged.
 impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fields: BTreeMap<_, _> = self.fields.iter().filter(|(name, _)| *name != "password").collect();
@@ -69,7 +69,7 @@ impl Message {
     /// Reads a frame.
     ///
     /// # Errors
-    /// It is malformed, or no object with a `type`.
+    /// The frame is malformed, or is not an object with a `type`.
     pub fn read(encoding: Encoding, frame: &[u8]) -> Result<Self, BadMessage> {
         Self::try_from(match encoding {
             Encoding::Json => json::read(frame).map_err(TreeError::Json)?,
@@ -81,8 +81,8 @@ impl Message {
         Self::new(STATE_FRAME).with(STATE_FRAME, Tree::Bytes(frame))
     }
 
-    /// Returns the frame of synced state that this message stands for, if it does. Only a session [with state](super::Session::with_state)
-    /// says such messages. Their frames are binary in both encodings.
+    /// Returns the frame of synced state that this message wraps, if it wraps one. Only a session [with state](super::Session::with_state)
+    /// sends such messages. Their frames are binary in both encodings.
     pub fn state_frame(&self) -> Option<&Bytes> {
         match self.fields.get(STATE_FRAME) {
             Some(Tree::Bytes(frame)) => Some(frame),
@@ -90,7 +90,7 @@ impl Message {
         }
     }
 
-    /// Writes the frame of a request. Bytes in the place of a payload are for a `binary` module, all else is JSON.
+    /// Encodes a request as a frame. A payload of bytes is sent as bytes, for a `binary` module; any other payload is encoded as JSON.
     pub fn write(self, encoding: Encoding) -> Bytes {
         if let Some(frame) = self.state_frame() {
             return frame.clone();
@@ -130,7 +130,7 @@ impl Message {
         matches!(self.kind.as_str(), "match.join" | "match.quick" | "world.enter")
     }
 
-    /// Returns whether the request has a room's password. An empty one is none.
+    /// Returns whether the request carries a room's password. An empty password does not count.
     pub(super) fn has_password(&self) -> bool {
         self.get("password")
             .is_some_and(|password| *password != Tree::Null && password.as_text() != Some(""))
@@ -165,7 +165,7 @@ impl Message {
         self.get(field).and_then(Tree::as_text).unwrap_or_default()
     }
 
-    /// Returns a field's number, if it is a whole one from 0 up.
+    /// Returns a field's value if it is a non-negative integer.
     pub fn number(&self, field: &str) -> Option<u64> {
         self.get(field).and_then(whole)
     }
@@ -194,7 +194,7 @@ impl Message {
         json_of(self.fields.remove(field).unwrap_or_default())
     }
 
-    /// Takes what the match logic said, from either encoding, out of the message.
+    /// Removes a payload field from the message and decodes it with the module's codec, whichever encoding the frame had.
     pub(super) fn take_payload(&mut self, field: &str, codec: PayloadCodec) -> Payload {
         read_payload(self.fields.remove(field).unwrap_or_default(), codec)
     }
@@ -234,7 +234,7 @@ impl From<Message> for Value {
     }
 }
 
-/// Reads a payload of either encoding. What is no payload of the codec reads as null, or stays as it is.
+/// Decodes a payload from a JSON or MessagePack frame. A value that is invalid for the codec becomes null, or is returned unchanged.
 pub(super) fn read_payload(payload: Tree, codec: PayloadCodec) -> Payload {
     match (codec, payload) {
         (PayloadCodec::Binary, Tree::Text(text)) => match BASE64.decode(&text) {
@@ -257,7 +257,7 @@ pub(super) fn int(number: u64) -> Tree {
     i64::try_from(number).map_or(Tree::Float(number as f64), Tree::Int)
 }
 
-/// The whole number from 0 up that a value is. JSON of some encoders has `7.0`.
+/// Returns the value as a non-negative integer, if it is one. Whole floats count too, since some JSON encoders write `7.0`.
 pub(super) fn whole(value: &Tree) -> Option<u64> {
     match value {
         Tree::Int(int) => u64::try_from(*int).ok(),

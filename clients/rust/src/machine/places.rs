@@ -1,11 +1,11 @@
-//! Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as `https://host/game`, to
-//! which `/v1/…` is appended.
+//! Keeps the list of node URLs that the client can connect to, and picks the next to try. A place is a base URL (origin and path), such as
+//! `https://host/game`, to which `/v1/…` is appended.
 
 #![deny(clippy::disallowed_methods)]
 
 use url::{Host, Url};
 
-/// The URL is not one of a server.
+/// The error for a string that is not a valid server URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not the URL of a server, such as http://127.0.0.1:7700")]
 pub struct BadUrl(String);
@@ -13,11 +13,11 @@ pub struct BadUrl(String);
 /// The client URLs of the known nodes, in the order in which they are tried.
 #[derive(Debug, Clone)]
 pub struct Places {
-    /// What the application gave. It stays in the list for good: it may be a load balancer's.
+    /// The URL that the application gave. It is never dropped from the list, since it may be a load balancer's.
     first: Url,
-    /// Its further URLs. They stay too, and come last.
+    /// The application's additional URLs. They are never dropped either, and are tried last.
     spares: Vec<String>,
-    /// In this order they are tried, round and round.
+    /// The node URLs, in the order in which they are tried, round-robin.
     order: Vec<String>,
     at: usize,
     /// The nodes that have failed or gone away since a session was last opened, the latest at the end.
@@ -29,7 +29,7 @@ impl Places {
     /// Takes the URL of any node, or of a load balancer.
     ///
     /// # Errors
-    /// It is no URL with `http`, `https`, `ws` or `wss`, and a host.
+    /// The string is not an `http`, `https`, `ws` or `wss` URL with a host.
     pub fn new(first: &str) -> Result<Self, BadUrl> {
         let first = parse(first).ok_or_else(|| BadUrl(first.to_owned()))?;
         Ok(Self {
@@ -42,14 +42,14 @@ impl Places {
         })
     }
 
-    /// Ignores the addresses of other nodes that the server tells.
+    /// Ignores the addresses of other nodes that the server advertises.
     #[must_use]
     pub fn without_learning(mut self) -> Self {
         self.learns = false;
         self
     }
 
-    /// Adds further places of the application.
+    /// Adds the application's additional URLs, which are tried last.
     pub(crate) fn with_spares(mut self, spares: Vec<String>) -> Self {
         self.spares = spares;
         self.line(None, Vec::new());
@@ -91,18 +91,19 @@ impl Places {
         self.line(Some(here), others);
     }
 
-    /// The current node does not answer: the next one is tried.
+    /// Marks the current node as failed, and moves on to the next.
     pub fn next(&mut self) {
         self.note_failure(self.current().to_owned());
         self.at = (self.at + 1) % self.order.len();
     }
 
-    /// The current node goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next.
+    /// Reorders the list when the current node shuts down, so that `nodes`, which take over its clients, are tried first. Nodes that have
+    /// failed go last, or a dead one would always be next.
     pub fn leave(&mut self, nodes: &[String]) {
         self.leave_node(self.current().to_owned(), nodes);
     }
 
-    /// As [`Self::leave`], for a node that may be the current one no longer.
+    /// Like [`Self::leave`], but the node that shuts down is `here`, which may no longer be the current one.
     pub(super) fn leave_node(&mut self, here: String, nodes: &[String]) {
         self.note_failure(here.clone());
         let mut others = unique(self.reachable(nodes).into_iter().chain(self.all()));
@@ -117,7 +118,7 @@ impl Places {
         self.failed.push(here);
     }
 
-    /// The next attempt is at this node, whether it was known or not.
+    /// Directs the next connection attempt to this node, adding it to the list if it is unknown.
     pub fn prefer(&mut self, node: &str) {
         if let Some(url) = parse(node) {
             let node = place(&url);
@@ -128,8 +129,8 @@ impl Places {
         }
     }
 
-    /// After each of `others` the first URL has its turn: the nodes may have told addresses that only they can reach, and each of those
-    /// takes seconds to fail.
+    /// Sets the order of attempts: `begin`, then `others` with the application's URL after each. Nodes may advertise addresses that only
+    /// other nodes can reach, and each of those takes seconds to fail.
     fn line(&mut self, begin: Option<String>, others: Vec<String>) {
         let first = place(&self.first);
         self.order = begin.into_iter().collect();
@@ -151,7 +152,7 @@ impl Places {
         self.at = 0;
     }
 
-    /// The nodes' URLs as this client must write them, without those that cannot be reached from here.
+    /// Rewrites the URLs that nodes advertise into URLs that this client can use, and drops those that it cannot reach.
     pub(crate) fn reachable(&self, nodes: &[String]) -> Vec<String> {
         let reach = |node: &String| {
             let mut url = parse(node).filter(|_| self.learns)?;
@@ -169,7 +170,7 @@ impl Places {
     }
 }
 
-/// Reads a URL with `ws` as `http`, and with `wss` as `https`.
+/// Parses a server URL, treating `ws` as `http` and `wss` as `https`.
 fn parse(url: &str) -> Option<Url> {
     let url = match url.strip_prefix("ws") {
         Some(rest) => Url::parse(&format!("http{rest}")),
@@ -179,7 +180,7 @@ fn parse(url: &str) -> Option<Url> {
         .filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
-/// Returns the origin and the path. The socket's own path and the file of a page are not part of it.
+/// Returns the URL's origin and path, without a trailing `/v1/ws` or the file name of an HTML page.
 fn place(url: &Url) -> String {
     let path = url.path().trim_end_matches('/');
     let page = path

@@ -1,5 +1,5 @@
-//! One seat in a match, over all connections: which outputs were heard, which inputs are not applied yet, and how it comes back.
-//! An output without a key is told once and in order, or a reset is; an input is applied once.
+//! Tracks one seat in a match across reconnects: which outputs were received, which inputs are not applied yet, and how to rejoin. Each
+//! output without a key is delivered once and in order, or else the application gets a reset. Each input is applied once.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -33,9 +33,9 @@ const TRAILING: [&str; 4] = ["match.data", "match.players", "match.ack", "match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Status {
     Seated,
-    /// The connection is lost, or the seat is being asked for again.
+    /// The connection is lost, or a rejoin is in progress.
     Away,
-    /// The session has nothing to do with the match any more, and drops the seat.
+    /// The session no longer follows the match, and will drop this seat.
     Over,
 }
 
@@ -48,10 +48,10 @@ pub(super) enum Exit {
     Detach,
 }
 
-/// The seat is to be given up, or detached from.
+/// A pending leave or detach of the seat.
 #[derive(Debug, Clone, Copy)]
 struct Leaving {
-    /// None when nobody waits for it.
+    /// The application's call that waits for the leave; `None` if there is none.
     call: Option<CallId>,
     exit: Exit,
     step: LeaveStep,
@@ -61,9 +61,10 @@ struct Leaving {
 enum LeaveStep {
     Due,
     Sent,
-    /// The server asked for a pause until then.
+    /// The server asked the client to wait until this time before retrying the leave.
     Paused(Time),
-    /// A detach waits for inputs, until then at most. The node answers it at once, and would acknowledge none of them afterwards.
+    /// A detach is waiting for the pending inputs to be acknowledged, until this time at most. The node answers a detach immediately, and
+    /// would not acknowledge them afterwards.
     Draining(Time),
 }
 
@@ -72,37 +73,37 @@ pub(super) struct Seat {
     pub(super) id: SeatId,
     /// The match's id.
     pub(super) target: String,
-    /// The highest `seq` that was heard without a key.
+    /// The highest `seq` received among the match's ordered outputs. Keyed values do not count.
     pub(super) seq: u64,
     /// The seat's number in the match.
     pub(super) number: u64,
     /// Whether the match has synced state, as its node said at the last join.
     pub(super) is_synced: bool,
     pub(super) is_lasting: bool,
-    /// Where the match's state arrives on this connection.
+    /// The channel on which the match's synced state arrives on the current connection.
     pub(super) channel: Option<Channel>,
     codec: PayloadCodec,
     status: Status,
-    /// How many joins of the application have this seat and have not left it.
+    /// A reference count: how many of the application's joins hold this seat and have not left it.
     holders: usize,
     leaving: Option<Leaving>,
     /// Why the match is paused, as the application was told.
     waits_for: Option<String>,
-    /// The answer to a join has reset the seat, and nothing has come since.
+    /// Whether the answer to a join has just reset the seat, with no push since. Used to ignore a duplicate `match.reset`.
     is_reset: bool,
-    /// The application did not keep up: until the match was joined once more, what it says is not told.
+    /// Whether the application's event queue has overflowed. The match's outputs are then not delivered until the seat has rejoined.
     is_behind: bool,
     inputs: Inputs,
     values: Values,
     join_at: Option<Time>,
-    /// The last join has asked for another match, to which the player was transferred.
+    /// Whether the last join request was for a different match, to which the player was transferred.
     is_following: bool,
     /// The fields of the join that the seat needs when it has to join again.
     how: Message,
 }
 
 impl Seat {
-    /// `asked` is the request that gave the seat.
+    /// Creates the seat from the answer to a join. `asked` is the join request, whose fields are kept for rejoining.
     pub(super) fn new(id: SeatId, joined: &Joined, asked: &Message) -> Self {
         let mut how = Message::new("match.join");
         for field in ["role", "ctx"]
@@ -185,7 +186,7 @@ impl Seat {
         self.flush(wire);
     }
 
-    /// A frame of the match's state shows the effects of the inputs up to `n`.
+    /// Handles a frame of synced state that includes the effects of the inputs up to number `n`.
     pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
         if !self.is_in_transfer() {
             self.go_on(wire);
@@ -196,13 +197,13 @@ impl Seat {
         }
     }
 
-    /// Sends a value that replaces the one before of the same name.
+    /// Sends a latest-wins input: it replaces any earlier value with the same name.
     pub(super) fn latest(&mut self, name: String, data: Payload, wire: &mut Wire) {
         self.inputs.set_latest(name, data.into());
         self.flush(wire);
     }
 
-    /// Another join of the application has the seat. A leave that still waits is then done without giving it up.
+    /// Adds a holder: another join by the application now shares this seat. A pending leave then completes without giving up the seat.
     pub(super) fn hold(&mut self, wire: &mut Wire) {
         self.holders += 1;
         self.finish_leave(wire);
@@ -210,7 +211,7 @@ impl Seat {
         self.values.repeat();
     }
 
-    /// One holder leaves. The `exit` of the last one is sent, as soon as there is a connection.
+    /// Removes one holder of the seat. For the last holder, the leave or detach named by `exit` is sent as soon as there is a connection.
     pub(super) fn leave(&mut self, call: Option<CallId>, exit: Exit, wire: &mut Wire) {
         self.holders = self.holders.saturating_sub(1);
         if self.holders == 0 {
@@ -228,7 +229,8 @@ impl Seat {
         }
     }
 
-    /// Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat.
+    /// Sends the pending leave or detach request, if it is due. The session calls this only while no join that might return this seat is in
+    /// flight.
     pub(super) fn send_leave(&mut self, wire: &mut Wire) {
         let Some(Leaving { exit, step, .. }) = self.leaving else {
             return;
@@ -261,7 +263,7 @@ impl Seat {
         }
     }
 
-    /// The connection is lost.
+    /// Marks the seat as disconnected. Called when the connection is lost.
     pub(super) fn away(&mut self) {
         self.status = Status::Away;
         self.join_at = None;
@@ -269,14 +271,15 @@ impl Seat {
         self.set_leave_step(LeaveStep::Due);
     }
 
-    /// The server has stopped. A node that has sent its players on could not tell them of the pause.
+    /// Tells the application that the match is parked because the server has stopped. A node that redirected its players could not notify
+    /// them of the pause itself.
     pub(super) fn park(&mut self, wire: &mut Wire) {
         if self.waits_for.as_deref() != Some("parked") {
             self.hear(Message::new("match.waiting").with_text("why", "parked"), wire);
         }
     }
 
-    /// There will be no other connection, unless the application asks for one.
+    /// Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting automatically.
     pub(super) fn stop(&mut self, wire: &mut Wire) {
         self.away();
         self.inputs.abandon(wire);
@@ -285,7 +288,7 @@ impl Seat {
         }
     }
 
-    /// The application lost events that it had not read. The match is joined once more, to hear how things stand.
+    /// Handles an overflow of the application's event queue: rejoins the match to get its current state.
     pub(super) fn overflow(&mut self, wire: &mut Wire) {
         let was_seated = self.status == Status::Seated;
         self.is_behind = true;
@@ -294,7 +297,7 @@ impl Seat {
         }
     }
 
-    /// A session is open again, and has this seat.
+    /// Restores the seat after the session has reopened with it. `found` is the server's entry for this match.
     pub(super) fn resume(&mut self, found: &Message, wire: &mut Wire) {
         self.codec = read_codec(found.text("codec"));
         let (number, n) = (found.number("seat"), found.number("n"));
@@ -309,7 +312,8 @@ impl Seat {
         }
     }
 
-    /// A session is open again and does not have this seat. `gone` is what it says of the match, if it says anything.
+    /// Handles a reopened session that lacks this seat, by ending or rejoining the match. `gone` is the server's explanation, which may be
+    /// empty.
     pub(super) fn look_for(&mut self, mut gone: Message, wire: &mut Wire) {
         let why = gone.text("why").to_owned();
         let result = gone.take_payload("result", self.codec);
@@ -371,7 +375,7 @@ impl Seat {
         }
     }
 
-    /// The session sat down in this match once more, because the application asked for it or this seat did.
+    /// Handles the answer to a repeated join, whether the application requested it or this seat rejoined by itself.
     pub(super) fn joined(&mut self, joined: Joined, wire: &mut Wire) {
         self.join_at = None;
         let was_behind = std::mem::take(&mut self.is_behind);
@@ -523,7 +527,7 @@ impl Seat {
         }
     }
 
-    /// The connection has the seat, and `n` of its inputs are applied.
+    /// Marks the seat as active on the current connection, where the match has applied its inputs up to number `n`.
     fn sit(&mut self, number: u64, n: u64, wire: &mut Wire) {
         self.status = Status::Seated;
         self.go_on(wire);
@@ -593,7 +597,7 @@ impl Seat {
         self.finish_leave(wire);
     }
 
-    /// The seat is given up, or the session has detached from it.
+    /// Finishes a leave or detach: abandons the pending inputs, and tells the application that the match is over for it.
     pub(super) fn left(&mut self, wire: &mut Wire) {
         self.status = Status::Over;
         self.inputs.abandon(wire);
@@ -608,7 +612,7 @@ impl Seat {
     }
 }
 
-/// How a match ended, in the words of the protocol; none when it did not.
+/// Converts the protocol's reason for a match's end into an `Over`. Returns `None` if `why` does not mean an end.
 fn over(why: &str, said: Payload) -> Option<Over> {
     match why {
         "ended" => Some(Over::Ended(said)),

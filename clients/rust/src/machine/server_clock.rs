@@ -1,26 +1,29 @@
-//! The server's time, as an offset to the caller's monotonic clock. It hears answers that carry a time, and says when a ping is due.
+//! Estimates the server's time as an offset from the caller's monotonic clock. It samples the answers that carry a time, and decides when a
+//! ping is due.
 //!
-//! The node read its clock somewhere within a round trip, so the fastest recent one tells most.
+//! The node reads its clock at an unknown point in a round trip, so the fastest recent round trip gives the best estimate.
 //! `clients/typescript/src/server_clock.ts` has the same rules.
 
 #![deny(clippy::disallowed_methods)]
 
 use super::Time;
 
-/// Opening a session takes longer than a ping. So pings follow, until one is as fast as [`FAST_MS`].
+/// The most pings sent for clock synchronization right after a session opens, since the opening itself is too slow to be a good sample.
+/// They stop early once one is as fast as [`FAST_MS`].
 const PINGS_MAX: u32 = 3;
 const FAST_MS: Time = 10;
-/// A busy connection has no other pings. Two clocks drift apart by a few milliseconds in this time.
+/// The interval between pings for clock synchronization, since a busy connection has no other pings. Two clocks drift apart by a few
+/// milliseconds in this time.
 const EVERY_MS: Time = 60_000;
-/// A round trip counts as a millisecond slower for each such time since it was measured.
+/// How fast the best sample ages: its round trip counts as 1 ms slower for each interval of this length since it was measured.
 const AGEING_MS: Time = 2000;
-/// Both ends count in whole milliseconds.
+/// The allowance for rounding when two clock samples are compared, since both ends count in whole milliseconds.
 const ROUNDING_MS: Time = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct ServerClock {
     best: Option<Sample>,
-    /// From when on a ping is wanted. No wake-up is set for it: a silent connection is pinged in any case.
+    /// When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged anyway.
     pub(super) due_at: Time,
     pings_left: u32,
 }
@@ -37,7 +40,7 @@ impl ServerClock {
         self.best.map(|best| best.offset)
     }
 
-    /// A session was opened, perhaps on a node with another time.
+    /// Restarts clock synchronization when a session opens, since its node's clock may differ.
     pub(super) fn opened(&mut self, now: Time) {
         (self.pings_left, self.due_at) = (PINGS_MAX, now);
     }
@@ -46,7 +49,7 @@ impl ServerClock {
         (self.pings_left, self.due_at) = (self.pings_left.saturating_sub(1), now + EVERY_MS);
     }
 
-    /// The answer to a request that left at `sent_at` says that it is `unix_ms`.
+    /// Updates the clock offset from a sample: a request sent at `sent_at` was answered with the server time `unix_ms`.
     pub(super) fn heard(&mut self, now: Time, sent_at: Time, unix_ms: u64) {
         let trip_ms = now.saturating_sub(sent_at);
         let offset = unix_ms.wrapping_add(trip_ms / 2).wrapping_sub(now) as i64;

@@ -49,7 +49,7 @@ pub struct Session {
     opened: Option<Opened>,
     token: Option<String>,
     renewed_at: Option<Time>,
-    /// The state that the application was told last; none if it is to be told the next one in any case.
+    /// The connection state that was last reported to the application. `None` forces the next state to be reported, even if it is the same.
     state: Option<LinkState>,
     seats: BTreeMap<SeatId, Seat>,
     last_seat: u64,
@@ -90,7 +90,7 @@ impl Session {
         self
     }
 
-    /// Returns the server's time in Unix milliseconds less the caller's [`Time`], once a node has told it.
+    /// Returns the server's time in Unix milliseconds minus the caller's [`Time`], or `None` until a node has reported its time.
     pub fn clock_offset(&self) -> Option<i64> {
         self.wire.clock.offset()
     }
@@ -134,9 +134,9 @@ impl Session {
         &self.wire.link.places
     }
 
-    /// Returns the URLs to which sockets are wanted beside the session's, while that one is silent. Nothing is said on them: the driver
-    /// reports [`Input::Reached`] when one opens, and closes it when it is not listed any more. A driver that opens none notices a
-    /// vanished host after 10 to 13 s instead of 3 to 4.
+    /// Returns the URLs of other nodes to probe while the session's own socket is silent. The driver opens a socket to each and sends
+    /// nothing on it. It reports [`Input::Reached`] when one opens, and closes it when it is no longer listed. A driver that opens no
+    /// probes notices a vanished host after 10 to 13 s instead of 3 to 4.
     pub fn probes(&self) -> &[String] {
         &self.wire.link.lookout.probes
     }
@@ -391,7 +391,8 @@ impl Session {
         self.lose(0);
     }
 
-    /// The connection is over. What waits for an answer is asked again on the next one, unless it could then happen twice.
+    /// Closes the connection and schedules a reconnect. Unanswered requests are resent on the next connection, unless they could then take
+    /// effect twice.
     fn lose(&mut self, at_least_ms: Time) {
         self.shortcut = None;
         self.wire.push(Effect::Close);
@@ -405,7 +406,8 @@ impl Session {
         }
     }
 
-    /// The server gives up all that belongs to the session, so there is nothing to come back to.
+    /// Ends the session for good, and forgets its seats and subscriptions. The server releases everything that belongs to the session, so
+    /// it cannot be resumed.
     fn close(&mut self) {
         self.stop(Error::new(Code::Offline, "the session is closed"));
         self.opened = None;
@@ -501,7 +503,7 @@ fn ends_session(error: &Message) -> bool {
     details.contains_key("banned") || details.contains_key("disconnected")
 }
 
-/// The entries of a list of `session.opened`, by the match that they are about.
+/// Returns the entries of the list `field` of a `session.opened` message, keyed by match id.
 fn by_match(opened: &Message, field: &str) -> BTreeMap<String, Message> {
     let entries = opened.list(field).iter().filter_map(|entry| match entry {
         Tree::Map(fields) => Some(Message {

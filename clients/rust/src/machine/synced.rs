@@ -22,7 +22,7 @@ pub use self::events::RowEvent;
 pub use self::predictor::Predictor;
 pub(crate) use self::typed::Reader;
 
-/// Synced state cannot be used as it was asked for.
+/// An error from using a match's synced state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StateError {
@@ -35,7 +35,7 @@ pub enum StateError {
     /// The match is over for this client.
     #[error("the match is over")]
     Over,
-    /// The schema has no table of this name, or none that serves the purpose.
+    /// The schema has no table of this name, or the table is of the wrong kind for the call.
     #[error("{0}")]
     Table(String),
     /// A value does not fit the application's type. The text begins with its path.

@@ -1,5 +1,5 @@
-//! What is asked on the current connection, and what is to be done about it: the numbers of requests, who waits for which answer, and the
-//! effects of this step. Seats and calls speak to the server and to the application through it.
+//! State shared by the parts of a session: request ids, who waits for which answer on the current connection, and the effects of the
+//! current step. Seats and calls use it to send to the server and to report to the application.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,17 +10,17 @@ use super::server_clock::ServerClock;
 use super::{CallId, Effect, MatchEvent, Message, SeatId, Time};
 use crate::error::Error;
 
-/// What hears the answer to a request.
+/// What a request was sent for, which decides who handles its answer.
 #[derive(Debug)]
 pub(super) enum Asked {
-    /// `session.open`.
+    /// The `session.open` request.
     Session,
     Nothing,
-    /// What the application asked for.
+    /// A request that the application made.
     Call(CallId),
-    /// The presence of the players that were watched before.
+    /// The `presence.watch` request that restores the watched players after a reconnect.
     Watches,
-    /// Whether a ticket still waits.
+    /// A `queue.status` request that checks after a reconnect whether this ticket is still waiting.
     Ticket(String),
     Seat(SeatId, SeatAsked),
 }
@@ -30,9 +30,9 @@ pub(super) enum SeatAsked {
     Join,
     Leave,
     Input(CallId),
-    /// The value of this name and version.
+    /// A latest-wins input, with its name and version.
     Latest(String, u64),
-    /// A ping behind the published values that come after this seat came back.
+    /// A ping sent after the seat has resumed. Its answer marks the end of the published values that the server resends.
     Values(u64),
 }
 
@@ -41,12 +41,13 @@ pub(super) struct Wire {
     pub(super) now: Time,
     pub(super) link: Link,
     pub(super) clock: ServerClock,
-    /// The session is to be opened again then: where a player went was not decided.
+    /// When to reopen the session because the server has not yet decided the outcome of a player's transfer.
     pub(super) open_again_at: Option<Time>,
     effects: Vec<Effect>,
     /// The requests without an answer, with their sizes and the times at which they left.
     asked: BTreeMap<i64, (Asked, usize, Time)>,
-    /// The machine's own numbers count down from -1. A request to which the application gave a number keeps that one.
+    /// The last request id that the state machine generated. Its ids count down from -1. A request to which the application gave an id
+    /// keeps that id.
     last_id: i64,
 }
 
@@ -63,7 +64,7 @@ impl Wire {
         }
     }
 
-    /// Sends a request. `asked` hears the answer, unless the connection ends first.
+    /// Sends a request. Its answer is handled according to `asked`, unless the connection ends first.
     pub(super) fn ask(&mut self, mut message: Message, asked: Asked) {
         let id = message.id.unwrap_or_else(|| self.next_id());
         message.id = Some(id);
@@ -85,19 +86,19 @@ impl Wire {
         self.asked.insert(id, (asked, 0, sent_at));
     }
 
-    /// Gives the answer to a request that is under way to another call.
+    /// Reassigns the in-flight request `id` to another call, which then gets its answer.
     pub(super) fn hand_over(&mut self, id: i64, call: CallId) {
         if let Some((asked, ..)) = self.asked.get_mut(&id) {
             *asked = Asked::Call(call);
         }
     }
 
-    /// Sends a request whose answer changes nothing. There will be one all the same, and it shows that the connection lives.
+    /// Sends a request and ignores its answer. The answer still counts as proof that the connection is alive.
     pub(super) fn say(&mut self, message: Message) {
         self.ask(message, Asked::Nothing);
     }
 
-    /// Sends a message as it is. Without a number it has no answer.
+    /// Sends a message as it is, without tracking it. A message without an id gets no answer.
     pub(super) fn tell_server(&mut self, message: Message) {
         let socket = self.link.socket;
         self.push(Effect::Say { socket, message });
@@ -123,7 +124,7 @@ impl Wire {
             .map(|(id, _)| *id)
     }
 
-    /// The connection is over: no answer will come on it.
+    /// Forgets all unanswered requests. Called when the connection ends, since no answer will come on it.
     pub(super) fn forget_asked(&mut self) {
         self.asked.clear();
         self.open_again_at = None;

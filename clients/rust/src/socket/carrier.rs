@@ -1,5 +1,5 @@
-//! Stands between a socket's frames and the client, and has datagrams too once the node's offer is taken. Until then frames pass through
-//! untouched, so blocked UDP costs nothing. The socket's reading and writing halves share it, within one task.
+//! Carries frames between the client and the node over the socket, and also over datagrams once the node's offer is accepted. Until then
+//! frames pass through untouched, so blocked UDP costs nothing. The socket's reading and writing halves share the carrier, within one task.
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -14,16 +14,16 @@ use url::Url;
 
 use super::ROOTS;
 
-/// A ticket lasts no longer.
+/// The timeout for opening the datagram connection. The offer's ticket is not valid for longer.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) struct Carrier {
     began: Instant,
     sequencer: Mutex<Sequencer>,
     datagrams: OnceLock<Datagrams>,
-    /// The reading half has something new to wait for.
+    /// Wakes the reading half when the datagram connection has opened, so that it also waits for datagrams.
     opened: Notify,
-    /// The writing half may have something to send.
+    /// Wakes the writing half when it may have something to send.
     heard: Notify,
 }
 
@@ -53,7 +53,8 @@ impl Carrier {
         }
     }
 
-    /// Takes an offer, and returns when its connection has failed or is over. The socket carries everything then.
+    /// Opens the offered datagram connection, and returns when that connection has failed or ended. From then on the socket carries all
+    /// frames.
     pub(super) async fn take(&self, offer: DatagramOffer) {
         let opening = async {
             let url = Url::parse(&offer.url).ok()?;
@@ -69,7 +70,7 @@ impl Carrier {
         }
     }
 
-    /// From the next flush on all frames take the socket, the unconfirmed ones too.
+    /// Stops using datagrams. From the next flush on, all frames go over the socket, including the unacknowledged ones.
     pub(super) fn leave_to_socket(&self) {
         self.sequencer().close();
         self.heard.notify_one();
@@ -79,7 +80,7 @@ impl Carrier {
         self.sequencer().transport()
     }
 
-    /// Returns when a datagram has been taken. Safe to cancel.
+    /// Waits until a datagram has been received and processed. Cancel-safe.
     pub(super) async fn receive(&self) {
         if self.datagrams.get().is_none() {
             self.opened.notified().await;
@@ -95,17 +96,17 @@ impl Carrier {
         std::future::pending().await
     }
 
-    /// Takes a message of the socket, and returns whether it is the next frame.
+    /// Processes a message received on the socket. Returns whether it is the next frame in order, and so should be delivered.
     pub(super) fn take_from_socket(&self, frame: &[u8]) -> Result<bool, Damaged> {
         (self.datagrams.get()).map_or(Ok(true), |_| self.sequencer().take_from_socket(frame))
     }
 
-    /// Returns the next frame, if it has come in a datagram.
+    /// Returns the next frame in order, if it has arrived in a datagram.
     pub(super) fn next_frame(&self) -> Option<Bytes> {
         self.sequencer().next_frame()
     }
 
-    /// Returns when a flush may have something to do without a new frame. Safe to cancel.
+    /// Waits until `flush` may have work to do even though no new frame was queued. Cancel-safe.
     pub(super) async fn due(&self) {
         let wake_ms = self.datagrams.get().and_then(|_| self.sequencer().next_wake());
         tokio::select! {
@@ -114,7 +115,7 @@ impl Carrier {
         }
     }
 
-    /// Sends these frames and whatever else is due, and leaves in `frames` what has to take the socket.
+    /// Sends `frames` and whatever else is due as datagrams. Leaves in `frames` what the caller must send over the socket.
     pub(super) fn flush(&self, frames: &mut Vec<Bytes>) {
         if let Some(datagrams) = self.datagrams.get() {
             let mut sequencer = self.sequencer();

@@ -1,5 +1,5 @@
-//! Opens a TCP connection to a name that may have several addresses. The attempts overlap as in Happy Eyeballs (RFC 8305), so that a silent
-//! address hides no other.
+//! Opens a TCP connection to a name that may have several addresses. The attempts overlap as in Happy Eyeballs (RFC 8305), so an
+//! unresponsive address does not block the others.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::task::JoinSet;
 
-/// How long an address has before the next one is tried beside it, as RFC 8305 recommends.
+/// How long a connection attempt runs before the next address is tried in parallel, as RFC 8305 recommends.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 pub(super) async fn dial(host: &str, port: u16) -> io::Result<TcpStream> {
@@ -30,7 +30,7 @@ pub(super) async fn dial(host: &str, port: u16) -> io::Result<TcpStream> {
     }
 }
 
-/// Lets IPv6 and IPv4 take turns, because a broken route silences a whole family.
+/// Interleaves IPv6 and IPv4 addresses, because a broken route makes a whole address family unreachable.
 fn alternating(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut counts = [0, 0];
     let mut turn_of = |address: SocketAddr| {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::loopback::{Server, opens, refuses};
 
-/// Refuses this access token, and opens the session for any other.
+/// Returns a server script that refuses this access token, and opens the session for any other.
 fn opens_but_for(token: &'static str) -> impl Fn(usize, &Value) -> Vec<Value> {
     move |connection, asked| match asked["token"] == token {
         true => refuses(asked, "unauthenticated", json!({})),

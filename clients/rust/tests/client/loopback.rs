@@ -1,4 +1,4 @@
-//! A server on loopback: accounts over HTTP and a WebSocket, both answered by the test.
+//! A mock server on loopback, whose answers to account calls over HTTP and to WebSocket messages come from the test.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -14,14 +14,14 @@ use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, 
 
 type Answer = dyn Fn(usize, &Value) -> Vec<Value> + Send + Sync;
 
-/// What a server heard, shared by its connections.
+/// What the mock server has received, on all its connections.
 #[derive(Default)]
 pub(super) struct Heard {
-    /// Account calls, as `call body`.
+    /// The account calls received, each as its name, a space and its body.
     pub(super) accounts: Vec<String>,
-    /// Messages, with the number of the connection that they came on.
+    /// The messages received, each with the number of the connection that it came on.
     pub(super) messages: Vec<(usize, Value)>,
-    /// Connections that have ended.
+    /// The numbers of the connections that have ended.
     pub(super) ended: Vec<usize>,
 }
 
@@ -31,7 +31,8 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Answers each message with what `answer` returns. It gets the number of the connection, counted from 1.
+    /// Starts a server that replies to each message with what `answer` returns. `answer` also gets the number of the connection, counted
+    /// from 1.
     pub(super) async fn start(answer: impl Fn(usize, &Value) -> Vec<Value> + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -61,7 +62,7 @@ impl Server {
         Rookery::connect(self.url()).guest("Ana").await.unwrap()
     }
 
-    /// Waits until the server has heard what the test waits for.
+    /// Waits until `is_so` holds for what the server has received.
     pub(super) async fn eventually(&self, what: &str, is_so: impl Fn(&Heard) -> bool) {
         let waiting = async {
             while !is_so(&self.heard.lock().unwrap()) {
@@ -77,7 +78,7 @@ impl Server {
     }
 }
 
-/// Opens the session, and answers nothing else.
+/// A server script that answers `session.open`, and nothing else.
 pub(super) fn opens(_: usize, asked: &Value) -> Vec<Value> {
     let opened = json!({
         "type": "session.opened", "id": asked["id"], "session": "s", "player": "p", "node": "n", "nodes": [], "resume_token": "r",
@@ -94,7 +95,7 @@ pub(super) fn refuses(asked: &Value, code: &str, details: Value) -> Vec<Value> {
     vec![json!({"type": "error", "id": asked["id"], "code": code, "message": "no", "details": details})]
 }
 
-/// Takes a player into match `m`.
+/// Returns the `match.joined` answer that seats the player in match `m`.
 pub(super) fn joins(asked: &Value) -> Value {
     json!({
         "type": "match.joined", "id": asked["id"], "match": "m", "module": "x", "seat": 1, "seq": 10, "n": 0, "at": 0, "codec": "json",

@@ -10,7 +10,7 @@ fn data(seq: u64) -> Value {
     json!({"type": "match.data", "match": "m", "seq": seq, "at": 0, "data": seq})
 }
 
-/// One match in which inputs are applied and echoed. On later connections the seat is still there.
+/// A server script with one match, which applies and echoes inputs. On later connections the player still has the seat.
 pub(super) fn echo(connection: usize, asked: &Value) -> Vec<Value> {
     match asked["type"].as_str().unwrap() {
         "session.open" => {

@@ -1,4 +1,4 @@
-//! Joins that are aborted or refused, and the new seat after a grace period.
+//! Tests joins that are aborted or refused, and the new seat that a player gets after the grace period.
 
 use rookery_client::Event;
 use rookery_client::machine::Message;

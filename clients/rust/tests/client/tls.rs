@@ -10,10 +10,10 @@ use tokio_rustls::TlsAcceptor;
 use super::loopback::{Server, joins, opens};
 
 const NAME: &str = "client::tls::players_come_over_tls_when_the_system_trusts_the_server";
-/// Names the server to the process that is the client.
+/// The environment variable that passes the server's URL to the client's process.
 const URL: &str = "ROOKERY_TEST_TLS_URL";
 
-/// Which certificates the system trusts is read from the environment, so the client is a process of its own.
+/// Tests a connection over TLS. The client runs in a process of its own, because the trusted certificates are read from the environment.
 #[tokio::test]
 async fn players_come_over_tls_when_the_system_trusts_the_server() {
     if let Ok(url) = std::env::var(URL) {
@@ -45,7 +45,7 @@ async fn players_come_over_tls_when_the_system_trusts_the_server() {
     assert_eq!(calls, [json!({"name": "Ana"})].map(|body| format!("guest {body}")));
 }
 
-/// Listens with this certificate in front of the server, and returns the port.
+/// Starts a TLS-terminating proxy with this certificate in front of the server, and returns its port.
 async fn terminate_tls(server: &Server, certified: &rcgen::CertifiedKey<rcgen::KeyPair>) -> u16 {
     let key = PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(rookery_datagrams::crypto_provider()))

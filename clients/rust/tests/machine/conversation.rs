@@ -1,4 +1,4 @@
-//! A session whose server is the test: it says what it likes, and sees what the client does about it.
+//! A harness in which the test plays the server of a session: it sends any messages, and inspects what the client does in response.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(super) fn joined(changes: Value) -> Value {
     changed(usual, changes)
 }
 
-/// A match of `session.opened` in which the session still sits.
+/// Returns the fields of a `session.opened` that resumes the session with its seat in match `m`.
 pub(super) fn held(seq: u64, n: u64) -> Value {
     json!({"resumed": true, "matches": [{"match": "m", "seat": 1, "seq": seq, "n": n, "codec": "json"}]})
 }
@@ -32,11 +32,11 @@ pub(super) struct Conversation {
     pub(super) now: Time,
     pub(super) socket: SocketId,
     pub(super) url: String,
-    /// What the client said on the current connection and the test has not looked at.
+    /// The messages that the client sent on the current connection, and that the test has not consumed yet.
     pub(super) said: Vec<Value>,
-    /// What became of what the application asked for.
+    /// The outcome of each of the application's calls that has settled.
     pub(super) results: BTreeMap<CallId, String>,
-    /// What the application heard, in short.
+    /// Short descriptions of the events that the application has received.
     pub(super) heard: Vec<String>,
     pub(super) renewals: usize,
     pub(super) seat: SeatId,
@@ -86,7 +86,7 @@ impl Conversation {
         }
     }
 
-    /// The socket opens, and the server opens the session. Returns what the client asked for.
+    /// Connects the socket, and answers the client's `session.open`. Returns that request.
     pub(super) fn open(&mut self, opened: Value) -> Value {
         self.step(Input::Connected(self.socket));
         let usual = json!({
@@ -154,7 +154,7 @@ impl Conversation {
         inputs.map(short).collect()
     }
 
-    /// The connection ends, and the client opens the next socket.
+    /// Closes the connection, and waits until the client opens the next socket.
     pub(super) fn cut(&mut self) {
         self.cut_with(1006, "");
     }
@@ -174,7 +174,7 @@ impl Conversation {
         self.pass_until(ms, |_| false);
     }
 
-    /// Time passes, and the client is woken when it asks for it.
+    /// Advances time by `ms` or until `is_enough` holds, and wakes the client at the times that it asks for.
     fn pass_until(&mut self, ms: Time, is_enough: impl Fn(&Self) -> bool) {
         let until = self.now + ms;
         let mut wakes = 0;

@@ -1,4 +1,4 @@
-//! Calls of functions: one with a key is repeated until the function has answered, and counts once.
+//! Tests calls of backend functions. A call with an idempotency key is retried until the function has answered, and is applied once.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The frames that the server's own tests compare with: this client takes every one of them, and reads the same in both encodings.
+//! Tests the client against the golden frames of the server's own tests. It must accept each of them, and read the same in both encodings.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -35,7 +35,7 @@ fn messages() -> Vec<(String, Vec<u8>, Vec<u8>)> {
         .collect()
 }
 
-/// A session that hears these messages in a match of this codec, and what it makes of them.
+/// Feeds one frame to a session that is in a match with this codec, and returns the resulting effects.
 fn effects(codec: &str, encoding: Encoding, frame: &[u8]) -> Vec<Effect> {
     const NOW: Time = 1000;
     let mut session = Session::new(Places::new("http://one.test").unwrap(), 1);
@@ -72,7 +72,8 @@ fn effects(codec: &str, encoding: Encoding, frame: &[u8]) -> Vec<Effect> {
     session.step(NOW, Input::Heard(socket, message))
 }
 
-/// Payloads of answers and pushes that belong to no match stay as they came: bytes in MessagePack, which are JSON text or, of `binary` modules, not.
+/// Converts an effect's payloads to their JSON form, so that both encodings can be compared. The client leaves the payloads of answers and
+/// pushes outside a match undecoded. In MessagePack they are bytes, which hold JSON text unless the module is `binary`.
 fn plain(effect: Effect, is_binary: bool) -> Effect {
     fn read(tree: &mut Tree, is_binary: bool) {
         match tree {

@@ -1,5 +1,5 @@
-//! A silent connection, over a network with delays: the session keeps a host that is only slow. `clients/transcripts` has the first steps
-//! of these runs, and the cases in which a host has vanished.
+//! Tests that the session stays with a silent host that is only slow, on a simulated network with delays. `clients/transcripts` has the
+//! first steps of these runs, and the cases in which a host has vanished.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,11 +12,11 @@ const NODES: [&str; 3] = ["http://one.test", "http://two.test", "http://three.te
 const NEVER: Time = Time::MAX;
 
 struct Network<'a> {
-    /// When the answer to a ping arrives that is sent now.
+    /// Maps the time at which a ping is sent to the time at which its answer arrives.
     pong: &'a dyn Fn(Time) -> Time,
-    /// When a socket opens that is begun now.
+    /// Maps the time at which a socket starts connecting to the time at which it opens.
     opens: &'a dyn Fn(Time) -> Time,
-    /// When a timer runs that is due then.
+    /// Maps the time at which a timer is due to the time at which it really fires.
     timer: &'a dyn Fn(Time) -> Time,
 }
 
@@ -34,7 +34,7 @@ fn seated() -> Conversation {
     talk
 }
 
-/// Plays for so long, or until the session leaves its socket. Of what is due at one moment, the old socket's comes last.
+/// Runs the session for `ms`, or until it gives up its socket. Among simultaneous events, an answer on the old socket is handled last.
 fn play(talk: &mut Conversation, ms: Time, network: &Network) -> Played {
     let (since, mut played) = (talk.now, Played::default());
     let (mut pongs, mut opening) = (VecDeque::new(), BTreeMap::new());

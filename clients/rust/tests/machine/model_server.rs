@@ -1,6 +1,6 @@
 //! A small model of the server's side of one match, for one player: outputs with `seq`, inputs with `n`, published values, and a session
-//! that can be opened on any connection. It follows docs/reference/protocol.md and can do what a cluster does: answer as the first release or as
-//! one that resumes sessions, forget old outputs, refuse inputs for their rate, and go on from a save.
+//! that can be opened on any connection. It follows docs/reference/protocol.md and can do what a cluster does: answer as the first release
+//! or as one that resumes sessions, forget old outputs, refuse inputs for their rate, and restart from a save.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,10 +16,10 @@ struct Output {
     data: Option<u64>,
 }
 
-/// What a match that is restored goes on from.
+/// The saved state from which a restored match continues.
 #[derive(Clone, Default)]
 pub(super) struct Save {
-    /// The data of every input that the match has applied, in order, in the history that counts.
+    /// The data of every input that the match has applied, in order, without those that a restore has undone.
     pub(super) applied: Vec<u64>,
     /// The published values with their `seq`.
     pub(super) values: BTreeMap<String, (u64, u64)>,
@@ -29,13 +29,13 @@ pub(super) struct Save {
 #[derive(Default)]
 pub(super) struct ModelServer {
     pub(super) state: Save,
-    /// Whether sessions are resumed, or their matches are to be joined again.
+    /// Whether a resumed session keeps its matches. If not, the client is told to join them again.
     pub(super) resumes: bool,
-    /// Whether who joins again gets what they missed.
+    /// Whether a client that joins again gets the outputs that it missed.
     pub(super) honours_since: bool,
-    /// So many outputs that the client has are sent again when it resumes.
+    /// How many outputs that the client already has are sent again when it resumes.
     pub(super) repeats: usize,
-    /// What is on its way to the client on the current connection.
+    /// The messages in flight to the client on the current connection.
     pub(super) down: VecDeque<Value>,
     outputs: Vec<Output>,
     seq: u64,
@@ -47,7 +47,7 @@ pub(super) struct ModelServer {
 }
 
 impl ModelServer {
-    /// The client has a new connection; what was on the way on the old one is gone.
+    /// Switches to the client's new connection. Messages in flight on the old one are lost.
     pub(super) fn connect(&mut self, connection: SocketId) {
         self.cut();
         self.connection = Some(connection);
@@ -60,7 +60,7 @@ impl ModelServer {
         self.down.clear();
     }
 
-    /// The match says something to the player: the numbers 1, 2, 3, … so that a gap shows.
+    /// Makes the match send the player a message. The messages are the numbers 1, 2, 3, …, so that a gap is visible.
     pub(super) fn say(&mut self) {
         self.said += 1;
         // Some outputs between are for others.
@@ -81,7 +81,7 @@ impl ModelServer {
         self.saved = self.state.clone();
     }
 
-    /// The match's node died, and the match goes on from its last save.
+    /// Simulates the death of the match's node: the match continues from its last save.
     pub(super) fn restore(&mut self) {
         self.state = self.saved.clone();
         self.outputs.clear();
@@ -92,7 +92,7 @@ impl ModelServer {
         }
     }
 
-    /// The match forgets all but the newest outputs.
+    /// Drops all but the newest outputs from the match's resend buffer.
     pub(super) fn forget(&mut self) {
         let old = self.outputs.len().saturating_sub(2);
         self.outputs.drain(..old);
@@ -134,7 +134,8 @@ impl ModelServer {
         }
     }
 
-    /// Sends what the client missed, and then how things stand; or says that some of it is gone.
+    /// Sends the outputs that the client missed, and then the current published values. Sends a reset instead if some outputs are no longer
+    /// kept.
     fn catch_up(&mut self, since: u64) {
         if !self.has(since) {
             return self.reset();

@@ -1,4 +1,4 @@
-//! Joins, cancels and leaves that overlap, and the other rules that the TypeScript client has for real pages.
+//! Tests overlapping joins, cancels and leaves, and the other rules that the TypeScript client has for real pages.
 
 use std::collections::BTreeMap;
 
@@ -110,7 +110,7 @@ struct World {
     socket: SocketId,
     asked: Vec<Message>,
     is_seated: bool,
-    /// The calls without a result.
+    /// The calls that have not settled yet.
     open: BTreeMap<CallId, &'static str>,
     held: Vec<SeatId>,
 }

@@ -1,5 +1,5 @@
-//! One client and one match, and everything between them that can go wrong, as a seed decides. `ROOKERY_SEED=17` runs one seed,
-//! `ROOKERY_SIM_SEEDS=2000` that many.
+//! A seeded simulation of one client and one match, with every fault that can occur between them. `ROOKERY_SEED=17` runs one seed, and
+//! `ROOKERY_SIM_SEEDS=2000` runs that many.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,13 +19,13 @@ struct World {
     client: Session,
     random: u32,
     socket: SocketId,
-    /// What is on its way to the server.
+    /// The messages in flight to the server.
     up: VecDeque<Value>,
     calls: u64,
     seat: Option<SeatId>,
     sent: u64,
     published: u64,
-    /// How often the match went on from a save: what it had applied meanwhile is void.
+    /// How many times the match was restored from a save, which undoes the inputs applied since that save.
     restores: usize,
     heard: Vec<u64>,
     may_gap: bool,
@@ -161,7 +161,8 @@ impl World {
         }
     }
 
-    /// The connection breaks, with all that is on it. The client hears of it now, or finds out by itself.
+    /// Breaks the connection, and loses all messages in flight. The client is notified at once, unless `is_half_open`, in which case it
+    /// must detect that itself.
     fn cut(&mut self, is_half_open: bool) {
         self.server.cut();
         self.up.clear();
@@ -171,7 +172,7 @@ impl World {
         }
     }
 
-    /// The application does not read what it hears, and the driver dropped it.
+    /// Simulates an application that does not read its events, so that the driver drops them.
     fn overflow(&mut self) {
         if let Some(seat) = self.seat {
             self.overflows += 1;
@@ -204,7 +205,8 @@ impl World {
         self.now = until;
     }
 
-    /// Everything works again, for less time than it takes until unanswered inputs are sent again on suspicion.
+    /// Runs without faults for `rounds` of 100 ms. That is shorter than the timeout after which the client resends unanswered inputs
+    /// anyway.
     fn heal(&mut self, rounds: usize) {
         self.step(Input::Hint);
         for _ in 0..rounds {

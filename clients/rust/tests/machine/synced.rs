@@ -1,5 +1,5 @@
-//! Synced state on a simulated network: the session, the seat's copy and a predictor, against a node that stalls, drops inputs, changes its
-//! schema and transfers the player.
+//! Tests synced state on a simulated network: the session, the seat's copy and a predictor, against a node that stalls, drops inputs,
+//! changes its schema and transfers the player.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -18,7 +18,7 @@ const DRAW_MS: Time = 10;
 struct Game {
     now: Time,
     chance: u64,
-    /// One way, and the most that is added to it.
+    /// The one-way latency. `jitter_ms` is the most random delay that is added to it.
     latency_ms: Time,
     jitter_ms: Time,
     node: Node,
@@ -34,7 +34,8 @@ struct Game {
     sent: u64,
     /// The inputs that were refused, of which some may have been applied.
     refused: BTreeSet<u64>,
-    /// The cars as the events have told them, and how many events there were.
+    /// The subscription to the events of the table of cars. `told` has the cars as those events describe them, and `events` counts the
+    /// events.
     cars: Option<Subscription>,
     told: BTreeMap<String, Value>,
     events: usize,
@@ -42,7 +43,7 @@ struct Game {
 }
 
 impl Game {
-    /// A client that has had its first view.
+    /// Creates a simulation whose client has received its first full view of the state.
     fn new(seed: u64, latency_ms: Time, jitter_ms: Time) -> Self {
         let mut game = Self {
             now: 0,
@@ -183,7 +184,7 @@ impl Game {
         }
     }
 
-    /// Checks that each event is a real change, and that together they lead to the copy.
+    /// Checks that each event is a real change, and that applying all events gives the client's copy of the state.
     fn read_events(&mut self) {
         let Some(cars) = self.cars else { return };
         // A hand is a table of its own.
@@ -236,7 +237,7 @@ impl Game {
         self.me = Some(me);
     }
 
-    /// One of the other cars comes, goes or moves; or any car is hit or draws a card.
+    /// Makes a random change: one of the other cars appears, disappears or moves, or any car is hit or draws a card.
     fn play(&mut self) {
         let (other, any) = (3 + self.below(6) as u32, 1 + self.below(8) as u32);
         let (way, what) = (self.below(200) as f64 / 16.0, self.below(12));

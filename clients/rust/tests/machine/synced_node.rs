@@ -1,4 +1,4 @@
-//! A node with one synced match and one client, for `synced.rs`. Its rows and frames are those of the real `Replica` and `Viewer`.
+//! A mock node with one synced match and one client, for `synced.rs`. Its rows and frames are those of the real `Replica` and `Viewer`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,18 +41,18 @@ pub(super) struct Node {
     pub(super) seat: u32,
     pub(super) replica: Replica,
     pub(super) out: Vec<Down>,
-    /// The ids of the inputs that were applied, and of those that came in compact frames, with their times.
+    /// The ids of the inputs that were applied. `compact` has the ids of those that came in compact frames, with their times.
     pub(super) applied: Vec<u64>,
     pub(super) compact: Vec<(u64, Option<u64>)>,
     /// The most frames that the client had received and not confirmed.
     pub(super) unconfirmed_max: u64,
     pub(super) is_stalled: bool,
-    /// The next compact input is dropped without a word, as by a rate limit.
+    /// Whether the next compact input is dropped silently, as by a rate limit.
     pub(super) drops_next: bool,
-    /// The cars that the next tick makes new rows.
+    /// The cars that the next tick sends as new rows, replacing those with the same key.
     pub(super) renewed: Vec<i32>,
     zone: u64,
-    /// The second version of the schema has one more field.
+    /// Whether the match uses the second version of the schema, which has one more field.
     is_upgraded: bool,
     n: u64,
     at_ms: u64,
@@ -193,7 +193,8 @@ impl Node {
         }
     }
 
-    /// Returns whether the input is applied, now or before.
+    /// Applies input `n` if it is the next one, or asks for a resend after a gap. Returns whether the input has been applied, now or
+    /// earlier.
     fn apply(&mut self, n: u64, payload: &str) -> bool {
         if n > self.n + 1 {
             self.out.push(Down::Message(

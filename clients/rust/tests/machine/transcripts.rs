@@ -1,4 +1,4 @@
-//! The replay of `clients/transcripts`, which every client must pass. `docs/reference/clients.md` has the format.
+//! Replays `clients/transcripts`, which every client must pass. `docs/reference/clients.md` has the format.
 
 mod drawing;
 mod inputs;

@@ -10,7 +10,7 @@ export interface Credential {
   provider?: string;
   /** The player's id at that provider. */
   subject?: string;
-  /** Unix milliseconds. */
+  /** When the credential was added, in Unix milliseconds. */
   created_at: number;
 }
 
@@ -19,10 +19,10 @@ interface Listed {
   provider_token?: string;
 }
 
-/** The account whose password a code has reset. */
+/** The result of a password reset: the account that the reset code belonged to. */
 export interface PasswordReset {
   player: string;
-  /** The name for `game.login`. */
+  /** The account name to pass to `game.login`. */
   name: string;
   credentials: Credential[];
 }
@@ -84,14 +84,15 @@ export class PlayerAccount {
   }
 
   /**
-   * Sets a password by a reset code, and ends all sign-ins of the code's account. It needs no sign-in and makes none: call `game.login`
-   * next. `name` is used only if the account has no password and its name is taken. A bad code rejects with `unauthenticated`.
+   * Sets a new password using a reset code, and ends all sign-ins of the code's account. It does not need a sign-in and does not sign in:
+   * call `game.login` next. `name` is used only if the account has no password and its name is taken. A bad code rejects with
+   * `unauthenticated`.
    */
   resetPassword(code: string, password: string, name?: string, signal?: AbortSignal): Promise<PasswordReset> {
     return this.#game.accountCall("reset", { code, password, name }, signal, isListed);
   }
 
-  /** Returns all that the server stores of the player, as one document. */
+  /** Returns all data that the server stores about the player, as one document. */
   export(signal?: AbortSignal): Promise<Record<string, unknown>> {
     return this.#game.accountCall("export", {}, signal, isOfPlayer);
   }

@@ -11,7 +11,7 @@ export interface Entry<D = unknown> extends LeaderboardEntry {
 export type LeaderboardPage<D = unknown> = Omit<Answers["leaderboard.entries"], "entries"> & { entries: Entry<D>[] };
 
 export interface BoardOptions {
-  /** A part of the board that is ranked by itself. Default: the scores without a bucket. */
+  /** The bucket to read: a partition of the leaderboard with its own ranking. Default: the scores without a bucket. */
   bucket?: string | undefined;
   /** 0 is the current period, -1 the one before, and so on. Default: 0. */
   period?: number | undefined;
@@ -47,7 +47,7 @@ export class Leaderboard<D = unknown> {
   }
 }
 
-/** Returns a score or a notification with its `data` as a value, from either encoding. */
+/** Returns a score or a notification with its `data` decoded, whether it arrived as JSON or as MessagePack. */
 export function withData<T extends { data?: unknown }>(item: T): T {
   return "data" in item ? { ...item, data: readPayload("json", item.data) } : item;
 }

@@ -1,5 +1,5 @@
-// A player's notifications. The server may push one twice, late or not at all, so a push is delivered only if it is the next one. In any
-// other case the list says what is missing.
+// Delivers a player's notifications. The server may push one twice, late or not at all, so a push is delivered only if it has the next
+// number. After a gap, the client fetches the missing ones with `notification.list`.
 
 import type { RookeryError } from "../errors.js";
 import type { Answers, Notification } from "../protocol.js";
@@ -14,7 +14,9 @@ const RETRY_MS = 2000;
 export class Notifications {
   constructor(private readonly server: Requester) {}
 
-  /** Lists the notifications that are not read yet, or those above `after`: 0 lists all that are kept. */
+  /**
+   * Lists the unread notifications, or all with a number above `after` if that is given. `after: 0` lists all that the server still has.
+   */
   async list({ signal, ...which }: { after?: number | undefined; limit?: number; signal?: AbortSignal } = {}): Promise<NotificationPage> {
     const page = await this.server.request("notification.list", which as object, signal);
     return { ...page, notifications: page.notifications.map(withData) };
@@ -34,10 +36,10 @@ interface Reader {
 /** Delivers each unread notification once, in order. */
 export class Inbox {
   #player = "";
-  /** The number up to which the player's notifications are delivered or read. It is unknown before the first list. */
+  /** The highest notification number that was delivered or read. `undefined` until the first `notification.list` returns. */
   #last: number | undefined;
   #isListing = false;
-  /** Whether the server may have more than the lists so far have shown. */
+  /** Whether the server may have notifications that were not fetched yet. */
   #isBehind = false;
   #retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -53,7 +55,7 @@ export class Inbox {
     else this.catchUp();
   }
 
-  /** Asks for what is missing, if the client is online and somebody listens. */
+  /** Fetches missed notifications, if the client is online and a handler is registered. */
   catchUp(): void {
     clearTimeout(this.#retry);
     this.#isBehind = true;

@@ -1,4 +1,4 @@
-// Measures round trips to regions, on sockets without a session: a node answers each request on such a socket at once, with a refusal.
+// Measures round-trip times to regions. It uses sockets without a session, on which a node refuses each request immediately.
 
 import type { SocketLike } from "../driver.js";
 import type { Region } from "../protocol.js";
@@ -11,7 +11,7 @@ const PINGS = 3;
 // Two nodes of a region are measured together, so one that is down costs no time.
 const NODES = 2;
 
-/** Returns whole milliseconds by region, for those that answered within `timeoutMs`. */
+/** Measures the round-trip time to each region, in whole milliseconds. Regions that do not answer within `timeoutMs` are left out. */
 export async function roundTrips(regions: Region[], dial: Dial, timeoutMs: number, signal?: AbortSignal): Promise<Record<string, number>> {
   const best = new Map<string, number>();
   const sockets: SocketLike[] = [];
@@ -39,7 +39,7 @@ export async function roundTrips(regions: Region[], dial: Dial, timeoutMs: numbe
   }
 }
 
-/** Opens sockets to some of the nodes, from a random one on, so that players spread over them. */
+/** Opens sockets to some of the nodes, starting at a random one so that players spread over them. */
 function open(nodes: string[], dial: Dial): SocketLike[] {
   const sockets: SocketLike[] = [];
   const first = Math.floor(Math.random() * nodes.length);

@@ -1,4 +1,4 @@
-// Friends, blocks and groups. `backend.on("relation", …)` hears of changes.
+// Client API for friends, blocks and groups. `backend.on("relation", …)` reports changes.
 
 import type { Answers, Group, Relation } from "../protocol.js";
 import type { Requester } from "../requester.js";
@@ -19,23 +19,23 @@ export class Relations {
     private readonly kind: "friend" | "block",
   ) {}
 
-  /** Of friends: invites the player, or accepts their invitation. Of blocks: blocks the player. */
+  /** On `friends`: invites the player, or accepts their invitation. On `blocks`: blocks the player. */
   add(player: string): Promise<Relation> {
     return changed(this.server.request(`${this.kind}.add`, { player }));
   }
 
-  /** Of friends: ends the friendship, or withdraws or declines an invitation. Of blocks: lifts the block. */
+  /** On `friends`: ends the friendship, or withdraws or declines an invitation. On `blocks`: unblocks the player. */
   remove(player: string): Promise<Relation> {
     return changed(this.server.request(`${this.kind}.remove`, { player }));
   }
 
-  /** Lists the relations. Among friends, `state` tells invitations from friendships. */
+  /** Lists the friends or the blocked players. For friends, `state` distinguishes invitations from friendships. */
   list({ signal, ...page }: PageOptions = {}): Page {
     return this.server.request("relation.list", { ...(page as object), kind: this.kind }, signal);
   }
 }
 
-/** Groups, by their ids. A group's chat is `game.channel("group:" + id)`. */
+/** Creates, finds and manages groups of players, which are addressed by id. A group's chat is `game.channel("group:" + id)`. */
 export class Groups {
   constructor(private readonly server: Requester) {}
 

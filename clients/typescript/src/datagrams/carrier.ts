@@ -1,5 +1,5 @@
-// Opens the WebTransport connection of an offer beside a session's socket, and drives a sequencer over both. It has no rules of its own.
-// Until the connection is ready the socket's frames pass through untouched, so blocked UDP costs nothing.
+// Opens the WebTransport connection that a node offers alongside a session's socket, and drives a sequencer over both. It has no protocol
+// logic of its own. Until the connection is ready, the socket's frames pass through untouched, so blocked UDP costs nothing.
 
 import { decode, encode } from "../msgpack.js";
 import type { Carrier, CarrierHost, Frame } from "../port.js";
@@ -85,7 +85,7 @@ export class DatagramCarrier implements Carrier {
     return this.host.isText && bytes[0] !== STATE_FRAME ? decode(bytes) : bytes;
   }
 
-  /** All that the page sends in one go shares a datagram. */
+  /** Schedules a flush in a microtask, so that frames sent together share a datagram. */
   #flushSoon(): void {
     if (!this.#isDue) queueMicrotask(() => this.#flush());
     this.#isDue = true;

@@ -1,39 +1,40 @@
-// The bytes of a datagram, and of the mark that numbers frames on the socket. docs/reference/datagrams.md has the format.
+// Encodes and decodes datagrams, and the marker frame that gives the next frame on the socket its number. docs/reference/datagrams.md has
+// the format.
 
 import { DamagedFrame, Reader, writeVarint } from "../state/bits.js";
 
-/** The room for frames with their lengths in a datagram of 1,024 bytes, after the longest header. */
+/** The bytes available for frames and their length prefixes in a 1,024-byte datagram, after the longest possible header. */
 export const FRAMES_ROOM = 1007;
 const MARK = [0xc1, 7];
 const SEES_LOSS = 1;
 const ASKS = 2;
 const SEES_FRESH_LOSS = 4;
-/** Each frame but the first leaves out a span that the frame before has at the same place. */
+/** Header flag for delta compression: each frame after the first omits a byte range that the previous frame has at the same offset. */
 const HAS_SPANS = 8;
 const SPAN_BYTES = 4;
 
 export interface Header {
-  /** The sender has missed datagrams of late. */
+  /** Whether the sender has recently detected lost datagrams. */
   seesLoss: boolean;
-  /** It has missed one in the last seconds. */
+  /** Whether the sender has detected a lost datagram within the last few seconds. */
   seesFreshLoss: boolean;
-  /** The sender wants an answer at once. */
+  /** Whether the sender wants an immediate acknowledgement. */
   asks: boolean;
-  /** Counts the sender's datagrams from 1, and wraps. */
+  /** The datagram's sequence number. It starts at 1 and wraps around. */
   count: number;
   /** The `count` of the last datagram that the sender got. */
   echo: number;
-  /** The sender has all frames up to this number. */
+  /** Cumulative acknowledgement: the sender has received all frames up to this number. */
   received: number;
 }
 
 export interface Envelope extends Header {
-  /** The number of the first frame. */
+  /** The number of the first frame in the datagram. */
   first: number;
   frames: Uint8Array[];
 }
 
-/** Throws for bytes that are no datagram. */
+/** Decodes a datagram. Throws if it is malformed. */
 export function readEnvelope(bytes: Uint8Array): Envelope {
   const reader = new Reader(bytes);
   const [flags, count, echo, received] = [reader.bits(8), reader.bits(8), reader.bits(8), reader.varint()];
@@ -66,7 +67,7 @@ export function writeEnvelope(header: Header, first: number, frames: Uint8Array[
   return new Uint8Array(bytes);
 }
 
-/** Returns the start and the length of the first of the longest spans in which two frames are equal. */
+/** Returns the start and length of the longest byte range in which two frames are equal. On a tie, the first wins. */
 function commonSpan(before: Uint8Array, frame: Uint8Array): [number, number] {
   let longest: [number, number] = [0, 0];
   for (let at = 0, start = 0; at < frame.length; at++) {
@@ -81,14 +82,14 @@ export function roomFor({ length }: Uint8Array): number {
   return length + (length < 128 ? 1 : 2);
 }
 
-/** Returns the frame that says which number the next frame on the socket has. */
+/** Encodes a marker frame, which tells the peer the number of the next frame on the socket. */
 export function writeMark(number: number): Uint8Array {
   const bytes = MARK.slice();
   writeVarint(number, bytes);
   return new Uint8Array(bytes);
 }
 
-/** Returns the number in a mark; none for any other frame. */
+/** Returns the frame number that a marker frame announces, or `undefined` if `frame` is not a marker. */
 export function readMark(frame: string | Uint8Array): number | undefined {
   return frame[0] === MARK[0] && frame[1] === MARK[1] ? new Reader((frame as Uint8Array).subarray(2)).varint() : undefined;
 }

@@ -1,15 +1,19 @@
-// Puts the peer's frames in order. Pure. The socket has no gap: its frames are repeats or the next one, so only frames of datagrams wait.
+// Puts the frames received from the peer in order. Does no I/O. A frame on the socket is always a duplicate or the next one, so only
+// frames from datagrams are buffered.
 
 import { DamagedFrame } from "../state/bits.js";
 import { type Envelope, readMark } from "./envelope.js";
 
-/** So many frames after the last delivered one can wait. Later ones are dropped, and come again. */
+/** The receive window: how many frames past the last delivered one can be buffered. Later frames are dropped, and the peer resends them. */
 export const WINDOW = 128;
 
 export class Incoming {
   /** The frames up to this number are delivered. */
   received = 0;
-  /** The number of the next frame on the socket. 0 before the first mark: frames have no numbers then, and come before all that have. */
+  /**
+   * The number of the next frame on the socket. It is 0 before the first marker frame: until then frames are unnumbered, and precede all
+   * numbered ones.
+   */
   #onSocket = 0;
   readonly #held = new Map<number, Uint8Array>();
 
@@ -20,14 +24,14 @@ export class Incoming {
     }
   }
 
-  /** Returns the next frame, if it has come in a datagram. */
+  /** Returns the next frame in order, if it has arrived in a datagram. */
   next(): Uint8Array | undefined {
     const frame = this.#onSocket ? this.#held.get(this.received + 1) : undefined;
     if (frame) this.#held.delete(++this.received);
     return frame;
   }
 
-  /** Takes a message from the socket. Returns whether it is the next frame, and neither a repeat nor a mark. */
+  /** Processes a message from the socket. Returns true if it is the next frame to deliver, and false for a duplicate or a marker frame. */
   fromSocket(frame: string | Uint8Array): boolean {
     const mark = readMark(frame);
     if (mark !== undefined) {

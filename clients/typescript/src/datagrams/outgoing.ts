@@ -1,5 +1,5 @@
-// Numbers this end's frames, keeps those that left in datagrams until they are confirmed, and chooses which a datagram carries. Pure.
-// Before a frame takes the socket, all unconfirmed frames before it do.
+// Numbers outgoing frames, keeps those sent in datagrams until they are acknowledged, and chooses which frames each datagram carries. Does
+// no I/O. Before a frame is sent on the socket, all earlier unacknowledged frames are sent there too.
 
 import { DamagedFrame } from "../state/bits.js";
 import { FRAMES_ROOM, roomFor, writeMark } from "./envelope.js";
@@ -11,32 +11,32 @@ const KEPT_BYTES_MAX = 32 * 1024;
 export type Send = (bytes: Uint8Array) => void;
 
 /**
- * Which earlier frames go along. `last`: those that were fresh the last time, where there is room. `all`: all unconfirmed ones, in up to two
- * further datagrams. `copy`: nothing is fresh, and all that were fresh the last time go once more.
+ * Which already sent frames are resent with the new ones. `last`: the previous batch, as far as there is room. `all`: all unacknowledged
+ * frames, in up to two extra datagrams. `copy`: there are no new frames, and the whole previous batch is sent again.
  */
 export type Repeats = "last" | "all" | "copy";
 
 export class Outgoing {
-  /** The frames that have not left yet. */
+  /** The frames that are queued and not sent yet. */
   readonly fresh: Uint8Array[] = [];
-  /** The frames that have left in datagrams and are not confirmed, and when each left. */
+  /** The frames sent in datagrams and not acknowledged yet. `#times` has the send time of each. */
   #kept: Uint8Array[] = [];
   #times: number[] = [];
-  /** The frames up to this number are confirmed, or on the socket. */
+  /** All frames up to this number are acknowledged, or were sent over the reliable socket. */
   #settled = 0;
   /** The number that the peer gives to the next frame on the socket; 0 until frames have numbers. */
   #onSocket = 0;
-  /** The first of the frames that were fresh the last time. */
+  /** The number of the first frame in the most recently sent batch of new frames. */
   #lastFrom = 0;
 
   constructor(private readonly socket: Send) {}
 
-  /** When the oldest unconfirmed frame left; never if there is none. */
+  /** When the oldest unacknowledged frame was sent, or infinity if there is none. */
   get oldestAt(): number {
     return this.#times[0] ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Whether the fresh frames can go in datagrams. */
+  /** Whether the queued frames can be sent in datagrams without exceeding the size limits or the send window. */
   get fits(): boolean {
     const { fresh } = this;
     const isSmall = sizeOf(fresh) <= FRESH_BYTES_MAX && fresh.every((frame) => roomFor(frame) <= FRAMES_ROOM);
@@ -51,7 +51,7 @@ export class Outgoing {
     this.#settled += count;
   }
 
-  /** Sends all unconfirmed and fresh frames over the socket. */
+  /** Sends all unacknowledged and queued frames over the socket. */
   sendOnSocket(): void {
     const frames = [...this.#kept.splice(0), ...this.fresh.splice(0)];
     this.#times = [];
@@ -63,7 +63,10 @@ export class Outgoing {
     for (const frame of frames) this.socket(frame);
   }
 
-  /** Returns the datagrams for the fresh frames, which must fit, and their repeats: each as its first number and its frames. */
+  /**
+   * Packs the queued frames, and the earlier frames to resend, into datagrams. Returns each datagram's first frame number and its frames.
+   * Requires `fits` to be true.
+   */
   takeFresh(now: number, repeats: Repeats): [number, Uint8Array[]][] {
     if (!this.#onSocket) {
       this.#onSocket = 1;
@@ -93,7 +96,7 @@ function sizeOf(frames: Uint8Array[]): number {
   return frames.reduce((sum, frame) => sum + roomFor(frame), 0);
 }
 
-/** Returns how many of these frames one datagram takes. */
+/** Returns how many of these frames, counted from the start, fit in one datagram. */
 function fitting(frames: Uint8Array[]): number {
   let bytes = 0;
   return frames.filter((frame) => {

@@ -1,5 +1,5 @@
-// Judges the way of the datagrams: whether it works, how long it takes, and whether it loses some. Pure.
-// `protocol/datagrams/src/sequencer/path.rs` has the same rules, and the reasons for these times.
+// Monitors the network path of the datagrams: whether it works, its round-trip time, and whether it loses packets. Does no I/O.
+// `protocol/datagrams/src/sequencer/path.rs` has the same rules, and explains the timing constants.
 
 import type { Header } from "./envelope.js";
 
@@ -16,33 +16,35 @@ const TIMED_MAX = 32;
 
 export class Path {
   phase: "probing" | "working" | "closed" = "probing";
-  /** When the phase began. While probing that may be ahead: answers count from then on. */
+  /**
+   * When the current phase began. While probing, this can be in the future because of backoff: answers before then do not end the probing.
+   */
   #since = 0;
   #probeAt = 0;
   #pauseMs = FIRST_PROBE_MS;
   #restMs = FIRST_REST_MS;
-  /** The count of the last datagram that was sent, and the peer's last echo. */
+  /** The sequence number of the last datagram sent. `#echoed` is the last one that the peer echoed back. */
   #sent = 0;
   #echoed = 0;
-  /** The counts of the peer's datagram that came last, and of its newest one. */
+  /** The sequence number of the last datagram received from the peer. `#newestHeard` is the highest, which differs after reordering. */
   #lastHeard = 0;
   #newestHeard: number | undefined;
   #answerAt = NEVER;
-  /** When the first datagram since the last answer left that wants one. */
+  /** Since when an acknowledgement is outstanding: the send time of the first datagram that needs one since the last was received. */
   #waitsSince = NEVER;
-  /** When datagrams that want an answer left, by their counts. */
+  /** The sequence number and send time of each datagram that awaits an acknowledgement, for measuring the round-trip time. */
   readonly #timed: [number, number][] = [];
   #roundTripMs: number | undefined;
   #seesLossUntil = 0;
-  /** The peer's newest header. */
+  /** The header of the newest datagram from the peer. */
   #ofPeer: Header | undefined;
 
-  /** After this time an answer is missing. */
+  /** How long an acknowledgement may take before it counts as lost. */
   get answerWithinMs(): number {
     return (this.#roundTripMs ?? CONFIRM_MS) + CONFIRM_MS + 50;
   }
 
-  /** Without any answer for this time the path has failed. */
+  /** How long the path may go without any acknowledgement before it counts as failed. */
   get patienceMs(): number {
     return 2 * (this.#roundTripMs ?? CONFIRM_MS) + 400;
   }
@@ -90,7 +92,7 @@ export class Path {
     this.#since = now;
   }
 
-  /** Falls back to the socket if the patience is over. */
+  /** Falls back to the socket if no acknowledgement has arrived within `patienceMs`. */
   giveUpIfSilent(now: number): void {
     if (this.phase !== "working" || now < this.#waitsSince + this.patienceMs) return;
     if (now >= this.#since + LAST_REST_MS) this.#restMs = FIRST_REST_MS;
@@ -112,7 +114,7 @@ export class Path {
     return this.phase !== "closed" && this.#answerAt <= now;
   }
 
-  /** Returns the header of a datagram that leaves now. */
+  /** Returns the header for a datagram that is being sent now, and records the send. */
   header(now: number, received: number, asks: boolean, hasFrames: boolean): Header {
     this.#sent = (this.#sent + 1) & 255;
     this.#answerAt = NEVER;

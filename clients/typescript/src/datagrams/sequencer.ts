@@ -1,23 +1,27 @@
-// One end of a connection that has both a socket and datagrams: the frames of each direction arrive in order and each once, whichever way
-// each takes. Pure. The crate `datagrams` has the same rules, and writes the transcripts that this file's tests replay.
+// Sequences frames at one end of a connection that has both a socket and datagrams. Frames arrive in order and exactly once, whichever
+// transport carries them. Does no I/O. The Rust crate `datagrams` has the same rules, and writes the transcripts that this file's tests
+// replay.
 
 import { readEnvelope, writeEnvelope } from "./envelope.js";
 import { Incoming } from "./incoming.js";
 import { Outgoing, type Send } from "./outgoing.js";
 import { Path } from "./path.js";
 
-/** On a path with loss, unconfirmed frames are repeated after so long without a new one. */
+/** On a lossy path, unacknowledged frames are resent after this long without a new frame. */
 const REPEAT_MS = 70;
-/** While loss is fresh, new frames are sent a second time after so long. */
+/** If a datagram was lost in the last few seconds, new frames are sent a second time after this delay. */
 const COPY_MS = 20;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** After each datagram and each message of the socket, take `incoming.next()` until there is none. */
+/**
+ * Orders and resends frames over a socket and datagrams. After each received datagram or socket message, call `incoming.next()` until it
+ * returns nothing.
+ */
 export class Sequencer {
   readonly incoming = new Incoming();
   readonly #outgoing: Outgoing;
   readonly #path = new Path();
-  /** When frames last left in a datagram. */
+  /** When frames were last sent in a datagram. */
   #sentAt = 0;
   #copyAt = NEVER;
 
@@ -28,12 +32,12 @@ export class Sequencer {
     this.#outgoing = new Outgoing(socket);
   }
 
-  /** Whether this end's frames take datagrams. */
+  /** Whether outgoing frames are currently sent in datagrams. */
   get isWorking(): boolean {
     return this.#path.phase === "working";
   }
 
-  /** When a flush has something to do without a new frame. It may be in the past. */
+  /** When `flush` must next be called, even if no frame is queued. May be in the past. */
   get nextWake(): number {
     return Math.min(this.#path.nextWake, this.#repairAt, this.#repeatAt, this.#copyAt);
   }
@@ -43,13 +47,16 @@ export class Sequencer {
     this.#outgoing.fresh.push(frame);
   }
 
-  /** No more datagrams can be sent, or the socket is about to be closed. The next flush puts all unconfirmed frames on the socket. */
+  /**
+   * Stops using datagrams, because they can no longer be sent or the socket is about to close. The next flush sends all unacknowledged
+   * frames on the socket.
+   */
   close(): void {
     this.#path.phase = "closed";
     this.#copyAt = NEVER;
   }
 
-  /** Throws if the peer has broken the rules. */
+  /** Processes a received datagram. Throws if the peer has violated the protocol. */
   takeDatagram(now: number, datagram: Uint8Array): void {
     const envelope = readEnvelope(datagram);
     this.#outgoing.confirm(envelope.received);
@@ -76,12 +83,12 @@ export class Sequencer {
     if (probes || path.owesAnswer(now)) send(probes);
   }
 
-  /** When the socket takes over the unconfirmed frames. */
+  /** When the unacknowledged frames are resent over the socket instead of in datagrams. */
   get #repairAt(): number {
     return this.#outgoing.oldestAt + (this.isWorking ? this.#path.patienceMs + this.#path.answerWithinMs : 0);
   }
 
-  /** When the unconfirmed frames are repeated, if no new frame takes them along. */
+  /** When the unacknowledged frames are resent, unless a datagram with a new frame carries them first. */
   get #repeatAt(): number {
     const pauseMs = this.#path.hasLoss(this.#sentAt) ? REPEAT_MS : this.#path.answerWithinMs;
     return Math.max(this.#outgoing.oldestAt, this.#sentAt) + pauseMs;

@@ -1,4 +1,4 @@
-// Reads the varints and the stream of bits in a frame. Reading beyond the end throws, so no loop over damaged bytes outlasts them.
+// Reads the varints and the bit stream of a state frame. Reading past the end throws, so corrupt data cannot cause an endless loop.
 
 const WIDTHS = [0, 2, 5, 9, 13, 18, 32];
 
@@ -55,7 +55,7 @@ export class Reader {
     return zeros ? (1 << zeros) + this.bits(zeros) - 1 : 0;
   }
 
-  /** Reads a signed word of one of seven widths. */
+  /** Reads a variable-length signed integer, which has one of seven bit widths. */
   number(): number {
     const bytes = this.#bytes;
     const index = this.at >>> 3;
@@ -77,7 +77,7 @@ export class Reader {
     return blob;
   }
 
-  /** Moves on by `width` bits, and returns where they begin. */
+  /** Advances the read position by `width` bits, and returns the previous position. */
   #skip(width: number): number {
     const { at } = this;
     if (at + width > this.#end) throw new DamagedFrame("it ends too early");

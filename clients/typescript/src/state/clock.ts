@@ -1,5 +1,5 @@
-// The match time to show: two ticks and the observed jitter behind the frames. Pure. It never runs backwards or beyond the newest frame, and
-// follows a change of the network by running up to a tenth faster or slower.
+// Computes the match time to draw: two ticks plus the measured jitter behind the received frames. Does no I/O. That time never runs
+// backwards or past the newest frame. It adapts to network changes by running up to 10% faster or slower.
 
 // The fastest frame of so long a time says how the two clocks differ. It is short because a take-over changes the difference at once.
 const LEAD_MS = 500;
@@ -11,23 +11,28 @@ const COVERED = 0.95;
 const CATCH_UP_MS = 400;
 const SLEW_MAX = 0.1;
 
-/** The longest delays in descending order: those that are not covered, the one that is the jitter, and a place for what drops out. */
+/**
+ * Scratch buffer for the jitter percentile. It holds the longest frame delays in descending order: those above the percentile, the one at
+ * it, and a spare slot.
+ */
 const longest = new Float64Array(Math.ceil((1 - COVERED) * ARRIVALS_MAX) + 2);
 
 export class Clock {
-  /** When the last frames arrived, and each one's match time less that: the higher, the faster it came. */
+  /**
+   * The arrival times of recent frames. `#leads` has each frame's match time minus its arrival time, which is higher for a faster frame.
+   */
   readonly #arrivals: number[] = [];
   readonly #leads: number[] = [];
-  /** The wanted offset of the time shown from the local time. The first reading after a frame finds it. */
+  /** The target offset of the drawn match time from local time. Each frame clears it, and the next `read` recomputes it. */
   #offset: number | undefined = 0;
   #tickMs = 0;
   #newest = 0;
   #shown = Number.NEGATIVE_INFINITY;
-  /** Whether the last reading was held at the newest frame, or there was none. */
+  /** Whether the last `read` was clamped to the newest frame's time. Also true before the first `read`. */
   #isHeld = true;
   #readAt = 0;
 
-  /** A frame of this match time has arrived. */
+  /** Records the arrival of a frame with this match time. */
   hear(now: number, time: number, tickMs: number): void {
     const arrivals = this.#arrivals;
     arrivals.push(now);

@@ -1,5 +1,5 @@
-// The decoder: a channel's tables as lists of rows, to which it applies frames. Pure. It changes rows in place, and knows
-// nothing of the application's objects. After a frame that it refuses, the copy is of no use.
+// Decodes synced-state frames and applies them to a match's tables, which it keeps as lists of rows. Does no I/O. It changes rows in
+// place, and knows nothing of the application's objects. After it rejects a frame, the copy is unusable.
 
 import { DamagedFrame, type Reader } from "./bits.js";
 import type { Column, Layout, Table } from "./schema.js";
@@ -14,29 +14,29 @@ const ROWS_MAX = 65_536;
 export interface Row {
   readonly parent: Row | undefined;
   readonly key: Key;
-  /** The columns, and after them the last movement of each smooth one. */
+  /** The row's encoded column values, followed by the last delta of each smooth (interpolated) column. */
   readonly words: number[];
   readonly blobs: unknown[];
   /** The number of the last frame in which the row had a `change`. */
   movedIn: number;
-  /** A mirror caches the row's entity here, with the map that it is from. */
+  /** `Mirror` caches the row's entity here. `cachedFrom` is the map that the entity came from. */
   entity: unknown;
   cachedFrom: unknown;
 }
 
-/** A table's rows, and what the last frame did to them. */
+/** A table's rows, and those that the last frame removed, changed or added. */
 export interface Rows {
   readonly all: Row[];
   removed: Row[];
   changed: Row[];
   added: Row[];
-  /** The bits of this table in all frames. */
+  /** How many bits this table has taken up in all frames so far. */
   bits: number;
 }
 
 let decoder: TextDecoder | undefined;
 
-/** Returns UTF-8 as text. A mark of byte order at its start belongs to the text. */
+/** Decodes UTF-8 to a string. A leading byte order mark is kept as part of the text. */
 export function textOf(bytes: Uint8Array): string {
   decoder ??= new TextDecoder("utf-8", { ignoreBOM: true });
   return decoder.decode(bytes);
@@ -45,11 +45,11 @@ export function textOf(bytes: Uint8Array): string {
 export class Copy {
   /** The match time of the last frame, in milliseconds. */
   time = 0;
-  /** The last input that the rows show. */
+  /** The number of the last input whose effect the rows include. */
   n = 0;
-  /** How many frames were applied. The first is a view. */
+  /** How many frames were applied. The first is always a view (a full snapshot). */
   frames = 0;
-  /** Whether the last frame was a view, which does not say what was removed. */
+  /** Whether the last frame was a view (a full snapshot), which does not list the removed rows. */
   wasView = false;
   readonly tables: readonly Rows[];
   #size = 0;

@@ -1,5 +1,5 @@
-// Writes to objects that the application has seen, and may have frozen. Each function changes its object in place and returns it. If the
-// object refuses, it returns a changed copy, the successor, which the caller must put in the object's place.
+// Modifies objects that the application has seen and may have frozen. Each function changes its object in place and returns it. If the
+// write fails, it returns a modified copy (the "successor"), which the caller must store instead of the original.
 
 type Keyed = Map<unknown, unknown> | Set<unknown>;
 type Fields = Record<string | number, unknown>;
@@ -12,12 +12,12 @@ let mayAssign = (function (this: unknown) {
   return this === undefined;
 })();
 
-/** Returns a value that is the same for an object and all its successors. */
+/** Returns an identity that an object shares with all its successors: the copies that replace it when it is frozen. */
 export function identityOf(value: unknown): unknown {
   return originals?.get(value as object) ?? value;
 }
 
-/** Returns a shallow copy of a struct, list, map or set that takes its place. */
+/** Returns a shallow copy of a struct, list, map or set, registered as the replacement of `old`. */
 export function successorOf<T extends object>(old: T): T {
   const copy = old instanceof Map ? new Map(old) : old instanceof Set ? new Set(old) : Array.isArray(old) ? old.slice() : { ...old };
   originals ??= new WeakMap();
@@ -60,7 +60,9 @@ export function dropKey<T extends Keyed>(rows: T, key: unknown): T {
   return edit(rows, (own) => own.delete(key));
 }
 
-/** Changes a map or a set. Immer freezes them by giving them methods that throw. */
+/**
+ * Applies `change` to a map or a set, or to a replacement copy if it throws. Immer freezes collections by giving them methods that throw.
+ */
 export function edit<T extends Keyed>(rows: T, change: (rows: Keyed) => unknown): T {
   try {
     change(rows);
@@ -72,7 +74,7 @@ export function edit<T extends Keyed>(rows: T, change: (rows: Keyed) => unknown)
   }
 }
 
-/** Reads the value back, since a setter such as MobX's may store a copy of its own. */
+/** Sets a field, and reads it back to check the write, since a setter such as MobX's may store its own copy of the value. */
 function putChecked<T extends object>(object: T, name: string | number, value: unknown): T {
   if (holds(object, name, value)) return object;
   if (name === "__proto__") Reflect.defineProperty(object, name, { ...PLAIN, value });

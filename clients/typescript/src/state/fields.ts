@@ -1,4 +1,4 @@
-// The handlers of `world.onField`: a handler of one field, expressed as handlers of its table's rows.
+// Implements `world.onField`, by turning a handler of one field into handlers of its table's rows.
 
 import type { Layout } from "./schema.js";
 import { leavesOf } from "./scope.js";
@@ -6,7 +6,7 @@ import type { Blanks } from "./tree.js";
 import type { FieldHandler, Key, TableHandlers } from "./types.js";
 import { has, isCollection, isSame, isStruct, readPath, snapshot } from "./values.js";
 
-/** Returns handlers that call `changed` for the field of each row whose key `isWanted`. */
+/** Returns table handlers that call `changed` when `field` changes in a row whose key passes `isWanted`. */
 export function fieldHandlers(field: string, isWanted: (key: Key) => boolean, changed: FieldHandler<unknown>): TableHandlers<unknown> {
   const path = field.split(".");
   const change = (row: unknown, key: Key, rowBefore: unknown, parents: Key[]) => {

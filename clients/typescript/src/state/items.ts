@@ -1,21 +1,25 @@
-// Which item of a list is which after a frame. Frames have lists by place, so items are known by their values. Pure, and linear in the
-// places that have changed. docs/reference/clients.md has the rules, and the other clients follow them.
+// Works out which list items before and after a frame are the same item. Frames encode lists by index, so items are matched by their
+// values. Does no I/O, and is linear in the number of changed indexes. docs/reference/clients.md has the rules, which the other clients
+// also follow.
 
-/** An item as plain values that are equal if its own are. */
+/** A list item, reduced to primitive values that can be compared for equality. */
 export interface Item {
-  /** All that is in it. */
+  /** The whole item, serialized as JSON. */
   readonly whole: string;
-  /** A struct's own fields that are not smooth. */
+  /** The values of a struct item's own fields, except smooth (interpolated) ones. */
   readonly fields: readonly unknown[];
 }
 
-/** Items by their places, in ascending order. */
+/** List items by index, in ascending order. */
 export type Items = ReadonlyMap<number, Item>;
 
-/** For a place after the frame, the place that its item had before. */
+/** Maps each item's index after the frame to its index before the frame. */
 export type Origins = Map<number, number>;
 
-/** Returns where the items come from. `id` is the position of the field `id`, or -1. A plain value that differs is another item. */
+/**
+ * Matches the list items after a frame to those before it, and returns their previous indexes. `id` is the position of the field `id`, or
+ * -1. With `arePlain` the items are not structs, and only equal values match.
+ */
 export function originsOf(before: Items, after: Items, id: number, arePlain: boolean): Origins {
   const tellsApart = (field: number) =>
     [before, after].every((items) => new Set(Array.from(items.values(), ({ fields }) => fields[field])).size === items.size);
@@ -40,7 +44,7 @@ export function originsOf(before: Items, after: Items, id: number, arePlain: boo
   return origins;
 }
 
-/** Pairs items of the same name that have no partner yet: first those in the same place, then in their order. */
+/** Pairs up still unmatched items for which `nameOf` is equal: first those at the same index, then the rest in order. */
 function pairs(before: Items, after: Items, known: Origins, nameOf: (item: Item) => unknown): Origins {
   const [found, taken, waiting] = [new Map() as Origins, new Set(known.values()), new Map<unknown, number[]>()];
   for (const [place, item] of Array.from(before).reverse()) {

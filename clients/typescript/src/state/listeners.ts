@@ -1,5 +1,5 @@
-// The handlers of `world.on`. It applies a frame's changes to the live tree and notes which calls they cause; the calls are made afterwards,
-// so every handler sees the whole frame.
+// Runs the handlers registered with `world.on`. It first applies all of a frame's changes to the live state, and calls the handlers
+// afterwards, so every handler sees the whole frame.
 
 import { listChanges } from "./lists.js";
 import type { Change, Entity } from "./mirror.js";
@@ -12,13 +12,13 @@ interface Listener {
   readonly name: string;
   readonly path: Path;
   readonly handlers: TableHandlers<unknown>;
-  /** Whether the handlers follow the items of a list, or its indexes. */
+  /** Whether the handlers track a list's items as they move, or fixed indexes. */
   readonly by: "item" | "index";
-  /** Whether the handlers pick the row of the player's seat. */
+  /** Whether the handlers listen only to the row of the player's own seat. */
   readonly isOwn: boolean;
 }
 
-/** Calls a function of the application. A fault in it shows like any other that nobody caught, and keeps nothing else from happening. */
+/** Calls an application callback. An exception is rethrown asynchronously as an uncaught error, so it interrupts nothing else. */
 export function guarded(call: () => void): void {
   try {
     call();
@@ -34,7 +34,7 @@ export class Listeners {
 
   constructor(private readonly tree: Tree) {}
 
-  /** Adds handlers, and runs `add` for what is there. */
+  /** Registers handlers, and calls their `add` for the existing rows. Returns a function that unregisters them. */
   add(name: string, handlers: TableHandlers<unknown>, by: Listener["by"] = "item", isOwn = false): () => void {
     const listener = { name, path: name ? name.split(".") : [], handlers, by, isOwn };
     this.#all.add(listener);
@@ -42,7 +42,7 @@ export class Listeners {
     return () => void this.#all.delete(listener);
   }
 
-  /** The player has another seat, whose row may be there already. */
+  /** Calls the handlers of the player's own row again after the seat has changed, since the new seat's row may already exist. */
   reseat(): void {
     for (const listener of Array.from(this.#all)) if (listener.isOwn) this.#callForPresent(listener);
   }
@@ -96,7 +96,10 @@ export class Listeners {
     };
   }
 
-  /** Copies the rows that are about to change and that somebody listens to. A field with a rule of its own counts as one of its row. */
+  /**
+   * Copies the rows that are about to change and have a `change` handler, to provide their previous values. A field with its own
+   * visibility rule counts as part of its row.
+   */
   #befores(changes: readonly Change[], listeners: readonly Listener[]): Map<Slot, unknown> {
     const befores = new Map<Slot, unknown>();
     const names = new Set(listeners.filter(({ handlers }) => handlers.change).map(({ name }) => name));
@@ -119,7 +122,7 @@ export class Listeners {
     );
   }
 
-  /** Calls a listener of the root or of one of its fields. Such a field is added and removed when it gets and loses its value. */
+  /** Calls a listener of the root, or of one of the root's fields. `add` and `remove` fire when the field gains or loses its value. */
   #callForField(listener: Listener, root: Table, rootBefore: unknown, cause: "add" | "change"): void {
     if (hasCollection(root, listener.name)) return;
     const [value, before] = [readPath(this.tree.root, listener.path), readPath(rootBefore, listener.path)];
@@ -131,7 +134,7 @@ export class Listeners {
   }
 }
 
-/** Returns whether the listener is for the table's rows. A list of lists has one name, which means the outer one. */
+/** Returns whether the listener listens to this table's rows. Nested lists share one name, which refers to the outer list. */
 function isOf(table: Table, { name }: Listener): boolean {
   return table.name === name && table.path.length > 0 && !isOfRoot(table);
 }

@@ -1,7 +1,9 @@
-// What a frame has done to a list, in terms of its items: the tree has lists by place, and `items.ts` says which item went where. Pure.
+// Turns a frame's changes to a list into add, change and remove calls for its items. The state tree stores lists by index, and `items.ts`
+// works out which item moved where. Does no I/O.
 //
-// Invariants: `add` and `remove` name only items that came and went, and a struct stays the same object wherever it moves. Each call is an
-// exact operation on a copy of the list that grows and shrinks at its end, so handlers that keep something for each index stay right.
+// Invariants: `add` and `remove` report only items that entered or left the list, and a struct stays the same object wherever it moves.
+// Each call is an exact operation on a copy of the list that grows and shrinks only at its end, so handlers that keep data per index stay
+// correct.
 
 import { type Item, originsOf } from "./items.js";
 import type { Change, Entity } from "./mirror.js";
@@ -12,7 +14,7 @@ import { assignStructs, copyStructs, isSame, readPath, type Struct, snapshot } f
 
 type Call = (is: "add" | "change" | "remove", slot: Slot, before?: unknown) => void;
 
-/** Returns the lists of these names that the changes touch. Call it before they are applied. */
+/** Returns a `ListChange` for each list in `names` that the changes touch. Call it before the changes are applied. */
 export function listChanges(tree: Tree, changes: readonly Change[], names: readonly string[]): ListChange[] {
   const lists = new Map<unknown, ListChange>();
   for (const change of changes) {
@@ -33,15 +35,15 @@ export function listChanges(tree: Tree, changes: readonly Change[], names: reado
 }
 
 export class ListChange {
-  /** The slots of the places that the frame has touched. */
+  /** The tree's slots for the list indexes that the frame touched. */
   readonly slots: Slot[] = [];
   readonly #entities = new Set<Entity>();
   readonly #length: number;
   readonly #arePlain: boolean;
-  /** By touched place: the item as the handlers know it, and a copy of its values before the frame. */
+  /** For each touched index: the item object that the handlers know, and a copy of its values from before the frame. */
   readonly #before = new Map<number, [item: unknown, copy: unknown]>();
   #places: number[] = [];
-  /** The places that items have left the list from, and those that new ones have. */
+  /** The former indexes of the items that left the list. `#came` has the indexes of the new items. */
   #gone: number[] = [];
   #came: number[] = [];
 
@@ -59,7 +61,7 @@ export class ListChange {
     this.#entities.add(entity);
   }
 
-  /** Copies the items that are about to change. Returns false if places say all there is to say. */
+  /** Copies the items that are about to change. Returns false if the list should be handled by index alone, without matching its items. */
   keep(): boolean {
     const entities = Array.from(this.#entities).sort((one, other) => (one.key as number) - (other.key as number));
     this.#places = entities.map(({ key }) => key as number);
@@ -77,7 +79,10 @@ export class ListChange {
     return true;
   }
 
-  /** Finds the items after the changes were applied, and moves the objects of structs with them. Returns false if that cannot be done. */
+  /**
+   * Matches the items to their former indexes after the changes were applied, and moves struct objects along with their items. Returns
+   * false if that is not possible.
+   */
   settle(): boolean {
     const { table, tree } = this;
     const array = this.#follow();
@@ -107,7 +112,7 @@ export class ListChange {
     return true;
   }
 
-  /** Makes the calls for one set of handlers. */
+  /** Reports the list's changes to one set of handlers, through `call`. */
   tell({ add, change, remove }: TableHandlers<unknown>, call: Call): void {
     const { array, table } = this;
     let [gone, came] = [this.#gone, this.#came];
@@ -139,7 +144,7 @@ export class ListChange {
     for (const [nth, at] of came.entries()) replace(end + nth, array[end + nth], array[at]);
   }
 
-  /** Returns the list's array, which writes have replaced if it was frozen. */
+  /** Looks up the list's current array and returns it. A write replaces the array if it was frozen. */
   #follow(): unknown[] {
     const array = readPath(this.tree.slotOf(this.parent)?.value, this.table.path);
     if (Array.isArray(array)) this.array = array;
@@ -159,7 +164,7 @@ function itemOf({ fields, children }: Table, value: unknown): Item {
   };
 }
 
-/** Whether two items have the same values. Their maps and lists do not count. */
+/** Whether two list items have equal values, ignoring their nested maps and lists. */
 function areAlike({ children }: Table, one: unknown, other: unknown): boolean {
   return children.length ? JSON.stringify(one, withoutCollections) === JSON.stringify(other, withoutCollections) : isSame(one, other);
 }

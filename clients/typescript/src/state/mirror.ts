@@ -1,6 +1,6 @@
-// Finds what has really changed in a copy, and gives each row an identity that outlasts the copy: a row is the same one as long as its
-// table's path, its parent and its key are, unless one frame removes it from a map and adds it again. Pure. It makes no objects for the
-// application; `Tree` does that from its changes.
+// Computes the changes in the decoded state (`Copy`), and gives each row a stable identity (`Entity`) that survives a new `Copy`. A row
+// stays the same entity as long as its table's path, its parent and its key do, unless one frame removes it from a map and adds it again.
+// Does no I/O. It creates no objects for the application: `Tree` does that from the changes.
 
 import type { Copy, Row, Rows } from "./copy.js";
 import { type Field, type Layout, readField, type Table } from "./schema.js";
@@ -11,21 +11,24 @@ export interface Entity {
   readonly parent: Entity | undefined;
   readonly key: Key;
   table: Table;
-  /** The fields' values. A change replaces the list, so that the past can keep it. */
+  /**
+   * The fields' values. A change replaces the array instead of modifying it, so that the interpolation buffer (`Past`) can keep the old
+   * one.
+   */
   values: readonly unknown[];
   /** The match time of the last change. */
   changedAt: number;
   /** Whether the entity is in the newest state. */
   isThere: boolean;
-  /** The entities below this one, by their tables' ids and their keys. */
+  /** The child entities, by table id and then by key. */
   children: Map<string, Map<Key, Entity>> | undefined;
-  /** The world's two trees cache the entity's slots here. */
+  /** The entity's cached slot in the tree of the newest state. `past` is its slot in the tree of the interpolated state. */
   live: unknown;
   past: unknown;
 }
 
 export interface Change {
-  /** `drop`: the row is removed together with its parent. */
+  /** The kind of change. `drop` means that the row is removed together with its parent. */
   readonly is: "add" | "change" | "remove" | "drop";
   readonly entity: Entity;
   readonly table: Table;
@@ -35,7 +38,7 @@ export interface Change {
 }
 
 export class Mirror {
-  /** The root is there from the first view on. */
+  /** The root entity. `undefined` until the first full view has arrived. */
   root: Entity | undefined;
   layout: Layout | undefined;
   #copy: Copy | undefined;
@@ -43,14 +46,14 @@ export class Mirror {
   #schemaText = "";
   #entities = new Map<Row, Entity>();
 
-  /** Returns whether the copy has a frame that was not read. */
+  /** Returns whether `copy` has applied a frame that this mirror has not read yet. */
   isBehind(copy: Copy): boolean {
     return copy !== this.#copy || copy.frames !== this.#frames;
   }
 
   /**
-   * Returns the changes since the last call: removals first with children before their parents, then the others with parents first. The rows
-   * of `another` match are other rows whatever their keys.
+   * Returns the changes since the last call: first the removals, children before parents, then the rest, parents first. If `match` is
+   * `another`, all rows count as new even where their keys are the same.
    */
   read(copy: Copy, match: "same" | "another"): Change[] {
     const isStep = copy === this.#copy && copy.frames === this.#frames + 1 && !copy.wasView;
@@ -82,7 +85,7 @@ export class Mirror {
     return all;
   }
 
-  /** A resume brings the same schema again, whose tables then stay the same objects. */
+  /** Switches to a new schema layout. If the schema is unchanged, as after a resume, the existing table objects are kept. */
   #adopt(layout: Layout): void {
     const text = JSON.stringify(layout.json);
     if (text !== this.#schemaText) this.layout = layout;

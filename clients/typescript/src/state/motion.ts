@@ -1,5 +1,6 @@
-// How a predicted row is drawn: between its last two steps, and with what is left of its corrections. Pure. A motion lasts as long as its row
-// is predicted, from its spawning through the server's first frame of it, so it is also that row's identity on the screen.
+// Computes where to draw a predicted row: interpolated between its last two steps, plus the fading remainder of server corrections. Does
+// no I/O. A `Motion` lasts as long as its row is predicted, from its spawning through the server's first frame of it, so it is also the
+// row's identity on screen.
 
 import { distance, type Field, moved } from "./schema.js";
 import type { Body, Leaf } from "./scope.js";
@@ -9,19 +10,21 @@ const FADE_MS = 100;
 
 export class Motion {
   readonly drawn: Struct = {};
-  /** For each leaf: the movement of a smooth field in the last step, and how far from the prediction it is still drawn. */
+  /**
+   * For each leaf field: how far it moved in the last step, if it is smooth. `errors` has its remaining drawn offset from the prediction.
+   */
   readonly strides: number[] = [];
   readonly errors: number[] = [];
 
   constructor(public body: Body) {}
 
-  /** The row has made a step from these values of its leaves. Without any it stands still. */
+  /** Records a prediction step. `before` has the row's leaf values before the step; without it, the row counts as not moving. */
   step(before: readonly unknown[] | undefined): void {
     const { part, values } = this.body;
     for (let at = 0; at < values.length; at++) this.strides[at] = wayOf((part.leaves[at] as Leaf).field, before?.[at], values[at]) ?? 0;
   }
 
-  /** A frame has changed the row, whose leaves had these values. */
+  /** Records a server correction as an offset that fades out. `before` has the row's leaf values before the correction. */
   correct(before: readonly unknown[] | undefined): void {
     const { part, values } = this.body;
     for (let at = 0; at < values.length; at++) {
@@ -31,7 +34,7 @@ export class Motion {
     }
   }
 
-  /** Renews `drawn`. `ahead` is the share of the last step that is not shown yet. */
+  /** Updates `drawn`. `ahead` is the fraction of the last step that is not shown yet. */
   draw(fade: number, ahead: number): void {
     const { part, row } = this.body;
     assignStructs(this.drawn, row);
@@ -41,12 +44,12 @@ export class Motion {
   }
 }
 
-/** Returns the share of a correction that is left after some time. */
+/** Returns the fraction of a correction that remains after fading from `since` to `now`. */
 export function fadeOf(since: number | undefined, now: number): number {
   return Math.exp(Math.min(0, (since ?? now) - now) / FADE_MS);
 }
 
-/** Shrinks errors. One of a hundredth of the field's step is gone. */
+/** Multiplies the drawing errors by `fade`. An error below 1% of its field's quantization step becomes zero. */
 export function fadeOut(errors: number[], leaves: readonly Leaf[], fade: number): void {
   for (let at = 0; at < leaves.length; at++) {
     const { field } = leaves[at] as Leaf;
@@ -55,7 +58,7 @@ export function fadeOut(errors: number[], leaves: readonly Leaf[], fade: number)
   }
 }
 
-/** Moves the smooth fields of a row by a multiple of these ways. Returns the row or its successor. */
+/** Moves each smooth field of a row by its entry in `ways`, multiplied by `times`. Returns the row, or its replacement if it was frozen. */
 export function shift(row: Struct, leaves: readonly Leaf[], ways: readonly number[], times: number): Struct {
   for (let at = 0; at < leaves.length; at++) {
     const { field, path } = leaves[at] as Leaf;
@@ -66,7 +69,7 @@ export function shift(row: Struct, leaves: readonly Leaf[], ways: readonly numbe
   return row;
 }
 
-/** Returns the movement between two values, if it is one that is blended. */
+/** Returns the signed distance between two values, or `undefined` if the field is not smooth or the change is too large to interpolate. */
 export function wayOf(field: Field, from: unknown, to: unknown): number | undefined {
   if (!field.isSmooth || typeof from !== "number" || typeof to !== "number") return undefined;
   const way = distance(field, from, to);

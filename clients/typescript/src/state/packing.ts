@@ -1,5 +1,5 @@
-// Packs a channel's inputs by the schema that its node has offered (docs/reference/protocol.md). Each frame builds on the one before, so every
-// frame that is made must be sent. This file imports nothing, and Node.js runs it as it is.
+// Bit-packs a match's inputs using the input schema that the node has offered (docs/reference/protocol.md). Each frame is a delta from the
+// previous one, so every frame that is produced must be sent. This file imports nothing, and Node.js runs it as it is.
 
 interface Field {
   name: string;
@@ -9,17 +9,17 @@ interface Field {
   fields: Field[];
   min: number;
   max: number;
-  /** The field's grid has `scale` steps in a `unit`. */
+  /** The field's quantization: `scale` steps per `unit`. */
   scale: number;
   unit: number;
   round: "" | "grid" | "float";
-  /** The value that was sent last; of an enum its position. */
+  /** The value that was sent last. For an enum, its index. */
   last: number;
 }
 
 type Struct = Record<string, unknown>;
 
-/** The kind of a node's frame that offers a schema. */
+/** The frame kind with which a node offers an input schema. */
 export const OFFER = 6;
 
 const [FIRST, PACKED] = [1, 4];
@@ -44,7 +44,7 @@ export class Packer {
   #n = 0;
   #shown = 0;
 
-  /** An offer's body is one byte, `offer`, and then the text of `schema`. */
+  /** `offer` and `schema` come from the node's offer frame, whose body is the byte `offer` followed by the schema's text. */
   constructor(channel: number, offer: number, schema: string) {
     const types: { type: unknown; fields: Field[] }[] = JSON.parse(schema);
     this.#channel = channel;
@@ -59,7 +59,10 @@ export class Packer {
     return !!fields && prepare(fields, input, 1);
   }
 
-  /** Returns the frame of a prepared input. `received` counts the channel's frames, and `shown` is a match time in whole ms. */
+  /**
+   * Encodes an input that `prepare` has accepted. `received` is the number of state frames received on the channel, and `shown` is the
+   * match time on screen, in whole ms.
+   */
   pack(input: unknown, received: number, n: number, shown?: number): Uint8Array {
     bitsUsed = 0;
     putBits(0xc1, 8);
@@ -83,7 +86,10 @@ function filled(field: Field): Field {
   return { name, kind, optional, values, fields: fields.map(filled), min, max, scale, unit, round, last: 0 };
 }
 
-/** `known` counts the keys that the schema has. */
+/**
+ * Rounds the fields of `given` in place, and returns whether it fits the schema. `known` is the number of keys that are expected besides
+ * `fields`, such as `type`.
+ */
 function prepare(fields: Field[], given: unknown, known: number): boolean {
   if (typeof given !== "object" || !given || Array.isArray(given)) return false;
   let fits = true;
@@ -130,7 +136,7 @@ function putFields(fields: Field[], struct: Struct): void {
   }
 }
 
-/** Writes a number in the first form that holds it exactly. */
+/** Writes a number in the first encoding that represents it exactly. */
 function putValue(field: Field, value: number): void {
   for (let form = 0; form < FLOAT; form++) {
     const scale = form ? (DECIMALS[form] as number) : field.scale;

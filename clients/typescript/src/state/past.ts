@@ -1,5 +1,5 @@
-// The state as it was a moment ago: changes wait here until their time is shown, and smooth fields are blended as docs/reference/protocol.md says.
-// Pure. Showing a time makes no objects but for the rows that appear.
+// The interpolation buffer: holds the state as it was a moment ago. Changes are queued until their time is drawn, and smooth fields are
+// interpolated as docs/reference/protocol.md describes. Does no I/O. Drawing allocates objects only for rows that appear.
 
 import type { Change, Entity } from "./mirror.js";
 import { distance, type Field, moved } from "./schema.js";
@@ -18,7 +18,7 @@ export class Past {
   readonly tree: Tree;
   readonly #frames: Frame[] = [];
 
-  /** Begins with these entities, parents first. */
+  /** Creates the buffer with these entities as its initial state. Parents must come first. */
   constructor(blanks: Blanks, entities: readonly Entity[]) {
     this.tree = new Tree(blanks, "past");
     for (const entity of entities) this.tree.apply({ is: "add", entity, table: entity.table, values: entity.values, since: 0 });
@@ -38,7 +38,7 @@ export class Past {
     }
   }
 
-  /** Makes the tree show a match time that is no earlier than the last one. */
+  /** Advances the tree to this match time, and interpolates its smooth fields. The time must not go backwards. */
   show(time: number, tickMs: number): void {
     this.reach(time);
     for (const { time: end, changes } of this.#frames) {

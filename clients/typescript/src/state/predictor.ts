@@ -1,5 +1,6 @@
-// Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. Each frame replays the others on the
-// server's rows. Pure: it is told the time, and its world sends the inputs. Its scope says whether `#row` is one row or the whole state.
+// Client-side prediction. Each input is applied to the predicted rows at once, and is kept until a server frame includes it. After each
+// frame, the remaining inputs are replayed on the server's rows. Does no I/O: it is given the time, and its `World` sends the inputs. Its
+// `Scope` determines whether `#row` is one row or the whole state.
 
 import { bindMembers, keepWritable } from "../handles.js";
 import type { SeatInput } from "../port.js";
@@ -12,13 +13,16 @@ import { isSame, type Struct } from "./values.js";
 export interface Prediction<Row, Input = unknown> {
   /** The row after all inputs so far, rounded as the server will. It is undefined while the state has no such row. */
   readonly row: Row | undefined;
-  /** How often a frame has shown a predicted input. */
+  /** How many times a prediction was checked against a server frame that includes a predicted input. */
   readonly predictions: number;
-  /** How often the server's row then differed, in a field that the step function writes. */
+  /** How many times the server's row differed from the prediction, in a field that the step function writes. */
   readonly mispredictions: number;
-  /** Makes the steps that are due: each reads an input, sends it and applies it. Without an input there is no step. */
+  /**
+   * Runs the prediction steps that are due. Each reads an input from `readControls`, sends it and applies it. If that returns `undefined`,
+   * there is no step.
+   */
   advance(now: number, readControls: (row: Row) => Input | undefined): void;
-  /** Ends the prediction. `world.at` shows the row as it does the others again. */
+  /** Ends the prediction. `world.at` then interpolates the row like any other. */
   stop(): void;
 }
 
@@ -28,13 +32,13 @@ export interface RowsPrediction<State, Input = unknown> extends Omit<Prediction<
   readonly state: State | undefined;
 }
 
-/** The calls that a predictor makes on its world. */
+/** The operations that a predictor needs from its `World`, the synced state. */
 export interface PredictorHost {
-  /** Returns the server's row, and the last input that it shows. */
+  /** Returns the server's version of the row, and the number `n` of the last input that it includes. */
   truth(): { row: Struct; scope: Scope; n: number } | undefined;
-  /** Sends an input, unless the match is over. `settled` hears whether it was applied. */
+  /** Sends an input, unless the match is over. `settled` is later called with whether it was applied. */
   send(input: unknown, settled: (isApplied: boolean) => void): SeatInput | undefined;
-  /** Returns how much faster than `hz` the inputs are to be made. */
+  /** Returns the factor by which to multiply the input rate `hz`. */
   pace(): number;
   stopped(): void;
 }
@@ -52,7 +56,10 @@ const AHEAD_MAX = 120;
 // A page that was busy for longer makes up for only so much.
 const BEHIND_MS = 250;
 
-/** A predictor as the application holds it. An engine reads the fields of an object with bound members slowly, so the two are apart. */
+/**
+ * The application's handle to a predictor. It is a separate object because JavaScript engines are slow to read the fields of an object
+ * with bound methods.
+ */
 class Handle<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, Input> {
   predictions = 0;
   mispredictions = 0;
@@ -64,7 +71,7 @@ class Handle<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, 
     this.#predictor = predictor;
   }
 
-  /** As for a world, Vue's `reactive` makes no proxy of it. */
+  /** A custom tag, which stops Vue's `reactive` from wrapping this object in a proxy. */
   get [Symbol.toStringTag](): string {
     return "Prediction";
   }
@@ -90,10 +97,10 @@ export class Predictor<Row, Input> {
   readonly handle: Handle<Row, Input> = new Handle(this);
   #row: Struct | undefined;
   #scope: Scope | undefined;
-  /** The predicted rows after the last step, and the motion of each. */
+  /** The predicted rows after the last step. `#motions` has the drawing state of each. */
   #followed = new Bodies();
   #motions: Motion[] = [];
-  /** The predicted rows as the last frame had them. */
+  /** The server's values of the predicted rows, as of the last frame. */
   #known = new Bodies();
   #pending: Pending[] = [];
   readonly #stepMs: number;
@@ -144,12 +151,15 @@ export class Predictor<Row, Input> {
     this.#motions = [];
   }
 
-  /** The match may have gone back to a save, so no frame may ever count the inputs that it had acknowledged. */
+  /**
+   * Drops the pending inputs that were already acknowledged. The match may have been restored from a save, in which case no frame will
+   * ever include them.
+   */
   reset(): void {
     this.#pending = this.#pending.filter(({ isApplied }) => !isApplied);
   }
 
-  /** Takes the server's row, and replays the inputs that it does not show. */
+  /** Resets the prediction to the server's row, and replays the inputs that it does not include yet. */
   reconcile(): void {
     const truth = this.#isStopped ? undefined : this.host.truth();
     if (!truth) {
@@ -225,7 +235,10 @@ export class Predictor<Row, Input> {
     return this.#read();
   }
 
-  /** Compares the server's rows, which are not replayed on yet. A row that it had `before` may be removed, and one that it never had is wrong. */
+  /**
+   * Compares the `expected` rows with the server's, before inputs are replayed, and counts a misprediction if they differ. A row that the
+   * server lacks is wrong only if it is not in `before` either, since otherwise it was just removed.
+   */
   #check(expected: Bodies, before: Bodies): void {
     let isWrong = false;
     for (const { id, values } of expected.all) {
@@ -236,7 +249,10 @@ export class Predictor<Row, Input> {
     if (isWrong) this.handle.mispredictions += 1;
   }
 
-  /** Gives each predicted row its motion, and calls `move` with it. A key that the server has given to another row gets a new one. */
+  /**
+   * Assigns each predicted row its `Motion`, and calls `move` with it. If the server has reused a key for another row, that row gets a new
+   * `Motion`.
+   */
   #follow(bodies: Bodies, move: (motion: Motion, id: string, isNew: boolean) => void): void {
     this.#motions = bodies.all.map((body) => {
       const last = this.#motions[this.#followed.placeOf(body.id)];

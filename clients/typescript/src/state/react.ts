@@ -1,5 +1,5 @@
-// Hooks for React over synced state. They return immutable snapshots in which what has not changed stays the same object, so `memo` and
-// dependency lists work.
+// React hooks for synced state. They return immutable snapshots in which unchanged parts keep their identity, so `memo` and dependency
+// lists work.
 
 import { useCallback, useMemo, useRef, useSyncExternalStore } from "react";
 import type { Match, MatchTypes } from "../match.js";
@@ -19,8 +19,8 @@ const WAITING = { world: undefined, error: undefined };
 const whole = (state: unknown): unknown => state;
 
 /**
- * Follows a match's synced state while the component is mounted. Without a match it waits for one. Handlers that the effects of the first render
- * with `world` attach to the match also hear the events that came before it.
+ * Follows a match's synced state while the component is mounted. Without a match it waits for one. Match handlers that effects attach in
+ * the first render with `world` also receive the earlier events.
  */
 export function useWorld<V = AnyState, T extends MatchTypes = AnyState>(
   match: Match<T> | null | undefined,

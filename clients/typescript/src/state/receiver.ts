@@ -1,5 +1,5 @@
-// A session's frames of synced state: it keeps a copy for each match whether or not anybody reads it yet, confirms frames, lets them settle
-// inputs, and writes compact inputs. It has no clock and no socket of its own.
+// Receives a session's synced-state frames. It keeps a decoded copy for each match, even before anybody reads it, acknowledges frames,
+// settles the inputs that they include, and encodes compact inputs. It has no clock or socket of its own.
 
 import type { RookeryError } from "../errors.js";
 import type { Message } from "../frames.js";
@@ -26,32 +26,38 @@ const CONFIRM_BYTES = 64 * 1024;
 const COMPACT_MAX = 990;
 const ENDS = /^match\.(left|detached|ended|failed|lost|kicked|moved)$/;
 
-/** Channels of one schema share its layout, so that many sessions in a process find it in the processor's cache. */
+/**
+ * Caches the last parsed schema. Channels with the same schema share one layout, so that it stays in the CPU cache when a process has many
+ * sessions.
+ */
 let lastSchema: { text: string; layout: Layout } | undefined;
 
 export interface Channel {
   readonly number: number;
   readonly match: string;
   readonly copy: Copy;
-  /** Whether the seat has joined anew since the schema, so that another schema and view are on their way. */
+  /** Whether the seat has rejoined since the schema arrived, so that a new schema and full view are on their way. */
   isStale: boolean;
-  /** The bytes of all frames since the schema. */
+  /** The total size in bytes of the frames received since the schema. */
   bytes: number;
-  /** The frames and bytes that the node knows to have arrived. */
+  /** The number of frames and bytes that the client has acknowledged to the node. */
   confirmed: { frames: number; bytes: number };
-  /** How fast the node wants paced inputs to be made, and up to which match time. */
+  /** The node's requested factor on the input rate, and the match time until which it applies. */
   pace?: { factor: number; until: number };
-  /** None until the node offers a schema of inputs. */
+  /** The bit packer for this match's inputs. Absent until the node offers an input schema. */
   packer?: Packer;
 }
 
 export class Receiver implements FrameReceiver {
   viewing: Viewing | undefined;
-  /** Each is called after a frame, with the id of its match. */
+  /** Callbacks that are called after each frame, with the id of its match. */
   readonly watchers = new Set<(match: string) => void>();
-  /** The channels of the current connection, by their numbers. */
+  /** The synced-state streams of the current connection, one per match, by channel number. */
   readonly #channels = new Map<number, Channel>();
-  /** The channel of the match that has ended last. Its join may be answered in the same turn, before the page can call `sync`. */
+  /**
+   * The channel of the match that ended last. It is kept because the join answer and the end can arrive together, before the application
+   * can call `sync`.
+   */
   #ended: Channel | undefined;
 
   constructor(
@@ -76,13 +82,13 @@ export class Receiver implements FrameReceiver {
     return !!this.#find(match);
   }
 
-  /** Returns the match's channel, once it has a view. */
+  /** Returns the match's synced-state channel, once its first full view has arrived. */
   channelOf(match: string): Channel | undefined {
     const channel = this.#find(match) ?? (this.#ended?.match === match ? this.#ended : undefined);
     return channel?.copy.frames && !channel.isStale ? channel : undefined;
   }
 
-  /** Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time. */
+  /** Returns the factor on the seat's input rate that makes inputs arrive just in time, for a match that paces its inputs. Otherwise 1. */
   paceOf(match: string): number {
     const channel = this.#find(match);
     return channel?.pace && channel.copy.time <= channel.pace.until ? channel.pace.factor : 1;
@@ -106,7 +112,9 @@ export class Receiver implements FrameReceiver {
     return undefined;
   }
 
-  /** Throws for a damaged frame. The session then resumes on a new connection, which brings a new view. */
+  /**
+   * Processes a synced-state frame. Throws if it is corrupt. The session then resumes on a new connection, which delivers a new full view.
+   */
   #hearFrame(frame: Uint8Array, write: (frame: Uint8Array) => void, hear: (message: Message) => void): void {
     const reader = new Reader(frame);
     reader.bits(8);
@@ -148,14 +156,14 @@ export class Receiver implements FrameReceiver {
   }
 }
 
-/** Notes that a frame confirms all that has arrived on the channel, and returns how many frames that is. */
+/** Marks everything received on the channel as acknowledged, and returns the number of frames received. */
 function noteConfirmed({ confirmed, copy, bytes }: Channel): number {
   confirmed.frames = copy.frames;
   confirmed.bytes = bytes;
   return copy.frames;
 }
 
-/** Returns a frame that confirms all that has arrived on the channel, and notes that it does. */
+/** Returns a frame that acknowledges everything received on the channel, and records that acknowledgement. */
 function confirm(channel: Channel, flags = 0, numbers: number[] = [], payload: Uint8Array = new Uint8Array()): Uint8Array {
   const head = [MARK];
   for (const number of [channel.number * 8 + flags, noteConfirmed(channel), ...numbers]) writeVarint(number, head);

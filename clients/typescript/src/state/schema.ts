@@ -1,4 +1,5 @@
-// The schema of docs/reference/state-tables.md, checked and laid out in columns, and the rules of its values: reading a word, and rounding.
+// Validates a synced-state schema (docs/reference/state-tables.md) and lays its fields out in columns. Also decodes and rounds field
+// values.
 
 export type FieldType = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
 export type KeyType = "none" | "int" | "seat" | "text" | "index";
@@ -35,31 +36,31 @@ export interface Field {
   readonly isOptional: boolean;
   readonly isSmooth: boolean;
   readonly jump: number;
-  /** Words for one unit. */
+  /** The quantization factor: how many steps of the encoded integer make one unit of the value. */
   readonly scale: number;
-  /** The largest word of an angle. */
+  /** For an angle, the largest encoded value, used as a bit mask. -1 for other types. */
   readonly mask: number;
   readonly names: readonly string[];
-  /** The field's first own column. That of an optional field's `bool` is the one before. */
+  /** The index of the field's first value column. An optional field's presence flag is in the column before it. */
   readonly column: number;
 }
 
 export interface Column {
   readonly index: number;
   readonly kind: "word" | "text" | "bytes";
-  /** Where a smooth column wraps. */
+  /** The bit mask at which a smooth column's value wraps around. -1 unless the column is an angle. */
   readonly mask: number;
 }
 
 export interface Table {
   readonly index: number;
   readonly name: string;
-  /** Tables of two schemas with the same `id` have the same rows. */
+  /** Identifies the table across schema versions: tables with the same `id` hold the same rows. */
   readonly id: string;
   readonly parent: Table | undefined;
   readonly path: Path;
   readonly key: KeyType;
-  /** The keys are the members of a set. */
+  /** Whether the table is a set, whose members are its keys. */
   readonly isSet: boolean;
   readonly fields: readonly Field[];
   readonly children: Table[];
@@ -72,7 +73,7 @@ export interface Layout {
   readonly json: SchemaJson;
   /** The tables that clients get, parents first. */
   readonly tables: readonly Table[];
-  /** Where the viewers are in the server's state. */
+  /** The path of the viewers table in the server's state, if it has one. */
   readonly viewers: Path | undefined;
 }
 
@@ -85,7 +86,7 @@ const TYPES = ["bool", "int", "enum", "fixed", "angle", "float", "double", "text
 const KEYS = ["none", "int", "seat", "text", "index"];
 const scratch = new DataView(new ArrayBuffer(8));
 
-/** Throws a `TypeError` for what is not a schema. */
+/** Validates a schema and lays out its tables. Throws a `TypeError` if it is invalid. */
 export function layOut(json: SchemaJson): Layout {
   need(Array.isArray(json?.tables) && json.tables.length > 0 && json.tables.length <= TABLES_MAX, "tables");
   const all: (Table | undefined)[] = [];
@@ -154,7 +155,7 @@ function need(isTrue: unknown, what: string): void {
   if (!isTrue) throw new TypeError(`the schema of the synced state has an invalid ${what}`);
 }
 
-/** Returns a field's value in a row with these columns. */
+/** Decodes a field's value from a row's columns. */
 export function readField(field: Field, words: readonly number[], blobs: readonly unknown[]): unknown {
   const { column } = field;
   if (field.isOptional && !words[column - 1]) return undefined;
@@ -183,14 +184,14 @@ export function readField(field: Field, words: readonly number[], blobs: readonl
   }
 }
 
-/** Returns the value of a field that nobody has set. */
+/** Returns a field's default value. */
 export function defaultOf({ type, isOptional, names }: Field): unknown {
   if (isOptional) return undefined;
   if (type === "bytes") return new Uint8Array();
   return type === "bool" ? false : type === "text" ? "" : type === "enum" ? names[0] : 0;
 }
 
-/** Returns a number as the node will send it. Other values stay as they are. */
+/** Rounds a number to the precision with which the node will send it. Other values are returned unchanged. */
 export function roundField(field: Field, value: unknown): unknown {
   const { type, scale, mask } = field;
   if (type !== "int" && type !== "fixed" && type !== "angle" && type !== "float") return value;
@@ -200,7 +201,7 @@ export function roundField(field: Field, value: unknown): unknown {
   return type === "angle" ? (word & mask) * (TURN / (mask + 1)) : Math.max(~WORD_MAX, Math.min(word, WORD_MAX)) / scale;
 }
 
-/** Returns how far a smooth field moves from one value to another: an angle by the shorter arc. */
+/** Returns the signed distance between two values of a smooth field. For an angle, it takes the shorter arc. */
 export function distance(field: Field, from: number, to: number): number {
   if (field.type !== "angle") return to - from;
   // In words, so that exactly half a turn goes the same way whatever the last bits are.
@@ -209,7 +210,7 @@ export function distance(field: Field, from: number, to: number): number {
   return words / field.scale;
 }
 
-/** Returns a smooth field's value after a movement. An angle stays within one turn. */
+/** Returns a smooth field's value plus `by`. An angle wraps around to stay within one turn. */
 export function moved(field: Field, value: number, by: number): number {
   const sum = value + by;
   return field.type === "angle" ? sum - Math.floor(sum / TURN) * TURN : sum;

@@ -1,5 +1,5 @@
-// What a prediction covers: one row, or the player's rows of several tables. Pure. A scope copies and rounds what the step function gets, and
-// lists the rows in it that are drawn ahead of the server. It is made for one schema.
+// Defines what a prediction covers: one row, or the player's rows in several tables. Does no I/O. A scope copies and rounds the value that
+// the step function gets, and lists the rows in it that are drawn as predicted. A scope is valid for one schema only.
 
 import { put } from "./edits.js";
 import type { Entity } from "./mirror.js";
@@ -12,39 +12,39 @@ import { assignStructs, isStruct, readLeaf, readPath, type Struct, snapshot, tha
 export interface Leaf {
   readonly field: Field;
   readonly path: Path;
-  /** Whether the step function has ever changed it. */
+  /** Whether the prediction's step function has ever changed this field. */
   isStepped: boolean;
 }
 
-/** The predicted rows of one table. Those of the root are some of its fields. */
+/** Describes which rows of one table are predicted. For the root table, it selects some of the fields instead. */
 export interface Part {
   readonly name: string;
   readonly table: Table;
   readonly leaves: readonly Leaf[];
-  /** Returns whether a row of the table is one of them. */
+  /** Returns whether this row of the table is predicted. */
   owns(row: unknown, key: Key): boolean;
 }
 
 /** A predicted row. */
 export interface Body {
-  /** It outlasts the schema. */
+  /** The predicted row's id, which stays the same when the schema changes. */
   readonly id: string;
   readonly part: Part;
   readonly key: Key;
   readonly row: Struct;
-  /** The server's row. A spawned row has none until a frame shows it. */
+  /** The matching row in the server's state. A row spawned by prediction has none until a frame includes it. */
   readonly entity: Entity | undefined;
-  /** The values that the leaves had when the row was listed. */
+  /** A snapshot of the row's leaf field values, taken when this object was created. */
   readonly values: readonly unknown[];
 }
 
-/** The predicted rows at one moment. Most are never looked up, or are alone, so their index is made on demand. */
+/** The predicted rows at one moment. The index by id is built lazily, because most instances have a single row or are never searched. */
 export class Bodies {
   #places: Map<string, number> | undefined;
 
   constructor(readonly all: readonly Body[] = []) {}
 
-  /** Returns the place of a row in `all`, or the one after the last. */
+  /** Returns the index of the row in `all`, or `all.length` if it is absent. */
   placeOf(id: string): number {
     if (this.all[0]?.id === id) return 0;
     this.#places ??= new Map(this.all.map((body, place) => [body.id, place]));
@@ -58,16 +58,16 @@ export class Bodies {
 
 export interface Scope {
   readonly parts: readonly Part[];
-  /** Returns a copy of the server's value that the step function may change. `last` is the copy before. */
+  /** Returns a copy of the server's value that the step function may change. `last` is the previous copy, which may be reused. */
   copy(truth: Struct, last: Struct | undefined): Struct;
-  /** Returns a copy in which nothing is frozen: the same one, unless the application has frozen it. */
+  /** Returns a writable version of `copy`: the same object, unless the application has frozen it. */
   thaw(copy: Struct): Struct;
   round(value: Struct): void;
-  /** Returns the predicted rows in a value, or `all` rows of their tables. */
+  /** Returns the predicted rows in `value`. With `"all"`, returns every row of the predicted tables. */
   bodies(value: Struct, which?: "all"): Bodies;
 }
 
-/** Returns the scope of `predict`, whose value is the row. */
+/** Returns the scope for `predict`, in which the step function gets a single row. */
 export function rowScope(table: Table): Scope {
   const part = { name: table.name, table, leaves: leavesOf(table, []), owns: () => true };
   return {
@@ -79,7 +79,7 @@ export function rowScope(table: Table): Scope {
   };
 }
 
-/** Returns the scope of `predictRows`, whose value is the state. It leaves out the names that this schema lacks. */
+/** Returns the scope for `predictRows`, in which the step function gets the whole state. Names that the schema lacks are left out. */
 export function stateScope(root: Entity, names: readonly string[], seat: number): Scope {
   const parts = names.flatMap((name) => partOf(root.table, name, seat) ?? []);
   return {
@@ -109,7 +109,7 @@ function bodyOf(id: string, part: Part, key: Key, row: Struct, entity?: Entity):
   return { id, part, key, row, entity, values };
 }
 
-/** Returns what a name of `predictRows` means, if the schema has it. */
+/** Resolves a name given to `predictRows` to the rows or fields that it selects. Returns `undefined` if the schema lacks it. */
 export function partOf(root: Table, name: string, seat: number): Part | undefined {
   for (const table of root.children) {
     if (table.key === "index" || !isStructRow(table) || !`${name}.`.startsWith(`${table.name}.`)) continue;
@@ -133,7 +133,10 @@ export function rowsOf({ table, leaves }: Part, state: Struct): Map<Key, Struct>
   return rows instanceof Map ? rows : new Map(rows ? [[undefined, rows as Struct]] : []);
 }
 
-/** A field of the root is copied when it is first read, so a large table costs nothing unless the step function uses it. */
+/**
+ * Returns a lazy copy of the state. Each root field is copied on first read, so a large table costs nothing unless the step function uses
+ * it.
+ */
 function copyOnUse(state: Struct): Struct {
   const copy: Struct = {};
   for (const name in state) {
@@ -169,7 +172,7 @@ function roundPart(part: Part, state: Struct): void {
   }
 }
 
-/** Returns a value with plain structs along a path, and the field's value or default at its end. */
+/** Ensures that `value` has plain structs along the path, and that the field at its end has a value or its default. Returns the result. */
 function filled(value: unknown, [name, ...rest]: Path, field: Field): unknown {
   if (name === undefined) return value ?? defaultOf(field);
   const struct = isStruct(value) ? value : { ...(value as Struct) };
@@ -182,7 +185,10 @@ export function needKey(table: Table, key: unknown): void {
   throw new TypeError(`the keys of "${table.name}" are ${table.key === "text" ? "texts" : "numbers"}, not ${JSON.stringify(key)}`);
 }
 
-/** Returns the fields of a table's rows. A field with a rule of its own is a table with at most one row. */
+/**
+ * Returns the leaf fields of a table's rows. That includes fields with their own visibility rule, which the schema stores as child tables
+ * of at most one row.
+ */
 export function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
   return [
     ...fields.map((field) => leafOf(field, prefix)),
@@ -194,7 +200,7 @@ function leafOf(field: Field, prefix: Path): Leaf {
   return { field, path: [...prefix, ...field.path], isStepped: false };
 }
 
-/** Rounds a row with all that is in it, in place if it is an object. */
+/** Rounds all numbers in a row, recursively, to the precision that the server sends. An object is changed in place. */
 function roundRow(table: Table, row: unknown): unknown {
   const { fields, children } = table;
   if (!isStructRow(table)) return fields[0] ? roundField(fields[0], row) : roundRows(children[0] as Table, row);

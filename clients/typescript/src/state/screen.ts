@@ -1,5 +1,6 @@
-// Puts predicted rows into the past that is shown. Pure. A row keeps one object for as long as it is shown, whether its values come from the
-// past or from a prediction: the screen takes that object over, and the past goes on with another that nobody sees.
+// Overlays predicted rows on the interpolated state that is drawn (the "past"). Does no I/O. A row keeps the same object while it is
+// shown, whether its values are interpolated or predicted: the overlay takes that object over, and interpolation continues on a hidden
+// one.
 
 import type { Entity } from "./mirror.js";
 import { fadeOf, fadeOut, type Motion, shift, wayOf } from "./motion.js";
@@ -12,18 +13,18 @@ import { assignAll, readPath, type Struct } from "./values.js";
 /** The rows of a `predictRows`, as they are to be drawn in this frame. */
 export interface Drawing {
   readonly parts: readonly Part[];
-  /** The state after all inputs. */
+  /** The predicted state after all inputs so far. */
   readonly state: Struct;
   readonly motions: readonly Motion[];
 }
 
-/** A row that is predicted, or has just been. */
+/** The drawing state of a row that is predicted, or is blending back from prediction to interpolation. */
 interface Stand {
   object: Struct;
-  /** None once the row follows the past again. */
+  /** The row's predicted motion. `undefined` once the row is interpolated again. */
   motion: Motion | undefined;
   entity: Entity | undefined;
-  /** How far from its place each leaf is still drawn, after the row has passed from the past to the prediction or back. */
+  /** The remaining drawing offset of each leaf field. It smooths the switch between interpolation and prediction, in either direction. */
   offsets: number[];
 }
 
@@ -34,18 +35,21 @@ interface Stands {
 }
 
 export class Screen {
-  /** The objects that are shown for rows of the past. */
+  /** The objects drawn for rows that the overlay has taken over from the interpolated state. */
   readonly #objects = new Map<Entity, Struct>();
-  /** The rows of the past whose place a prediction has filled or emptied in this drawing. */
+  /** The interpolated rows that a prediction has replaced or hidden in the frame being drawn. */
   #covered = new Set<Entity>();
-  /** By the prediction and the name of the part. */
+  /** The drawing state of the predicted rows, by prediction and then by the name given to `predictRows`. */
   readonly #stands = new Map<object, Map<string, Stands>>();
   #drawnAt: number | undefined;
   #fade = 1;
 
   constructor(private readonly tree: Tree) {}
 
-  /** Begins a drawing, before the past is blended. The past is shown in the place of predictions that are not among `going`. */
+  /**
+   * Starts drawing a frame; call it before interpolating. Predictions that are not in `going` have ended, and their rows are interpolated
+   * again.
+   */
   begin(now: number, going: readonly object[]): void {
     this.#fade = fadeOf(this.#drawnAt, now);
     this.#drawnAt = now;
@@ -53,7 +57,7 @@ export class Screen {
     for (const prediction of this.#stands.keys()) if (!going.includes(prediction)) this.cover(prediction, undefined);
   }
 
-  /** Shows a row of the past with these values. Without any it stays as it was drawn last. */
+  /** Draws an interpolated row with these predicted values instead. Without `values`, the row stays as it was last drawn. */
   coverRow(entity: Entity, values: Struct | undefined): void {
     const slot = this.tree.slotOf(entity);
     if (!slot || !(values || this.#objects.has(entity))) return;
@@ -62,7 +66,7 @@ export class Screen {
     this.#show(entity, slot, values ? assignAll(object, values) : object);
   }
 
-  /** Shows the rows of a prediction. Without a drawing the past is shown in their place. */
+  /** Overlays the rows of a prediction. Without `drawing`, removes that overlay, so the interpolated rows show again. */
   cover(prediction: object, drawing: Drawing | undefined): void {
     const all = this.#stands.get(prediction) ?? new Map<string, Stands>();
     for (const [name, stands] of all) {
@@ -83,7 +87,7 @@ export class Screen {
     }
   }
 
-  /** Ends a drawing: the objects that no prediction has filled follow the past. */
+  /** Finishes drawing a frame: objects that no prediction has written get their interpolated values. */
   end(): void {
     for (const [entity, object] of this.#objects) {
       const slot = this.tree.slotOf(entity);
@@ -136,7 +140,7 @@ export class Screen {
     }
   }
 
-  /** Returns the stand of a predicted row, with its values. */
+  /** Returns the drawing state of a predicted row, updated with its predicted values. */
   #lead(last: Stand | undefined, motion: Motion, past: Entity | undefined): Stand {
     const { part, entity } = motion.body;
     let stand = last;
@@ -152,7 +156,9 @@ export class Screen {
     return stand;
   }
 
-  /** Returns the stand of a row that follows the past again, with its values, until it has got there. */
+  /**
+   * Returns the drawing state of a row that is blending back from prediction to interpolation, or `undefined` once the blend is complete.
+   */
   #release(part: Part, stand: Stand | undefined, past: Entity | undefined): Stand | undefined {
     const slot = past && this.tree.slotOf(past);
     if (!stand || !slot) return undefined;
@@ -171,7 +177,10 @@ export class Screen {
     }
   }
 
-  /** Returns the object that is shown for a row of the past: the past's own until now, or that of a spawned row. */
+  /**
+   * Takes over the object that is drawn for an interpolated row, and returns it. That is the row's existing object, or `spawned` if
+   * prediction created the row.
+   */
   #takeOver(entity: Entity, spawned?: Struct): Struct {
     const slot = this.tree.slotOf(entity) as Slot;
     const object = spawned ?? this.#objects.get(entity) ?? (slot.value as Struct);
@@ -185,7 +194,10 @@ export class Screen {
     return object;
   }
 
-  /** Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment. */
+  /**
+   * Sets or removes a row of a top-level table. Does nothing if the interpolated state lacks the table, as it may briefly after a module
+   * upgrade.
+   */
   #put(table: Table, key: Key, row: unknown): void {
     const parent = this.#root;
     if (!parent.table.children.some(({ id }) => id === table.id)) return;

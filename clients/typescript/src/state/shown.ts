@@ -1,5 +1,5 @@
-// The handlers of `world.onShown`. It compares each drawing with the one before, and knows nothing of frames or predictions. So the handlers
-// hear of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
+// Runs the handlers registered with `world.onShown`. It compares each drawn state with the previous one, and knows nothing of frames or
+// predictions. So the handlers see exactly the rows that are drawn, and no events pile up while nothing is drawn.
 
 import { identityOf } from "./edits.js";
 import { guarded } from "./listeners.js";
@@ -7,16 +7,19 @@ import type { Path } from "./schema.js";
 import type { Key, TableHandlers } from "./types.js";
 import { copyStructs, isCollection, isSame, isStruct, readPath, type Struct } from "./values.js";
 
-/** A row that the handlers have heard of. */
+/** A row that has been reported to the handlers. */
 interface Known {
   row: unknown;
   key: Key;
   parents: readonly Key[];
-  /** Its fields in the drawing before, if somebody listens to changes. */
+  /** A copy of the row's fields as last drawn, kept if there is a `change` handler. */
   before: unknown;
 }
 
-/** Rows by the object that they are in, and then by their own object. A plain value goes by its key, and in a list by itself. */
+/**
+ * The reported rows, by their containing object and then by their own object. A primitive row is identified by its key, or in a list by
+ * its value.
+ */
 type Rows = Map<unknown, Map<unknown, Known>>;
 
 interface Listener {
@@ -28,11 +31,14 @@ interface Listener {
 type Call = [listener: Listener, call: () => void];
 
 export class ShownListeners {
-  /** Whether handlers are running. The drawing must not change meanwhile. */
+  /** Whether handlers are running. The drawn state must not change meanwhile. */
   isTelling = false;
   readonly #all = new Set<Listener>();
 
-  /** Adds handlers, and runs `add` for what is in the last drawing, if there is one. */
+  /**
+   * Registers handlers, and calls their `add` for the rows in `root`, the last drawn state, if there is one. Returns a function that
+   * unregisters them.
+   */
   add(name: string, handlers: TableHandlers<unknown>, root: Struct | undefined): () => void {
     const listener = { path: name ? name.split(".") : [], handlers, rows: new Map() };
     this.#all.add(listener);
@@ -40,7 +46,10 @@ export class ShownListeners {
     return () => void this.#all.delete(listener);
   }
 
-  /** Calls the handlers: for removals with children before their parents, then for additions with parents first, then for changes. */
+  /**
+   * Reports what changed since the last drawn state: first removals (children before parents), then additions (parents first), then
+   * changes.
+   */
   tell(root: Struct, listeners: Iterable<Listener> = this.#all): void {
     if (!this.#all.size) return;
     const [removes, adds, changes]: [Call[], Call[], Call[]] = [[], [], []];
@@ -74,7 +83,7 @@ export class ShownListeners {
 
 type Found = (holder: unknown, id: unknown, row: unknown, key: Key, parents: readonly Key[]) => void;
 
-/** Finds the rows at a path below a value. A list of lists has one name, which means the outer one. */
+/** Calls `found` for each row at `path` below `value`. Nested lists share one name, which refers to the outer list. */
 function visit(value: unknown, path: Path, parents: readonly Key[], holder: unknown, found: Found): void {
   if (value === undefined) return;
   if (!isCollection(value)) {

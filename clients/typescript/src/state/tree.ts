@@ -1,8 +1,8 @@
-// The application's objects for a set of entities: structs, maps, sets and lists, changed in place. Pure. A world has one tree for the
-// newest state and one for the past that it shows.
+// Builds the objects that the application sees (structs, maps, sets and lists) from entities, and updates them in place. Does no I/O. A
+// `World` has one tree for the newest state, and one for the interpolated state that it draws.
 //
-// The slots are the truth, since the application may freeze or change the objects. A frozen object is replaced when it has to change, and so
-// are the frozen ones above it.
+// The slots are the source of truth, since the application may freeze or modify the objects. A frozen object is replaced by a copy when it
+// has to change, and so are its frozen ancestors.
 
 import { drop, dropKey, edit, put, putKey } from "./edits.js";
 import type { Change, Entity } from "./mirror.js";
@@ -10,7 +10,7 @@ import { defaultOf, type Field, type Layout, layOut, type Path, type SchemaJson,
 import type { Key, Schema } from "./types.js";
 import { deletePath, isStruct, readPath, type Struct, writePath } from "./values.js";
 
-/** An entity's place in a tree. */
+/** An entity's node in a `Tree`: its position, its field values and the object that the application sees. */
 export interface Slot {
   readonly tree?: Tree;
   readonly parent: Slot | undefined;
@@ -19,13 +19,13 @@ export interface Slot {
   values: readonly unknown[];
   /** The row as the application sees it: a struct, a plain value or a collection. */
   value: unknown;
-  /** Whether a prediction decides what is shown in the row's place. */
+  /** Whether a prediction overrides what is drawn for this row. */
   isCovered?: boolean;
 }
 
 type Place = Pick<Slot, "parent" | "table" | "key">;
 
-/** Returns a new row with the defaults of the page's own schema, if that has the table. */
+/** Returns a new row with the default values from the application's own schema, if that schema has the table. */
 export type Blanks = (table: Table) => Struct;
 
 export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layout | undefined): Blanks {
@@ -61,7 +61,7 @@ export class Tree {
     return (this.#root?.value ?? {}) as Struct;
   }
 
-  /** Returns what `slots` has for the entity, usually without the cost of a lookup. */
+  /** Returns the entity's slot. It is usually cached on the entity, which saves a lookup in `slots`. */
   slotOf(entity: Entity): Slot | undefined {
     const cached = (this.of === "live" ? entity.live : entity.past) as Slot | undefined;
     return cached?.tree === this ? cached : this.slots.get(entity);
@@ -77,7 +77,10 @@ export class Tree {
     return entities;
   }
 
-  /** Puts all rows back if the application has moved or removed one that these changes rely on, as by sorting a list. Call it before them. */
+  /**
+   * Restores all rows if the application has moved or removed one that these changes depend on, for example by sorting a list. Call it
+   * before applying the changes.
+   */
   repair(changes: readonly Change[]): void {
     if (this.#isReadyFor(changes)) return;
     for (const slot of this.slots.values()) {
@@ -87,7 +90,7 @@ export class Tree {
     }
   }
 
-  /** Returns the slot that has changed, also if it is gone. */
+  /** Applies one change, and returns the affected slot, even if the change removed it. */
   apply({ is, entity, table, values }: Change): Slot | undefined {
     if (is === "add") return this.#add(entity, table, values);
     const slot = this.slotOf(entity);
@@ -106,7 +109,7 @@ export class Tree {
     return slot;
   }
 
-  /** Gives the slot's object its values. */
+  /** Writes the slot's field values into the object that the application sees. */
   write(slot: Slot): void {
     const { fields, isSet } = slot.table;
     if (fields[0]?.path.length === 0) return mount(slot, isSet ? slot.key : slot.values[0]);
@@ -159,7 +162,7 @@ export class Tree {
     return slot;
   }
 
-  /** The schema has changed: the object loses what the new one lacks, and gets its new collections. */
+  /** Adapts a row's object to a changed schema: removes the fields that the new table lacks, and adds its new collections. */
   #reshape(slot: Slot, table: Table): void {
     const old = slot.table;
     slot.table = table;
@@ -186,14 +189,14 @@ export function isStructRow({ fields, children }: Table): boolean {
   return (fields[0] ?? children[0])?.path.length !== 0;
 }
 
-/** Sets what is at a path of the slot's row. The empty path is the row itself. */
+/** Sets the value at `path` within the slot's row. The empty path replaces the row itself. */
 export function place(slot: Slot, path: Path, value: unknown): void {
   if (!path.length) return mount(slot, value);
   const row = path.length === 1 ? put(slot.value as Struct, path[0] as string, value) : writePath(slot.value, path, value);
   if (row !== slot.value) mount(slot, row);
 }
 
-/** Puts a value in the place that the slot has in its parent. The slot's own value stays as it is. */
+/** Stores `value` at the slot's position in its parent's object. The slot's own `value` is not changed. */
 export function show({ parent, table, key }: Place, value: unknown): void {
   if (!parent) return;
   if (table.key === "none") return place(parent, table.path, value);
@@ -203,7 +206,7 @@ export function show({ parent, table, key }: Place, value: unknown): void {
   if (written !== rows) place(parent, table.path, written);
 }
 
-/** Empties the place that a slot has in its parent. */
+/** Removes the value at the slot's position from its parent's object. */
 export function hide({ parent, table, key }: Place): void {
   if (!parent) return;
   if (table.key === "none") return place(parent, table.path, undefined);
@@ -224,7 +227,7 @@ function trimmed(list: unknown[]): unknown[] {
   return put(list, "length", length);
 }
 
-/** Returns whether a row and those above it are where the tree has put them. */
+/** Returns whether a row and all its ancestors are still where the tree put them. */
 function isInPlace(slot: Slot | undefined): boolean {
   if (!slot?.parent || slot.isCovered) return true;
   const { parent, table, key, value } = slot;

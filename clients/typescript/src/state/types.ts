@@ -1,42 +1,43 @@
-// The types by which `/state` follows an application's state: the names of its tables, their keys and their rows.
+// TypeScript types that derive table names, key types and row types from the application's state type, for `/state`.
 
-/** The root of a schema that was made with `t` of the match logic's SDK. `seen` is only a type: the state as a client sees it. */
+/** The root of a state schema built with `t` from the match logic's SDK. `seen` exists only for its type: the state as a client sees it. */
 export interface Schema<V> {
   readonly seen?: V;
   create(): unknown;
-  /** The tables, as a node sends them. */
+  /** Returns the schema's tables in the form in which a node sends them. */
   toJSON?(): unknown;
-  /** By the name of a table, the paths in its rows that have a default of their own. */
+  /** Returns, by table name, the paths of the row fields that have a custom default, each with a function that creates it. */
   defaults?(): ReadonlyMap<string, [path: string[], make: () => unknown][]>;
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: without a schema or a generated type, nothing is known of the state.
 export type AnyState = any;
 
-/** A map's key, a set's member or a list's index. A table with at most one row under its parent has none. */
+/** A row's key: a map's key, a set's member or a list's index. `undefined` in a table that has at most one row per parent. */
 export type Key = number | string | undefined;
 
 /**
- * `parents` are the keys of the rows above a row of a nested table, the outermost first. For a list, `add` and `remove` name the item that
- * came or went, and their `key` is the index that the list gains or loses, at its end. `change` names each index that has other values.
+ * Callbacks for the rows of a table. In a nested table, `parents` has the keys of the enclosing rows, outermost first. For a list, `add`
+ * and `remove` get the item that entered or left, and their `key` is the index that the list gains or loses at its end. `change` is called
+ * for each index whose values differ.
  */
 export interface TableHandlers<Row, K = Key> {
   /** A row has appeared. It also runs at once for the rows that exist. */
   add?(row: Row, key: K, parents: Key[]): void;
   /** A row's own fields have changed. `before` has their earlier values; its maps and lists are the current ones. */
   change?(row: Row, key: K, before: Row, parents: Key[]): void;
-  /** A row is gone, or out of sight. It has its last values. */
+  /** Called when a row is deleted or is no longer visible to this player. `row` has its last values. */
   remove?(row: Row, key: K, parents: Key[]): void;
 }
 
 /** Gets a field's new and previous value, and the keys of its row. `before` is undefined for a row that is new to the handler. */
 export type FieldHandler<Value, K = Key> = (value: Value, before: Value | undefined, key: K, parents: Key[]) => void;
 
-/** The number and size of a match's frames since their last schema. */
+/** The number and total size of a match's state frames since the schema was last received. */
 export interface Traffic {
   frames: number;
   bytes: number;
-  /** The bytes of each table, by its name. The root's is the empty text. */
+  /** The bytes received for each table, by table name. The root's name is the empty string. */
   tables: Map<string, number>;
 }
 
@@ -47,7 +48,7 @@ type Innermost<C> = C extends ReadonlyMap<unknown, infer Row> ? Innermost<Row> :
 type IsAny<V> = 0 extends 1 & V ? true : false;
 type Collection = ReadonlyMap<unknown, unknown> | Items<unknown>;
 
-/** The names below a row. Below the root's own fields, only those of collections and structs. */
+/** The dotted names of the collections and structs below a row. For the root, it also includes the plain fields. */
 type Names<Row, IsRoot> = Row extends Leaf | undefined | null
   ? never
   : {
@@ -82,7 +83,7 @@ export type KeyOf<V, Name> =
             ? K
             : undefined;
 
-/** The fields that `world.onField` takes of a row: `hp`, `pos` or `pos.x`, but no map or list. */
+/** The field names of a row that `world.onField` accepts, such as `hp`, `pos` or `pos.x`. Maps and lists are excluded. */
 export type FieldOf<Row> =
   IsAny<Row> extends true
     ? string
@@ -105,7 +106,7 @@ export type ValueOf<Row, Field> =
 /** A row that a step function may change. */
 export type Writable<Row> = { -readonly [N in keyof Row]: Row[N] };
 
-/** A state that a step function may change, with all that is in it. */
+/** A deeply writable version of the state, which a prediction's step function may change. */
 export type Draft<V> = V extends Leaf | undefined | null
   ? V
   : V extends ReadonlyMap<infer K, infer Row>

@@ -1,5 +1,6 @@
-// Plain values of a state: objects, maps, lists and what is in them. A name such as `__proto__` or `constructor` is a field like any other.
-// A function that changes a value returns it or its successor, as those of `edits.ts` do.
+// Helpers to read, write, copy and compare the values in a state: objects, maps, lists and their contents. A name such as `__proto__` or
+// `constructor` is a field like any other. A function that changes a value returns it, or a replacement copy if it was frozen, as in
+// `edits.ts`.
 
 import { drop, dropKey, identityOf, put, putKey, putOwn, successorOf } from "./edits.js";
 import type { Path } from "./schema.js";
@@ -25,7 +26,10 @@ export function readPath(value: unknown, path: Path): unknown {
   return value;
 }
 
-/** Like `readPath`, for a row that is known to be a struct. What a struct inherits is no plain value, so most fields need no check. */
+/**
+ * A faster `readPath` for a row that is known to be a struct. Inherited properties are never plain values, so most fields need no
+ * own-property check.
+ */
 export function readLeaf(row: Struct, path: Path): unknown {
   const value = row[path[0] as string];
   return path.length === 1 && isPlain(value) ? value : readPath(row, path);
@@ -35,7 +39,7 @@ function isPlain(value: unknown): boolean {
   return typeof value !== "object" && typeof value !== "function";
 }
 
-/** Sets the value at a path that is not empty, and makes the structs on the way. */
+/** Sets the value at a non-empty path, and creates any missing structs along it. */
 export function writePath(row: unknown, path: Path, value: unknown, at = 0): Struct {
   const struct = row as Struct;
   const name = path[at] as string;
@@ -53,7 +57,7 @@ export function deletePath(row: unknown, path: Path): unknown {
   return above.length ? writePath(row, above, rest) : rest;
 }
 
-/** Returns a copy with structs of its own. It shares the maps, lists and bytes. */
+/** Copies a struct and its nested structs. Maps, lists and bytes are shared with the original. */
 export function copyStructs(from: Struct): Struct {
   const copy = { ...from };
   for (const name in copy) {
@@ -63,7 +67,7 @@ export function copyStructs(from: Struct): Struct {
   return copy;
 }
 
-/** Makes `into` equal to `from` in place, with structs of its own. Both share their maps, lists and bytes, unless there is a `copy`. */
+/** Makes `into` equal to `from` in place, copying nested structs. Maps, lists and bytes are shared, unless `copy` is given to copy them. */
 export function assignStructs(into: Struct, from: Struct, copy?: (value: unknown) => unknown): Struct {
   return assignFields(into, from, (own, value) =>
     isStruct(value) ? assignStructs(isStruct(own) ? own : {}, value, copy) : copy ? copy(value) : value,
@@ -83,7 +87,9 @@ function assignFields(into: Struct, from: Struct, assign: (own: unknown, value: 
   return into;
 }
 
-/** Makes `into` equal to `from` in place, with structs, maps and lists of its own. Returns a new value if the two are not of a kind. */
+/**
+ * Makes `into` deeply equal to `from` in place, sharing no structs, maps or lists. Returns a new value if the two are of different kinds.
+ */
 export function assignAll<T>(into: T, from: unknown): T {
   if (from instanceof Map) {
     let map: Map<unknown, unknown> = into instanceof Map ? into : new Map();
@@ -105,7 +111,10 @@ export function assignAll<T>(into: T, from: unknown): T {
   return (isStruct(from) ? assignFields(isStruct(into) ? into : {}, from, assignAll) : from) as T;
 }
 
-/** Replaces all that is frozen in a value, so that a step function can write to it. The fields that `isUnread` names are left alone. */
+/**
+ * Replaces every frozen object in `value` with a writable copy, so that a step function can change it. Skips the fields for which
+ * `isUnread` returns true.
+ */
 export function thaw<T>(value: T, isUnread?: (struct: Struct, name: string) => boolean): T {
   if (typeof value !== "object" || !(isStruct(value) || isCollection(value))) return value;
   const isOpen = Object.isExtensible(value) || (isStruct(value) && !Object.isFrozen(value));
@@ -137,7 +146,7 @@ export function isSame(one: unknown, other: unknown): boolean {
   return !surplus;
 }
 
-/** Returns a deep copy that shares with `before`, an earlier copy, every part that has not changed: `before` itself if none has. */
+/** Returns a deep copy that reuses every unchanged part of `before`, an earlier copy. If nothing has changed, returns `before` itself. */
 export function snapshot<T>(value: T, before?: unknown): T {
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return (isSame(value, before) ? before : value.slice()) as T;

@@ -1,5 +1,5 @@
-// A match's synced state as the application sees it. It joins the pure parts to a match, its session's receiver and the clock. It stays the
-// same object, and so does its state, when the connection, the schema or the match itself changes.
+// The application's API to a match's synced state. It connects decoding, interpolation and prediction to a match, its session's receiver
+// and the clock. The `World` and its state stay the same objects when the connection, the schema or the match itself changes.
 
 import { copyPayload } from "../frames.js";
 import { bindMembers, keepWritable } from "../handles.js";
@@ -45,7 +45,7 @@ const EXPECTED = /^(match\.closed|match\.not_joined|connection_lost|offline)$/;
 
 interface Predicted {
   readonly predictor: Predictor<unknown, unknown>;
-  /** Puts its rows on the screen. */
+  /** Overlays this prediction's rows on the state that is drawn. */
   draw(screen: Screen, now: number): void;
 }
 
@@ -74,7 +74,7 @@ export class World<V, Input = unknown> {
   #past: Past | undefined;
   #screen: Screen | undefined;
 
-  /** Use `sync`. */
+  /** Not for applications: get the synced state from `sync`. */
   constructor(match: Match<AnyState>, receiver: Receiver, schema: Schema<V> | undefined) {
     bindMembers(this);
     keepWritable(this);
@@ -99,7 +99,7 @@ export class World<V, Input = unknown> {
     this.#read();
   }
 
-  /** Vue's `reactive` makes no proxy of an object with a tag of its own. So drawing reads no row through a proxy. */
+  /** A custom tag, which stops Vue's `reactive` from wrapping this object in a proxy. Drawing therefore reads no row through a proxy. */
   get [Symbol.toStringTag](): string {
     return "World";
   }
@@ -185,8 +185,8 @@ export class World<V, Input = unknown> {
   }
 
   /**
-   * Like `on`, but for the state that `at` returns: the handlers get its objects, and run within `at`, for what differs from the call before.
-   * So a sprite that is made in `add` and destroyed in `remove` exists exactly while its row is drawn.
+   * Like `on`, but for the state that `at` returns: the handlers get its objects, and run inside `at` for whatever changed since its
+   * previous call. So a sprite that is made in `add` and destroyed in `remove` exists exactly while its row is drawn.
    */
   onShown<Name extends NameOf<V>>(name: Name, handlers: TableHandlers<RowOf<V, Name>, KeyOf<V, Name>>): () => void {
     this.#checkHandlers(name, handlers);
@@ -201,8 +201,8 @@ export class World<V, Input = unknown> {
   }
 
   /**
-   * Sends an input in a compact frame, with the match time that `at` showed last. It is applied once, and in order with those of
-   * `match.send`. A refusal goes to `game.on("error", …)`.
+   * Sends an input in the compact binary format, stamped with the match time that `at` last showed. It is applied once, and in order with
+   * those of `match.send`. A refusal goes to `game.on("error", …)`.
    */
   send(input: Input): void {
     this.#send(input, () => {});
@@ -232,7 +232,8 @@ export class World<V, Input = unknown> {
 
   /**
    * Predicts a row of a top-level table. `step` is the function by which the match logic applies an input to the row, and `hz` is how many
-   * inputs a second are made: by default as many as the match has ticks. A key that is the player's seat follows it through transfers.
+   * inputs a second are made: by default as many as the match has ticks. If `key` is the player's seat, it follows the seat number when
+   * the player is transferred to another match.
    */
   predict<Name extends NameOf<V>, I extends Input = Input, Row extends RowOf<V, Name> = Writable<RowOf<V, Name>> & RowOf<V, Name>>(
     name: Name,
@@ -261,11 +262,12 @@ export class World<V, Input = unknown> {
   }
 
   /**
-   * Predicts several rows, and those that the player spawns. `step` is the function by which the match logic applies an input to the state,
-   * and `tick` is what each tick then does to these rows.
+   * Predicts several rows, including rows that the player spawns. `step` is the function by which the match logic applies an input to the
+   * state, and `tick` is what each tick then does to these rows.
    *
    * `names` says which rows are drawn as predicted. `"ships"` is the player's row of a `t.bySeat`, all rows of another map, or a struct or
-   * field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A spawned row is the server's row with the same key.
+   * field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A row spawned by prediction is matched to the
+   * server's row with the same key.
    */
   predictRows<I extends Input = Input, State = Draft<V>>(
     names: readonly PredictedName<V>[],
@@ -295,7 +297,10 @@ export class World<V, Input = unknown> {
     return this.#predict(truth, rules, (screen, predicted, drawing) => screen.cover(predicted, drawing));
   }
 
-  /** Stops following the match; the state stays as it is, and `at` and `onShown` go on to it. It happens by itself when the match is over or left. */
+  /**
+   * Stops following the match. The state stays as it is, and `at` and `onShown` still catch up to it. Called automatically when the match
+   * is over or left.
+   */
   close(): void {
     for (const end of this.#ends) end();
     this.#listeners.clear();
@@ -342,7 +347,7 @@ export class World<V, Input = unknown> {
     return predictor.handle;
   }
 
-  /** Returns whether a key stands for the player's seat, whatever number that will have. */
+  /** Returns whether `key` is the player's own seat in a top-level table, and so should follow the seat if its number changes. */
   #isOwn(table: Table, key: unknown): boolean {
     return !table.parent?.parent && table.key !== "index" && key === this.#match.seat;
   }
@@ -365,7 +370,7 @@ export class World<V, Input = unknown> {
     this.#tell(changes, this.#listeners.apply(changes));
   }
 
-  /** Takes what is new in the match's copy. */
+  /** Applies the changes from the match's newly decoded frames to the application's state. */
   #read(id = this.#match.id): void {
     const channel = this.#receiver.channelOf(id);
     if (!channel || this.#match.isOver || !this.#mirror.isBehind(channel.copy)) return;

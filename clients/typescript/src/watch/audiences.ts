@@ -1,5 +1,5 @@
-// The audiences that a session is in. A node gives a session one view of a match, so the newest watcher of a link replaces the one before.
-// Joins and leaves take turns, so that a leave never undoes the join of another watcher.
+// Tracks the matches that a session is watching. A node gives a session one view per match, so a new watcher of the same link replaces the
+// previous one. Joins and leaves run one at a time, so that a leave never undoes another watcher's join.
 
 import type { Message } from "../frames.js";
 import type { Reason } from "../refusal.js";
@@ -8,7 +8,7 @@ import type { Host } from "./clip_match.js";
 
 export interface Watcher {
   hearClip(clip: Message): void;
-  /** The session has a new connection, which watches nothing. */
+  /** Called when the session has a new connection, on which the watcher must join again. */
   reconnected(): void;
   wentOffline(why: Reason): void;
   finish(why: "replaced", result: string): void;
@@ -40,7 +40,7 @@ export class Audiences {
     return result;
   }
 
-  /** The node has let this watcher in. */
+  /** Registers a watcher that the node has admitted. It replaces any previous watcher of the same link. */
   add(link: string, watcher: Watcher): void {
     const before = this.#watchers.get(link);
     if (before === watcher) return;
@@ -52,7 +52,7 @@ export class Audiences {
     });
   }
 
-  /** Any refusal but a rate means that the node sends no more clips anyway. */
+  /** Leaves a match's audience. Retries only after a rate limit, since any other refusal means that the node sends no more clips anyway. */
   #leave(link: string): void {
     this.inTurn(() => (this.#watchers.has(link) ? undefined : this.#host.ask({ type: "watch.leave", match: link }, IGNORE))).catch(
       (error) => error.retryMs && setTimeout(() => this.#leave(link), error.retryMs),

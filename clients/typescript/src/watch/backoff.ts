@@ -1,4 +1,4 @@
-// How long a viewer waits after a temporary refusal.
+// Backoff and retries for watch and replay requests that were refused temporarily.
 
 import type { RookeryError } from "../errors.js";
 
@@ -6,12 +6,18 @@ const FIRST_MS = 250;
 const MAX_MS = 8000;
 const PATIENCE_MS = 20_000;
 
-/** `failures` counts the earlier refusals in a row. `chance`, from 0 to 1, keeps an audience from coming back all at once. */
+/**
+ * Returns how long to wait before a retry. `failures` is the number of earlier consecutive refusals. `chance`, from 0 to 1, adds jitter so
+ * that watchers do not all retry at once.
+ */
 export function backoffMs(failures: number, retryMs: number | undefined, chance: number): number {
   return (retryMs ?? 0) + Math.min(FIRST_MS * 2 ** failures, MAX_MS) * (0.5 + chance / 2);
 }
 
-/** Repeats a call while its refusals name a time, as in a recording's first seconds. `call` must reject once the signal has fired. */
+/**
+ * Retries a call while its refusals specify a retry delay, as they do in the first seconds of a recording. `call` must reject once the
+ * signal has fired.
+ */
 export async function patiently<R>(call: () => Promise<R>, signal: AbortSignal | undefined): Promise<R> {
   const lastAt = performance.now() + PATIENCE_MS;
   for (;;) {

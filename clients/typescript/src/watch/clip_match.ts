@@ -1,5 +1,6 @@
-// A match that is fed by cues and has no seat in the session. It has a receiver of its own, so a session can play in a match and replay it at
-// once. Its subclasses decide when a cue is shown.
+// The base class of watched and replayed matches. Such a match has no seat in the session, and is fed by cues: timestamped messages and
+// state frames. It has its own state receiver, so a session can play in a match and replay it at the same time. Subclasses decide when
+// each cue is shown.
 
 import type { RookeryError } from "../errors.js";
 import { type Codec, type Message, readPayload } from "../frames.js";
@@ -11,13 +12,16 @@ import type { Joined, Over } from "../seat.js";
 import { IGNORE } from "../signals.js";
 import type { Cue } from "./cues.js";
 
-/** What a viewer uses of its client. */
+/** The parts of the client that a watched or replayed match needs. */
 export interface Host {
   game: ViewerGame;
   ask: Ask;
   errorOf(why: Reason): RookeryError;
   warn(why: Reason): void;
-  /** Whether inputs are dropped without a refusal, because the page takes itself for a player. */
+  /**
+   * Whether inputs are dropped silently instead of being refused. Set when the page believes that it is playing, as in the timeline
+   * viewer.
+   */
   dropsInputs?: boolean;
 }
 
@@ -32,7 +36,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
   readonly #viewing: Viewing;
   #receiver: FrameReceiver | undefined;
   #receive: (frame: Cue["frame"]) => void = IGNORE;
-  /** The newest cue that began a view. The public fields lag behind it while events are held. */
+  /** The latest `match.joined` message, which began the current view. The public fields lag behind it while events are deferred. */
   #joined = NO_VIEW;
   #waitsFor: string | null = null;
   /** Whether the application has this object, or is about to get it. */
@@ -42,7 +46,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
   #waiting: { resolve(): void; reject(error: unknown): void }[] = [];
   #ends: (() => void)[] = [];
 
-  /** Use `game.watch` or `game.replay`. */
+  /** Not for applications: use `game.watch` or `game.replay`. */
   constructor(host: Host, shown?: Viewing["shown"]) {
     super(NO_DRIVER, 0, NO_VIEW, new Set());
     this.#host = host;
@@ -51,10 +55,13 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     if (make) this.frames(make);
   }
 
-  /** Takes the view of a seat, or with 0 that of the audience. Resolves when it is shown. After a refusal the view stays as it was. */
+  /**
+   * Switches to the view of a seat, or to the audience's view if `seat` is 0. Resolves when it is shown. After a refusal the view is
+   * unchanged.
+   */
   abstract view(seat: number): Promise<void>;
 
-  /** The last cue is shown. */
+  /** Called when playback reaches the end of the match. */
   protected abstract ended(why: Over, result: unknown): void;
 
   override on<N extends keyof More>(name: N, handler: More[N]): () => void;
@@ -74,7 +81,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     if (!this.#host.dropsInputs) throw this.#host.errorOf(NO_INPUTS);
   }
 
-  /** Sends nothing. The first call is reported to `game.on("error", …)`. */
+  /** Sends nothing, since a viewer cannot send inputs. The first call is reported to `game.on("error", …)`. */
   override latest(_name: string, _data: T["input"]): void {
     if (!this.#host.dropsInputs && !this.#hasWarned) this.#host.warn(NO_INPUTS);
     this.#hasWarned = true;
@@ -116,7 +123,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     else this.#ends.push(end);
   }
 
-  /** Resolves to this object once `open` has succeeded. From then on it ends with the session. */
+  /** Runs `open`, and resolves to this object if it succeeds. From then on, the viewing ends when the session does. */
   protected async handOut(open: () => Promise<void>, signal?: AbortSignal): Promise<this> {
     const { game, errorOf } = this.#host;
     let aborted = IGNORE;
@@ -146,7 +153,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     else this.finish("refused", why);
   }
 
-  /** Returns a promise that `settlePictures` or the end of the match settles. */
+  /** Returns a promise for the requested view being shown. `settlePictures` settles it, or the end of the match rejects it. */
   protected picture(): Promise<void> {
     if (this.#isStopped) return Promise.reject(this.#host.errorOf(reason("match.closed", "the match is over")));
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
@@ -156,7 +163,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     for (const { resolve, reject } of this.#waiting.splice(0)) (error ? reject : resolve)(error);
   }
 
-  /** The next view has nothing to do with the picture before it. */
+  /** Marks a discontinuity, such as a seek, so that the next view is not interpolated from the previous one. */
   protected cut(): void {
     this.#viewing.cuts += 1;
   }
@@ -171,7 +178,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     });
   }
 
-  /** Ends the match if `work` finds a clip damaged. */
+  /** Runs `work`, and ends the match as failed if it throws, as it does on a corrupt clip. */
   protected guard(work: () => void): void {
     try {
       work();

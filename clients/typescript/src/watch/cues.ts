@@ -1,4 +1,5 @@
-// Reads a clip, whose format is in docs/reference/watching.md. Pure.
+// Parses a clip of a watched or replayed match into cues: timestamped messages and state frames. docs/reference/watching.md has the
+// format. Does no I/O.
 
 import { type Message, readFrame, readPayload } from "../frames.js";
 import { decode } from "../msgpack.js";
@@ -12,7 +13,7 @@ export interface Cue {
 
 const STATE_FRAME = 0xc1;
 
-/** Returns the cues of a clip's `data`, from either encoding. Throws if it is damaged. */
+/** Parses a clip's `data` (base64 or bytes) into its cues: timestamped messages and state frames. Throws if it is corrupt. */
 export function readCues(data: unknown): Cue[] {
   const bytes = readPayload("binary", data ?? "") as Uint8Array;
   let offset = 0;
@@ -38,7 +39,7 @@ export function readCues(data: unknown): Cue[] {
   return cues;
 }
 
-/** Removes and returns the cues before the first one that is not due. */
+/** Removes and returns the leading cues for which `isDue` is true. */
 export function takeWhile(cues: Cue[], isDue: (cue: Cue) => boolean): Cue[] {
   const count = cues.findIndex((cue) => !isDue(cue));
   return cues.splice(0, count < 0 ? cues.length : count);

@@ -1,4 +1,5 @@
-// A running match as a watcher sees it. It joins the audience again on each new connection, and shows cues when the playout says so.
+// Implements watching a running match. It rejoins the audience on each new connection, and shows each received message or frame at the
+// time that `Playout` schedules.
 
 import type { RookeryError } from "../errors.js";
 import { type Message, readPayload } from "../frames.js";
@@ -16,14 +17,14 @@ export interface WatchOptions {
   seat?: number;
   /** The room's password. */
   password?: string;
-  /** JSON for the module's gate. */
+  /** JSON that is passed to the module's gate, the function that decides who may watch. */
   data?: unknown;
-  /** Aborts the call. Once it has resolved, use `leave`. */
+  /** Aborts the call while it is pending. Once it has resolved, use `leave`. */
   signal?: AbortSignal | undefined;
 }
 
 export interface WatchEvents {
-  /** Tells the size of the audience after the first picture, and whenever it has changed. */
+  /** Reports the number of watchers after the first view is shown, and whenever it changes. */
   watchers: (count: number) => void;
 }
 
@@ -37,12 +38,15 @@ export class WatchedMatch<T extends MatchTypes = MatchTypes> extends ClipMatch<T
   #admitted: Message | undefined;
   #isConnected = false;
   #watchers = 0;
-  /** The size of the audience that the last event has told. Undefined before the first picture, when nobody can listen yet. */
+  /**
+   * The watcher count in the last `watchers` event. `undefined` until the first view is shown, since no handler can be attached before
+   * that.
+   */
   #told: number | undefined;
   #cueTimer: ReturnType<typeof setTimeout> | undefined;
   #joinTimer: ReturnType<typeof setTimeout> | undefined;
 
-  /** Use `game.watch`. */
+  /** Not for applications: use `game.watch`. */
   constructor(host: Host, audiences: Audiences, request: Message) {
     super(host);
     this.#host = host;
@@ -64,7 +68,7 @@ export class WatchedMatch<T extends MatchTypes = MatchTypes> extends ClipMatch<T
     return this.#admitted?.delay_ms ?? 0;
   }
 
-  /** The present players and bots whose seats `view` may take. */
+  /** The current players and bots whose seats can be passed to `view`. */
   get viewable(): readonly PlayerInfo[] {
     return Array.from(this.players.values()).filter(({ seat }) => this.#admitted?.seats?.includes(seat) ?? true);
   }

@@ -1,5 +1,6 @@
-// A replay's clock, the cues ahead of it, and which clip to read next. Pure. One read is under way at a time, so of the seeks during a read
-// only the newest is asked for. The clock never passes what has been read.
+// Tracks a replay's playback position, buffers the cues ahead of it, and decides which clip to read next. Does no I/O. Only one read is in
+// flight at a time, so of several seeks during a read only the newest is requested. The position never passes the end of what has been
+// read.
 
 import type { RookeryError } from "../errors.js";
 import type { Answers } from "../protocol.js";
@@ -32,7 +33,7 @@ const TIME_MAX = 2 ** 48;
 export const STEP_MS = 16;
 
 export class Playhead {
-  /** Call `advance` before changing this or `isPlaying`. */
+  /** The playback speed. Call `advance` before changing it or `isPlaying`. */
   speed = 1;
   isPlaying = false;
   start = 0;
@@ -45,15 +46,15 @@ export class Playhead {
   #advancedAt = 0;
   #shown = 0;
   #cues: Cue[] = [];
-  /** The match time up to which cues have been read. */
+  /** The match time up to which the recording has been loaded. */
   #loaded = 0;
   #cursor = "";
-  /** Why what follows cannot be read. */
+  /** The error that prevented reading the next part of the recording, if any. */
   #failure: RookeryError | undefined;
   #seek: Seek | undefined;
   #reading: { seek: Seek | undefined } | undefined;
 
-  /** The match time, which during a seek is its target. */
+  /** The playback position in match time. During a seek, it is the seek's target. */
   get time(): number {
     return Math.min(this.#seek?.at ?? Math.floor(this.#position), this.end);
   }
@@ -70,7 +71,10 @@ export class Playhead {
     return !this.running && !this.#seek && this.#position >= this.end;
   }
 
-  /** Without `at` or `seat` it keeps that of the seek before. The node limits `at`, since it knows the end of a running match. */
+  /**
+   * Starts a seek. An omitted `at` or `seat` keeps the pending seek's value, or else the current one. The node clamps `at` to the end,
+   * since only it knows where a running match ends.
+   */
   seek(at = this.#seek?.at ?? this.#position, seat = this.#seek?.seat ?? this.#seat): void {
     if (!this.#seek) this.readAt = 0;
     this.#seek = { at: Math.floor(Math.max(this.start, Math.min(at, TIME_MAX))), seat };
@@ -82,19 +86,22 @@ export class Playhead {
     if (this.isAtEnd) this.isPlaying = false;
   }
 
-  /** Returns the cues that the clock has reached. */
+  /** Removes and returns the buffered cues (messages and state frames) that playback has reached. */
   take(): Cue[] {
     return takeWhile(this.#cues, ({ at }) => at <= this.#position);
   }
 
-  /** Returns the match time to draw. It is far enough behind the clock to have a frame on either side, and goes back only by a seek. */
+  /**
+   * Returns the match time to draw. It trails the playback position enough to have a frame on either side, and goes backwards only on a
+   * seek.
+   */
   shown(now: number, tickMs: number): number {
     const behindMs = !this.#seek && this.#position >= this.end ? 0 : 1.5 * tickMs + STEP_MS * this.speed;
     this.#shown = Math.max(this.#shown, this.#positionAt(now) - behindMs);
     return this.#shown;
   }
 
-  /** Returns the read to begin now, if any. `received`, `postpone` or `giveUp` ends it. */
+  /** Returns the `replay.read` request to send now, if any. Report its outcome with `received`, `postpone` or `giveUp`. */
   nextRead(now: number): Read | undefined {
     const [seek, from] = [this.#seek, this.#loaded];
     const aheadMs = Math.ceil(AHEAD_MS * this.speed);
@@ -105,7 +112,10 @@ export class Playhead {
     return { seat: this.#seat, from, until: from + aheadMs, cursor: this.#cursor };
   }
 
-  /** Returns whether the picture jumps. That of an overtaken seek is shown too, so dragging a slider shows pictures on the way. */
+  /**
+   * Buffers a received clip, and returns whether playback jumps because the clip answers a seek. The clip of a superseded seek is shown
+   * too, so dragging a slider gives previews.
+   */
   received(now: number, { until, cursor, end, running }: Clip, cues: Cue[]): boolean {
     this.advance(now);
     const seek = this.#finish();
@@ -122,19 +132,19 @@ export class Playhead {
     return !!seek;
   }
 
-  /** The read has failed, and is repeated at this local time. */
+  /** Records that the read failed temporarily, and schedules a retry at the local time `readAt`. */
   postpone(readAt: number): void {
     this.#reading = undefined;
     this.readAt = readAt;
   }
 
-  /** The read has failed for good. After a seek the replay goes on where it was. */
+  /** Records that the read failed permanently. If it was for a seek, the replay continues from its previous position. */
   giveUp(now: number, error: RookeryError): void {
     this.advance(now);
     if (!this.#finish()) this.#failure = error;
   }
 
-  /** Pauses and returns the error, once the clock has reached a part that could not be read. Playing on tries that part again. */
+  /** Pauses and returns the read error, once playback has reached the part that could not be read. Resuming playback retries that part. */
   takeFailure(): RookeryError | undefined {
     const failure = this.#failure;
     if (!failure || this.#seek || this.#position < this.#loaded) return undefined;

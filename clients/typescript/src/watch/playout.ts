@@ -1,5 +1,6 @@
-// Spreads the cues of live clips over time, as the match made them. Pure. A cue waits for about one clip, and never for more than two clips
-// and 270 ms after the newest one. So taking the due cues after each clip bounds the queue, also in a tab whose timers stand still.
+// The jitter buffer for watching live: releases each clip's cues (messages and state frames) with their original timing. Does no I/O. A
+// cue is delayed by about one clip interval, and is due at most two intervals plus 270 ms after the newest clip. So taking the due cues
+// after each clip bounds the queue, even in a tab whose timers are suspended.
 
 import { type Cue, takeWhile } from "./cues.js";
 
@@ -13,11 +14,11 @@ const GAIN = 0.1;
 
 export class Playout {
   #cues: Cue[] = [];
-  /** The local time at which a cue is due, less its match time. */
+  /** The offset to add to a cue's match time to get the local time at which it is due. */
   #offset = Number.NEGATIVE_INFINITY;
   #newest = 0;
 
-  /** When the next cue is due, if one waits. */
+  /** The local time at which the next buffered cue is due, if there is one. */
   get dueAt(): number | undefined {
     return this.#cues[0] && this.#cues[0].at + this.#offset;
   }
@@ -33,7 +34,7 @@ export class Playout {
     else this.#offset += Math.sign(error) * Math.min(Math.abs(error) * GAIN, everyMs * SLEW_MAX);
   }
 
-  /** Returns the cues that are due. Those from before the match's clock went back are due at once. */
+  /** Removes and returns the cues that are due. If the match's clock has gone back, the cues from before that are due at once. */
   take(now: number): Cue[] {
     return takeWhile(this.#cues, ({ at }) => at + this.#offset <= now || at > this.#newest);
   }

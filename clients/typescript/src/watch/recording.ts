@@ -1,4 +1,4 @@
-// Where a replay gets its clips: from a node, or in timeline.ts from the page's parent.
+// The source of a replay's clips. This file reads them from a node; timeline.ts gets them from the parent page instead.
 
 import type { Message } from "../frames.js";
 import type { Ask } from "../port.js";
@@ -8,12 +8,15 @@ import type { Clip, Read } from "./playhead.js";
 export type Outline = Omit<Answers["replay.opened"], "link">;
 
 export interface Recording {
-  /** Absent where the outline cannot be asked for again. */
+  /** Fetches the recording's current outline: its time range, players and marks. Absent if the source cannot refresh it. */
   open?(signal?: AbortSignal): Promise<Outline>;
   read(read: Read): Promise<Clip>;
 }
 
-/** `request` is the `replay.open`. It is repeated when the node has forgotten it, as on a new connection. */
+/**
+ * Returns a recording that is read from a node. `request` is its `replay.open`, which is resent if the node no longer has it open, as
+ * after a reconnect.
+ */
 export function recordingOnNode(ask: Ask, request: Message): Required<Recording> {
   let { match } = request;
   const opened = (answer: Message) => {

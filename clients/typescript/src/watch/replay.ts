@@ -1,4 +1,4 @@
-// A recording as a match that can be played, paused and wound. It joins a playhead to the clock and to the recording's clips.
+// Presents a recording as a match that supports play, pause and seek. It connects a `Playhead` to the clock and to the recording's clips.
 
 import type { RookeryError } from "../errors.js";
 import type { MatchTypes } from "../match.js";
@@ -14,16 +14,21 @@ import type { Outline, Recording } from "./recording.js";
 export interface ReplayOptions extends WatchOptions {
   /** The match time to begin at. Default: the recording's start. */
   at?: number;
-  /** Whether it waits for `play`. Default: `false`. */
+  /** Whether the replay starts paused, until `play` is called. Default: `false`. */
   paused?: boolean;
 }
 
 export interface ReplayEvents<T extends MatchTypes> {
-  /** Something that controls show has changed, such as `isPlaying`, `isLoading`, `end` or `marks`. For `time` it comes five times a second. */
+  /**
+   * Fires when something that playback controls display has changed, such as `isPlaying`, `isLoading`, `end` or `marks`. For `time`, it
+   * fires five times a second.
+   */
   progress: (time: number) => void;
   /** The replay has reached the match's end. Unlike after `over`, one can still seek. */
   ended: (why: Over, result: T["result"]) => void;
-  /** The recording cannot be read on, and the replay has paused. Without a handler the error goes to `game.on("error", …)`. */
+  /**
+   * The next part of the recording cannot be read, and the replay has paused. Without a handler the error goes to `game.on("error", …)`.
+   */
   error: (error: RookeryError) => void;
 }
 
@@ -41,12 +46,12 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
   readonly #head: Playhead;
   #outline: Outline;
   #failures = 0;
-  /** What the last `progress` stood for. */
+  /** The status and playback position that the last `progress` event reported, and when it fired. */
   #told = { status: "", time: 0, at: 0 };
   #stepTimer: ReturnType<typeof setTimeout> | undefined;
   #outlineTimer: ReturnType<typeof setTimeout> | undefined;
 
-  /** Use `game.replay`. */
+  /** Not for applications: use `game.replay`. */
   constructor(host: Host, recording: Recording, outline: Outline) {
     const head = new Playhead();
     super(host, (now, tickMs) => head.shown(now, tickMs));
@@ -87,12 +92,12 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     return !!this.#outline.partial;
   }
 
-  /** False in a pause, and at the end of a match that is over. */
+  /** Whether the replay is playing. False while paused, and at the end of a finished match. */
   get isPlaying(): boolean {
     return this.#head.isPlaying;
   }
 
-  /** Whether the picture waits for a clip. */
+  /** Whether playback is waiting for more of the recording to load. */
   get isLoading(): boolean {
     return this.#head.isLoading;
   }
@@ -102,7 +107,7 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     return this.#outline.marks;
   }
 
-  /** The players and bots of the whole recording whose seats `view` may take. */
+  /** The players and bots of the whole recording whose seats can be passed to `view`. */
   get viewable(): readonly PlayerInfo[] {
     return this.#outline.players;
   }
@@ -117,7 +122,7 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     this.#control().speed = Number(speed);
   }
 
-  /** Plays on. At the end of a match that is over, it begins again. */
+  /** Resumes playback. At the end of a finished match, restarts from the beginning. */
   play(): void {
     const head = this.#control();
     if (head.isAtEnd) this.seek(head.start).catch((error) => this.#report(error));
@@ -128,7 +133,7 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     this.#control().isPlaying = false;
   }
 
-  /** Goes to a match time, or to the recording's nearest end. Resolves when the picture of this seek, or of a later one, is there. */
+  /** Seeks to a match time, clamped to the recording's range. Resolves when the result of this seek, or of a later one, is shown. */
   async seek(ms: number): Promise<void> {
     this.#control().seek(needTime(ms));
     return this.picture();
@@ -157,7 +162,10 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     this.announce("ended", why, result);
   }
 
-  /** Returns the playhead for a change. The step follows later, since a handler of the current step may be the caller. */
+  /**
+   * Advances the playhead and returns it, so that the caller can change it. The next playback step is deferred to a microtask, since the
+   * caller may be a handler within the current step.
+   */
   #control(): Playhead {
     this.#head.advance(performance.now());
     queueMicrotask(() => this.#step());

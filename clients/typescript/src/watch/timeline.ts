@@ -1,4 +1,5 @@
-// The page as the picture of a timeline. Its parent takes the node's place: it has the clips and the controls. Every join gets the replay.
+// Runs the game's page inside the timeline viewer's iframe. The parent page stands in for the node: it has the clips and the controls.
+// Every join resolves to the replay.
 //
 // To the parent: `ready`, `read {id, seat, from, until, cursor?}`, `time {at, isPlaying}`, `failed {message}`.
 // From it: `open {start, end, players, seat, at}`, `clip {id, clip | error}`, `control {at?, seat?, speed?, isPlaying?}`.
@@ -16,7 +17,10 @@ const HARMLESS_ORIGIN = /^(null|https?:\/\/(127(\.\d+){3}|\[::1\]|([^/]+\.)?loca
 
 let lastRead = 0;
 
-/** Answers the requests by which a page finds its match, and refuses all others. */
+/**
+ * Handles a request while the page is embedded in the timeline viewer. Answers the requests with which a page finds its match, and refuses
+ * all others.
+ */
 export async function answerInTimeline(host: Host, { type }: Message, signal?: AbortSignal): Promise<unknown> {
   if (/^(match\.(join|quick)|world\.enter)$/.test(type)) return open({ ...host, dropsInputs: true }, signal);
   if (type === "match.create") return { match: "timeline" };
@@ -71,7 +75,7 @@ function read(host: Host, part: Read): Promise<Clip> {
   });
 }
 
-/** Hears the parent's messages of one type, until the returned function is called. */
+/** Listens for the parent page's messages of one type, until the returned function is called. */
 function listen(type: string, hear: (message: Message) => void): () => void {
   const listener = ({ source, data }: MessageEvent) => {
     if (source === globalThis.parent && data?.rookery === "timeline" && data.type === type) hear(data);

@@ -1,5 +1,5 @@
-// The conformance match in AssemblyScript. What it does is said in ../../README.md; the same match is written beside it in four other
-// languages, and ../../conformance.txt says what all five answer.
+// The conformance test match in AssemblyScript. ../../README.md describes its behaviour. The same match exists in four other languages,
+// and ../../conformance.txt has the expected output of all five.
 
 import {
   Audience, Codec, Entry, LeaveReason, Level, Manifest, Match, Pair, Player, Role, Setup,
@@ -10,14 +10,14 @@ export {
 } from "./rookery";
 
 class Conformance extends Match {
-  /** How many things were heard, and a hash over all of them. */
+  /** How many payloads the match has received. `hash` is a hash over all of them. */
   count: u32 = 0;
   hash: u32 = 2_166_136_261;
-  /** Moved by every tick: arithmetic that must give the same bits everywhere. */
+  /** Updated on every tick, to check that floating-point arithmetic gives the same bits everywhere. */
   clock: f64 = 0;
-  /** What somebody asked to be kept. */
+  /** The text that a player's command asked the match to keep. */
   kept: string = "";
-  /** What `grow` took. */
+  /** The memory that the `grow` command allocated. */
   held: Uint8Array = new Uint8Array(0);
 
   describe(): Manifest {
@@ -122,7 +122,7 @@ class Conformance extends Match {
     return null;
   }
 
-  /** Takes something into the count and the hash (FNV-1a). */
+  /** Counts a received payload, and adds it to the hash (FNV-1a). */
   hear(heard: Uint8Array): void {
     this.count++;
     for (let i = 0; i < heard.length; i++) this.hash = (this.hash ^ heard[i]) * 16_777_619;
@@ -138,7 +138,7 @@ class Conformance extends Match {
     return `${this.count} ${this.hash} ${this.kept}`;
   }
 
-  /** Does what a message says, and returns what its sender is told. */
+  /** Executes the command in a message, and returns the reply for its sender, if any. */
   obey(n: u32, message: string): string | null {
     const words = new Words(message);
     const verb = words.next();
@@ -239,7 +239,7 @@ class Conformance extends Match {
 
 play(new Conformance());
 
-/** The words of a message, one after the other, and what is left of it. */
+/** Reads a message word by word. `rest` is the part not read yet. */
 class Words {
   constructor(public rest: string) {}
 
@@ -266,7 +266,7 @@ function number(word: string): u32 {
   return <u32>value;
 }
 
-/** `-` is none, `.` the empty text. */
+/** Parses an optional string argument: `-` is none, and `.` is the empty string. */
 function option(word: string): string | null {
   return word == "-" ? null : word == "." ? "" : word;
 }
@@ -280,7 +280,7 @@ function orDash(word: string | null): string {
   return word === null ? "-" : word;
 }
 
-/** `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT`, `except:SEAT`. */
+/** Parses the recipients: `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT` or `except:SEAT`. */
 function audience(word: string): Audience {
   const colon = word.indexOf(":");
   const who = colon < 0 ? word : word.substring(0, colon);
@@ -305,7 +305,7 @@ function pairs(words: string): Pair[] {
   return pairs;
 }
 
-/** 64 bits as two decimal numbers, the high half first. */
+/** Formats 64 bits as two decimal numbers, the high half first. */
 function halves(bits: u64): string {
   return `${bits >> 32} ${bits & 0xffff_ffff}`;
 }

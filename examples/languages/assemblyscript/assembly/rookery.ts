@@ -7,17 +7,17 @@
  *     class Duel extends Match { .. }
  *     play(new Duel());
  *
- * Everything has the name and the meaning that it has in match.wit, which is the contract; this file is its canonical ABI by hand.
+ * Everything has the name and the meaning that it has in match.wit, which is the contract; this file implements its canonical ABI by hand.
  *
  *     asc assembly/index.ts -O --use abort=assembly/rookery/abort -o core.wasm
  *     rookery module componentize core.wasm --out match.wasm
  *
- * WHO OWNS MEMORY: you need not care. What the node brings is copied into objects of yours before your method is called, and the
+ * WHO OWNS MEMORY: you need not care. Data from the node is copied into objects of yours before your method is called, and the
  * node copies what you give it before the function returns; the garbage collector does the rest, and is as deterministic as all
  * else. Each match has an instance of its own, so that fields of your class and global variables are the match's state.
  *
  * WHAT MAY NOT BE USED: `Math.random`, `Date.now`, `console` and `process` would need imports that no node has; making the component
- * fails and names them. Time is `clock`, chance is `random`, and lines go to `log`.
+ * fails and names them. Use `clock` for time, `random` for random numbers, and `log` for logging.
  */
 
 // ---- What is passed around ----
@@ -28,12 +28,12 @@ export enum Role { player, spectator, bot }
 export enum LeaveReason { left, timedOut, kicked, transferred, ended }
 export enum Level { debug, info, warn, error }
 
-/** What a module says about itself. */
+/** A module's metadata and settings, returned by `describe`. */
 export class Manifest {
   version: string = "0.1.0";
   codec: Codec = Codec.json;
   durability: Durability = Durability.memory;
-  /** Calls of `tick` a second; 0: only events wake the match. */
+  /** How many times a second `tick` is called. With 0, the match runs only on events. */
   tickHz: u32 = 0;
   minPlayers: u32 = 1;
   maxPlayers: u32 = 8;
@@ -54,7 +54,7 @@ export class Invitee {
   constructor(public playerId: string, public team: u32, public party: string | null, public properties: string) {}
 }
 
-/** How a match was created. */
+/** The data with which a match was created, passed to `start` and `load`. */
 export class Setup {
   constructor(
     public matchId: string,
@@ -65,7 +65,7 @@ export class Setup {
   ) {}
 }
 
-/** Who sits on a seat. `team` means something only with `hasTeam`. */
+/** The player in a seat. `team` is valid only if `hasTeam` is true. */
 export class Player {
   constructor(
     public seat: u32,
@@ -83,7 +83,7 @@ export class Entry {
   constructor(public key: string, public data: Uint8Array, public version: string) {}
 }
 
-/** Who hears an output. */
+/** The recipients of an output. */
 export class Audience {
   private constructor(public kind: u32, public seat: u32, public seats: StaticArray<u32>) {}
   static everyone(): Audience { return new Audience(0, 0, []); }
@@ -94,9 +94,7 @@ export class Audience {
   static except(seat: u32): Audience { return new Audience(5, seat, []); }
 }
 
-/**
- * The rules of one match. Methods that may refuse return the reason, or null when all is well. Only `describe` is required.
- */
+/** The base class for a match's logic. Methods that can refuse return the reason, or null to accept. Only `describe` is required. */
 export abstract class Match {
   abstract describe(): Manifest;
   start(setup: Setup): string | null { return null; }
@@ -106,7 +104,7 @@ export abstract class Match {
   tick(elapsedMs: u32): void {}
   timer(id: u32): void {}
   receive(sender: string, data: Uint8Array): void {}
-  /** Either `error` says why not, or it is null. */
+  /** Called with the result of the request numbered `request`. `error` is the reason for a failure, or null on success. */
   answer(request: u32, entries: Entry[], error: string | null): void {}
   signal(topic: string, data: string): void {}
   resync(seat: u32): void {}
@@ -116,24 +114,24 @@ export abstract class Match {
 
 let game: Match | null = null;
 
-/** Says which rules are played; to be called once, at the top level of your module. */
+/** Registers the match logic. Call it once, at the top level of your module. */
 export function play(match: Match): void {
   game = match;
 }
 
 // ---- Texts and bytes ----
 
-/** A text as UTF-8. */
+/** Encodes a string as UTF-8. */
 export function bytes(text: string): Uint8Array {
   return Uint8Array.wrap(encode(text));
 }
 
-/** UTF-8 as a text. */
+/** Decodes UTF-8 to a string. */
 export function text(bytes: Uint8Array): string {
   return String.UTF8.decodeUnsafe(bytes.dataStart, bytes.length);
 }
 
-/** What has no UTF-8 (half a surrogate pair) is replaced: the node takes no other strings. */
+/** Encodes a string as UTF-8. Lone surrogates are replaced, because the node accepts only valid UTF-8. */
 function encode(text: string): ArrayBuffer {
   return String.UTF8.encode(text, false, String.UTF8.ErrorMode.REPLACE);
 }
@@ -213,21 +211,21 @@ declare function abiBackfillOpen(seats: u32): void;
 @external("rookery:game/backfill@1.0.0", "close")
 declare function abiBackfillClose(): void;
 
-/** Talking to the players. */
+/** Functions that send to the players and control the match. */
 export namespace room {
-  /** Reliable and in order. */
+  /** Sends a message to the recipients `to`, reliably and in order. */
   export function send(to: Audience, data: Uint8Array): void {
     const seats = to.seats;
     const a: usize = to.kind == 4 ? changetype<usize>(seats) : to.seat;
     abiSend(to.kind, a, seats.length, data.dataStart, data.length);
   }
-  /** A value of the match's state that everyone sees; no data removes the key. */
+  /** Publishes a value of the match's state to everyone. `null` removes the key. */
   export function publish(key: string, data: Uint8Array | null): void {
     const k = encode(key);
     if (data === null) abiPublish(0, 0, at(k), k.byteLength, 0, 0, 0);
     else abiPublish(0, 0, at(k), k.byteLength, 1, data.dataStart, data.length);
   }
-  /** A value that one seat sees. */
+  /** Publishes a value that only one seat sees. */
   export function publishTo(seat: u32, key: string, data: Uint8Array | null): void {
     const k = encode(key);
     if (data === null) abiPublish(1, seat, at(k), k.byteLength, 0, 0, 0);
@@ -237,7 +235,7 @@ export namespace room {
     const r = encode(reason);
     abiKick(seat, at(r), r.byteLength);
   }
-  /** The bot's seat, or 0 when the match is full: seats begin at 1. */
+  /** Adds a bot, and returns its seat. Returns 0 if the match is full; seats start at 1. */
   export function addBot(displayName: string): u32 {
     const name = encode(displayName);
     abiAddBot(at(name), name.byteLength, RESULT);
@@ -263,7 +261,7 @@ export namespace room {
   export function finish(outcome: Uint8Array): void { abiFinish(outcome.dataStart, outcome.length); }
 }
 
-/** Milliseconds, as of the current event. */
+/** The match's clocks and timers. Times are in milliseconds, as of the current event. */
 export namespace clock {
   export function now(): f64 { return abiNow(); }
   export function unix(): f64 { return abiUnix(); }
@@ -271,7 +269,7 @@ export namespace clock {
   export function cancelTimer(id: u32): void { abiCancelTimer(id); }
 }
 
-/** Chance that a replay repeats. */
+/** Deterministic random numbers: a replay gets the same ones. */
 export namespace random {
   export function bits(): u64 { return abiBits(); }
   export function below(limit: u32): u32 { return abiBelow(limit); }
@@ -285,7 +283,7 @@ export namespace log {
   }
 }
 
-/** Between matches. A target is a match's id or a registered name. */
+/** Communication between matches. A target is a match's id or a registered name. */
 export namespace mail {
   export function tell(request: u32, target: string, data: Uint8Array): void {
     const t = encode(target);
@@ -309,13 +307,16 @@ export namespace mail {
   }
 }
 
-/** Durable values of this module, or with an owner (a player's id) of this module for one player. */
+/** Durable storage of this module. With an `owner` (a player's id), the values belong to that player. */
 export namespace storage {
   export function read(request: u32, owner: string | null, collection: string, key: string): void {
     const o = encodeOption(owner), c = encode(collection), k = encode(key);
     abiStorageRead(request, u32(owner !== null), at(o), o.byteLength, at(c), c.byteLength, at(k), k.byteLength);
   }
-  /** No value deletes. `version`: null writes anyway, "" only if there is no value, else only if it is unchanged. */
+  /**
+   * Writes a value, or deletes it if `value` is null. With `version` null the write is unconditional. With "" it needs the value to be
+   * absent, and with any other version unchanged.
+   */
   export function write(
     request: u32, owner: string | null, collection: string, key: string, value: Uint8Array | null, version: string | null,
   ): void {
@@ -348,7 +349,10 @@ export namespace backfill {
 
 // ---- Arguments: the node allocates by `cabi_realloc`; they are copied into objects and freed before the match is called ----
 
-/** The blocks of the call's arguments, each with the address of the one before at its beginning. */
+/**
+ * The head of a linked list of the memory blocks allocated for the current call's arguments. Each block starts with the address of the
+ * previous one.
+ */
 let blocks: usize = 0;
 
 export function cabi_realloc(old: usize, oldLen: u32, align: u32, len: u32): usize {
@@ -381,7 +385,7 @@ function liftOption(some: u32, at: usize, len: u32): string | null {
   return some ? liftText(at, len) : null;
 }
 
-/** A text in memory: its address and its length. */
+/** Reads a string from a record in memory that holds its address and its length. */
 function liftTextAt(record: usize): string {
   return liftText(load<usize>(record), load<u32>(record, 4));
 }
@@ -543,7 +547,9 @@ export function load_(
   return lowerRefusal(game!.load(setup, savedBy, bytes));
 }
 
-/** What `asc --use abort=..` calls for a failed assertion, an index out of bounds and the like: a line for the author, and a trap. */
+/**
+ * The abort handler for `asc --use abort=..`, called on a failed assertion, an index out of bounds and the like. Logs the error and traps.
+ */
 export function abort(message: string | null, file: string | null, line: u32, column: u32): void {
   const what = message === null ? "aborted" : message;
   const where = file === null ? "?" : file;

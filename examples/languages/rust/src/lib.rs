@@ -1,19 +1,19 @@
-//! The conformance match in Rust. What it does is said in ../README.md; the same match is written beside it in four other languages,
-//! and ../conformance.txt says what all five answer.
+//! The conformance test match in Rust. ../README.md describes its behaviour. The same match exists in four other languages, and
+//! ../conformance.txt has the expected output of all five.
 
 use std::hint::black_box;
 
 use rookery_sdk::prelude::*;
 
 struct Conformance {
-    /// How many things were heard, and a hash over all of them.
+    /// How many payloads the match has received. `hash` is a hash over all of them.
     count: u32,
     hash: u32,
-    /// Moved by every tick: arithmetic that must give the same bits everywhere.
+    /// Updated on every tick, to check that floating-point arithmetic gives the same bits everywhere.
     clock: f64,
-    /// What somebody asked to be kept.
+    /// The text that a player's command asked the match to keep.
     kept: String,
-    /// What `grow` took.
+    /// The memory that the `grow` command allocated.
     held: Vec<u8>,
 }
 
@@ -163,7 +163,7 @@ impl Conformance {
         }
     }
 
-    /// Takes something into the count and the hash (FNV-1a).
+    /// Counts a received payload, and adds it to the hash (FNV-1a).
     fn hear(&mut self, heard: &[u8]) {
         self.count = self.count.wrapping_add(1);
         for byte in heard {
@@ -180,7 +180,7 @@ impl Conformance {
         format!("{} {} {}", self.count, self.hash, self.kept)
     }
 
-    /// Does what a message says, and returns what its sender is told.
+    /// Executes the command in a message, and returns the reply for its sender, if any.
     fn obey(&mut self, ctx: &mut Context, message: &str) -> Option<String> {
         let mut words = Words(message);
         match words.next() {
@@ -294,7 +294,7 @@ fn storage<'a>(ctx: &'a mut Context, owner: Option<&'a str>, collection: &'a str
     }
 }
 
-/// `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT`, `except:SEAT`.
+/// Parses the recipients: `everyone`, `players`, `spectators`, `one:SEAT`, `some:SEAT,SEAT` or `except:SEAT`.
 fn audience(word: &str) -> To {
     let (who, seats) = word.split_once(':').unwrap_or((word, ""));
     match who {
@@ -307,7 +307,7 @@ fn audience(word: &str) -> To {
     }
 }
 
-/// `-` is none, `.` the empty text.
+/// Parses an optional string argument: `-` is none, and `.` is the empty string.
 fn option(word: &str) -> Option<&str> {
     match word {
         "-" => None,
@@ -316,13 +316,13 @@ fn option(word: &str) -> Option<&str> {
     }
 }
 
-/// Rust would take a plus sign, too.
+/// Parses a decimal number, or returns 0. It checks the digits first, because `parse` also accepts a plus sign.
 fn number(word: &str) -> u32 {
     let is_decimal = word.bytes().all(|byte| byte.is_ascii_digit());
     if is_decimal { word.parse().unwrap_or(0) } else { 0 }
 }
 
-/// The words of a message, one after the other, and what is left of it.
+/// Reads a message word by word, and holds the part not read yet.
 struct Words<'a>(&'a str);
 
 impl<'a> Words<'a> {
@@ -341,7 +341,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// 64 bits as two decimal numbers, the high half first.
+/// Formats 64 bits as two decimal numbers, the high half first.
 fn halves(bits: u64) -> String {
     format!("{} {}", bits >> 32, bits & 0xffff_ffff)
 }

@@ -1,22 +1,22 @@
-//! Tag, 20 times a second: whoever is it runs after the others. Realtime, in MessagePack.
+//! A template for a realtime game: tag, at 20 ticks a second, in MessagePack. The player who is "it" chases the others.
 //!
-//! A client sends an [`Input`]. It has a live copy of the [`Game`], without the fields that are skipped, and hears a [`Tagged`] for each tag.
+//! A client sends an [`Input`]. It has a live copy of the [`Game`], without the skipped fields, and receives a [`Tagged`] for each tag.
 
 use std::collections::BTreeMap;
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// The field's sides, in steps.
+/// The side length of the square playing field.
 const SIDE: f32 = 100.0;
 const STEPS_A_SECOND: f32 = 20.0;
-/// Nearer than this is a touch.
+/// The distance below which two players touch.
 const REACH: f32 = 3.0;
-/// For this long after a tag nobody is tagged, so that two do not tag each other at every tick.
+/// After a tag, nobody can be tagged for this long, so that two players do not tag each other on every tick.
 const REST_MS: u64 = 1_000;
 
-/// The whole match. A `BTreeMap` and not a `HashMap`: the order in which movers are looked at is part of the rules, and a match that
-/// is played again must come out the same. Clients get what has changed after each tick.
+/// The state of the match. It uses a `BTreeMap` and not a `HashMap`, because the order of the players affects the rules, and a replay must
+/// give the same result. Clients get the changes after each tick.
 #[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Game {
     movers: BTreeMap<Seat, Mover>,
@@ -27,12 +27,12 @@ struct Game {
 
 #[derive(Debug, Clone, PartialEq, Synced, Serialize, Deserialize)]
 struct Mover {
-    /// Sent in sixteenths of a step, and interpolated by clients.
+    /// The horizontal position. It is sent in sixteenths of a unit, and clients interpolate it.
     #[sync(fixed = 16, smooth)]
     x: f32,
     #[sync(fixed = 16, smooth)]
     y: f32,
-    /// Where to, at most 1 long.
+    /// The direction of movement, a vector of length at most 1.
     #[sync(skip)]
     heading: (f32, f32),
     tags: u32,
@@ -41,11 +41,11 @@ struct Mover {
 /// What a client sends.
 #[derive(Debug, Serialize, Deserialize)]
 enum Input {
-    /// A direction at most 1 long; 0 0 stops.
+    /// Sets the direction of movement, a vector of length at most 1. (0, 0) stops.
     Steer { x: f32, y: f32 },
 }
 
-/// What everybody hears of once.
+/// The event that all players receive when somebody is tagged.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Tagged {
     by: Seat,
@@ -134,7 +134,7 @@ impl Mover {
 }
 
 impl Game {
-    /// Lets the one who is it touch the first one within reach.
+    /// Lets the player who is "it" tag the first other player within reach.
     fn tag(&mut self, now_ms: u64) -> Option<Tagged> {
         let by = self.it.filter(|_| now_ms >= self.rest_until_ms)?;
         let hunter = self.movers.get(&by)?;

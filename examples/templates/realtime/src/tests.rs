@@ -1,4 +1,4 @@
-//! Played natively on the SDK's mock host: a second of the match is 20 calls, and no waiting.
+//! Tests the game natively on the SDK's mock host, where a second of the match is 20 calls and takes no waiting.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn steer(host: &mut mock::Host<Game>, seat: Seat, x: f32, y: f32) {
     host.message(seat, Payload::of_msgpack(&Input::Steer { x, y }));
 }
 
-/// Where a player's own client has it.
+/// Returns a player's position as their own client sees it.
 fn place_of(host: &mock::Host<Game>, seat: Seat) -> (f64, f64) {
     let mover = &host.view(seat)["movers"][seat.to_string()];
     (mover["x"].as_f64().unwrap(), mover["y"].as_f64().unwrap())

@@ -1,12 +1,12 @@
 //! Three in a row, for two players. Turn-based, in JSON.
 //!
 //! A client sends `{"cell": 0}` to `{"cell": 8}`. It has a live copy of the [`Game`]: its `cells` and whose `turn` it is.
-//! It hears, when the rules forbid what it sent, `{"error": why}` for itself alone. The outcome is `{"winner": seat or null, "why"}`.
+//! After an illegal move, only the sender gets `{"error": why}`. The outcome is `{"winner": seat or null, "why"}`.
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// The only timer: whoever is to move has thought too long.
+/// The id of the only timer. It fires when the player to move has run out of time.
 const TURN: u32 = 1;
 const TURN_MS: u32 = 3 * 24 * 3_600_000;
 
@@ -21,11 +21,11 @@ const ROWS: [[usize; 3]; 8] = [
     [2, 4, 6],
 ];
 
-/// The whole match. What serde can write, `serde_state!` saves and loads. Clients get what has changed after each call.
+/// The state of the match. `serde_state!` saves and loads it with serde. Clients get the changes after each call.
 #[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Game {
     cells: [Option<Seat>; 9],
-    /// The first one begins.
+    /// The players' seats. The first one moves first.
     #[sync(skip)]
     players: Vec<Seat>,
     turn: Option<Seat>,
@@ -37,14 +37,14 @@ struct Move {
     cell: usize,
 }
 
-/// How it ended.
+/// The result of the match.
 #[derive(Debug, Serialize)]
 struct Outcome {
     winner: Option<Seat>,
     why: &'static str,
 }
 
-/// Why a move changed nothing.
+/// The reason why a move was rejected.
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Illegal {
@@ -115,7 +115,7 @@ impl Match for Game {
 }
 
 impl Game {
-    /// Takes a cell, or says why not.
+    /// Marks a cell for this seat, or returns why the move is illegal.
     fn place(&mut self, seat: Seat, cell: usize) -> Result<(), Illegal> {
         if self.turn != Some(seat) {
             return Err(Illegal::NotYourTurn);

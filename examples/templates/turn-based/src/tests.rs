@@ -1,8 +1,8 @@
-//! Whole matches, played natively on the SDK's mock host: time, seats and chance are the test's.
+//! Tests whole matches natively on the SDK's mock host, where the test controls time, seats and random numbers.
 
 use super::*;
 
-/// A match in which the first one of two begins.
+/// Starts a match of two players, in which the first has the first turn.
 fn two_players() -> (mock::Host<Game>, Seat, Seat) {
     let mut host = mock::Host::<Game>::builder().random([0]).start().unwrap();
     let ana = host.join("ana").unwrap();
@@ -10,7 +10,7 @@ fn two_players() -> (mock::Host<Game>, Seat, Seat) {
     (host, ana, ben)
 }
 
-/// The two place in turn.
+/// Plays `cells` in order, with the two players taking turns.
 fn play(host: &mut mock::Host<Game>, players: [Seat; 2], cells: &[usize]) {
     for (cell, seat) in cells.iter().zip(players.into_iter().cycle()) {
         host.message(seat, Payload::of_json(&Move { cell: *cell }));

@@ -1,7 +1,7 @@
-//! A place of a world: people come, talk, and walk on to the next place, which may be on another machine. Zones, in JSON.
+//! A template for a zone of a world, in JSON. Players arrive, talk, and walk on to the next zone, which may be on another machine.
 //!
 //! A client sends `{"say": text}` or `{"go": zone}`. It has a live copy of the [`Game`]: the `zone`, its `exits` and its `people`,
-//! each with a `name`, and the client's own with its `steps`. It hears `{"said": text, "by": name}` and `{"error": why}`.
+//! each with a `name`, and the client's own with its `steps`. It receives `{"said": text, "by": name}` and `{"error": why}`.
 //!
 //! Every zone of the world is a match of this module. Its name says which one it is (`world/mill` is the mill), its parameters say
 //! where its exits lead: `{"exits": ["square"]}`. README.md has the node's configuration for a world of two.
@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// What a person has walked is kept here between visits, for each player.
+/// The storage collection that keeps each player's step count between visits.
 const COLLECTION: &str = "walkers";
 const KEY: &str = "steps";
 
 const TEXT_CHARS_MAX: usize = 200;
 
-/// The number of every request to walk on. Nothing is answered when it goes well, and who could not be taken in comes back by `join`,
-/// so nobody needs to know which one it was. The others are numbered from 1.
+/// The request number used for every transfer to another zone. A successful transfer gets no answer, and a refused player comes back
+/// through `join`, so transfers need not be told apart. Other requests are numbered from 1.
 const WALK: u32 = 0;
 
 #[derive(Debug, Default, Deserialize)]
@@ -27,7 +27,7 @@ struct Params {
     exits: Vec<String>,
 }
 
-/// The whole zone. It is `Stored`: what serde writes of it survives a restart of all nodes.
+/// The state of the zone. It is `Stored`: its serialized form survives a restart of all nodes.
 #[derive(Debug, Synced, Serialize, Deserialize)]
 struct Game {
     #[sync(skip)]
@@ -35,7 +35,7 @@ struct Game {
     zone: String,
     exits: Vec<String>,
     people: BTreeMap<Seat, Person>,
-    /// What the requests that are still to be answered were for.
+    /// The purpose of each unanswered request, by request number.
     #[sync(skip)]
     requests: BTreeMap<u32, Purpose>,
     #[sync(skip)]
@@ -47,16 +47,16 @@ struct Person {
     #[sync(skip)]
     player_id: String,
     name: String,
-    /// How far they have walked in their life, which only they see. None until the store has answered.
+    /// The player's total step count, visible only to them. `None` until it has been read from storage.
     #[sync(owner)]
     steps: Option<u32>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum Purpose {
-    /// How far somebody here has walked.
+    /// A read of the stored step count of the player in this seat.
     Recall(Seat),
-    /// Writing it down; nobody waits for it.
+    /// A write of a step count. Nothing waits for its answer.
     Remember,
 }
 
@@ -68,7 +68,7 @@ enum Input {
     Go(String),
 }
 
-/// What a person carries from zone to zone.
+/// The data that a player carries along when transferred to another zone.
 #[derive(Debug, Serialize, Deserialize)]
 struct Luggage {
     steps: u32,
@@ -164,7 +164,7 @@ impl Game {
         ctx.send_json(To::Everyone, &json!({ "said": text, "by": person.name }));
     }
 
-    /// Hands a person over to the zone behind an exit. `leave` follows this call.
+    /// Transfers a player to the zone behind an exit. `leave` is called after this.
     fn walk(&self, ctx: &mut Context, seat: Seat, exit: &str) {
         if !self.exits.iter().any(|known| known == exit) {
             return ctx.send_json(seat, &json!({ "error": format!("no way leads to {exit}") }));

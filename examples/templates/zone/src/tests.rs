@@ -1,4 +1,4 @@
-//! One zone, played natively on the SDK's mock host. The other zones and the store are the test's words.
+//! Tests one zone natively on the SDK's mock host. The test stands in for the other zones and for the database.
 
 use super::*;
 use mock::Request;
@@ -8,7 +8,7 @@ fn square() -> mock::Host<Game> {
     builder.params(json!({ "exits": ["mill"] })).start().unwrap()
 }
 
-/// Somebody who comes from outside, and whose steps the store knows.
+/// Joins a player from outside the world, and answers the zone's read of their stored `steps`.
 fn visitor(host: &mut mock::Host<Game>, name: &str, steps: u32) -> Seat {
     let seat = host.join(name).unwrap();
     let requests = host.take_requests();

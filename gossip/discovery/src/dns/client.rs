@@ -1,5 +1,5 @@
-//! A DNS client, for SRV records and for a name server that is not the system's. One is made for each look-up, so a node that was started
-//! before its network was there, or that moved to another one, asks the servers of now.
+//! A DNS client, used for SRV records and for a name server other than the system's. Each look-up creates a new one, so a node uses the
+//! current servers even if it started before its network was up or has changed networks.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use hickory_resolver::system_conf::read_system_conf;
 /// How long one query waits for its server.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Asks its servers one after the other, as the system's resolver does: the first may know private names that the others deny.
+/// A DNS client that queries its servers in order, as the system's resolver does. The first may know private names that the others do not.
 pub(super) struct Client {
     servers: Vec<TokioResolver>,
 }
 
 impl Client {
-    /// With the system's servers and options: `/etc/resolv.conf` on Linux, and the settings of the network elsewhere.
+    /// Creates a client with the system's name servers and options: `/etc/resolv.conf` on Linux, and the network settings elsewhere.
     pub(super) fn of_system() -> Result<Self, String> {
         let unread = |error| format!("the system's name servers (on Linux, /etc/resolv.conf) cannot be read: {error}");
         let (config, options) = read_system_conf().map_err(unread)?;
@@ -56,7 +56,7 @@ impl Client {
         Ok(found.iter().map(|ip| SocketAddr::new(ip, 0)).collect())
     }
 
-    /// The hosts and ports of a service.
+    /// Returns the hosts and ports in a service's SRV records.
     pub(super) async fn service(&self, service: &str) -> Result<Vec<(String, u16)>, String> {
         let name = name(service)?;
         let records = self.ask(|server| server.srv_lookup(name.clone())).await?;
@@ -67,7 +67,7 @@ impl Client {
         Ok(hosts.collect())
     }
 
-    /// The first answer with records; otherwise what the first server said.
+    /// Queries the servers in order, and returns the first answer with records. If there is none, returns the first server's error.
     async fn ask<'a, T, E: ToString, F: Future<Output = Result<T, E>>>(
         &'a self,
         query: impl Fn(&'a TokioResolver) -> F,
@@ -91,7 +91,7 @@ fn at(server: SocketAddr) -> NameServerConfig {
     config
 }
 
-/// Read as plain ASCII: the library's default, IDNA, refuses the underscores that Compose and Swarm put into names.
+/// Parses a DNS name as plain ASCII. The library's default, IDNA, rejects the underscores that Compose and Swarm put into names.
 fn name(text: &str) -> Result<Name, String> {
     Name::from_ascii(text).map_err(|error| error.to_string())
 }

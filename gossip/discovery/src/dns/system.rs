@@ -1,8 +1,8 @@
 //! Asks the system's resolver (`getaddrinfo`) for addresses.
 //!
-//! That call blocks, cannot be cancelled, and takes a minute with a dead name server and a few search domains. So each runs on a thread
-//! that nothing joins: it holds up no worker, no other name and no stop. A name has one look-up at a time. When its caller stops waiting it
-//! goes on, and the next caller gets its answer, so a name resolves however long the system needs.
+//! That call blocks, cannot be cancelled, and takes a minute with a dead name server and a few search domains. So each runs on a detached
+//! thread, where it blocks no worker, no other look-up and no shutdown. A name has one look-up at a time. If its caller stops waiting, the
+//! look-up continues, and the next caller gets its answer, so a name resolves however long the system needs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::watch;
 
-/// Look-ups that may be under way, or wait to be fetched. Each of the former is a thread.
+/// The most look-ups that may be running or have an uncollected result. Each running one uses a thread.
 const LOOK_UPS_MAX: usize = 256;
 
 type Answer = Result<Vec<SocketAddr>, String>;
@@ -33,7 +33,7 @@ impl Default for System {
 }
 
 impl System {
-    /// The addresses of a host, with port 0. The caller bounds the time.
+    /// Resolves a host's addresses, with port 0. The caller must apply a timeout.
     pub(super) async fn addresses(&self, host: &str) -> Answer {
         let mut look_up = self.join_or_begin(host)?;
         let answer = look_up.wait_for(Option::is_some).await.map(|answer| answer.clone());

@@ -1,4 +1,5 @@
-//! Two ends, any number of connections between them, and a network that delays, reorders connections against each other, and breaks.
+//! Tests how two nodes choose among several data connections between them, on a network that delays messages, reorders them across
+//! connections, and breaks connections.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,9 +18,9 @@ enum Item {
 
 #[derive(Debug)]
 struct Connection {
-    /// What is on its way to each end. One connection keeps its order; nothing else does.
+    /// The items in flight to each end. Order is kept within one connection, but not across connections.
     pipes: [VecDeque<Item>; 2],
-    /// The number under which each end uses it.
+    /// The number under which each end uses this connection. `None` if that end has not chosen it.
     used_as: [Option<u64>; 2],
     closed: [bool; 2],
 }
@@ -96,7 +97,7 @@ impl World {
         }
     }
 
-    /// The network loses the newest of what is on its way and breaks the connection at both ends.
+    /// Drops the newest `lost` items in flight in each direction, and breaks the connection at both ends.
     fn cut(&mut self, index: usize, lost: usize) {
         for pipe in &mut self.connections[index].pipes {
             let left = pipe.len().saturating_sub(lost);
@@ -196,7 +197,7 @@ fn a_dial_that_was_welcomed_before_the_other_end_began_a_newer_connection_is_thr
 #[derive(Debug, Clone)]
 enum Happening {
     Dial(usize),
-    /// A dial takes too long.
+    /// This end's connection attempt times out.
     GiveUp(usize),
     Send(usize),
     Arrive {

@@ -1,4 +1,5 @@
-//! The driver of rebalancing. The leader asks all nodes what they hold and gives them the orders of [`Balance`]; each node carries out its own.
+//! Drives rebalancing. The leader collects every node's load and sends out the orders that [`Balance`] plans; each node carries out its
+//! own.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,13 +23,13 @@ use tokio::task::JoinSet;
 use super::{Balance, Plan, Survey, round_now};
 use crate::ops::view::Rebalanced;
 
-/// The pause between two rounds. Sessions that were sent on have arrived by then, and new backups have their copies.
+/// The pause between two rounds of rebalancing. By then redirected sessions have reconnected, and new backups have their replicas.
 const ROUND_EVERY: Duration = Duration::from_secs(2);
 
 /// How long a node may take for its orders of one round.
 const SHED_WITHIN: Duration = Duration::from_secs(60);
 
-/// How long a player who was sent on is left alone. The client may not follow, or a load balancer may bring it back.
+/// How long after a redirect a player is not redirected again. The client may ignore a redirect, or a load balancer may bring it back.
 const SENT_ON_ONCE_IN: Duration = Duration::from_secs(600);
 
 /// This node's part in rebalancing.
@@ -48,7 +49,7 @@ impl Balancer {
         })
     }
 
-    /// Evens the cluster out whenever this node leads, until it stops.
+    /// Rebalances the cluster whenever this node is the leader. Runs until the node stops.
     pub async fn run(self: Arc<Self>, leader: Arc<Leader>) {
         let context = self.hub.context();
         let (mut balance, mut before) = (Balance::default(), Vec::new());
@@ -82,7 +83,7 @@ impl Balancer {
     /// Carries out one round at once, however little the nodes differ.
     ///
     /// # Errors
-    /// `unavailable`, with the node or the store that it waits for, or if matches that could move or return to their regions did not.
+    /// `unavailable`, naming the node or the database that it waits for, or if matches that could move or return to their regions did not.
     pub async fn round(&self) -> Result<Rebalanced, Refusal> {
         let survey = self.survey(&self.settled_members()?).await?;
         let (done, failure) = self.order(round_now(&survey)).await;
@@ -102,7 +103,7 @@ impl Balancer {
         Ok(Rebalanced { abroad, ..done })
     }
 
-    /// The ready members, unless one is coming or going.
+    /// Returns the ready members. Fails if this node is impaired or another member is in transition, such as joining or draining.
     fn settled_members(&self) -> Result<Vec<NodeLife>, Refusal> {
         let members = self.hub.context().cluster().members().borrow().clone();
         if let Some(fault) = self.hub.member().impairment() {
@@ -131,7 +132,7 @@ impl Balancer {
         }
     }
 
-    /// Returns what was moved, and why one of the nodes has not carried out its orders.
+    /// Sends each node its part of the plan. Returns what was moved and, if a node failed to carry out its orders, the reason.
     async fn order(&self, plan: Plan) -> (Rebalanced, Option<String>) {
         let mut asking = JoinSet::new();
         for (node, orders) in plan {
@@ -166,7 +167,7 @@ impl Balancer {
         (done, failure)
     }
 
-    /// What this node holds.
+    /// This node's load, as it is reported to the leader for rebalancing.
     pub fn holdings(&self) -> Holdings {
         let (config, matches) = (self.hub.context().config(), self.hub.matches());
         let owned = matches.executor().owned();
@@ -219,8 +220,8 @@ impl Balancer {
         }
     }
 
-    /// Asks up to so many clients to resume on a node, first those that are in no match. Their sockets stay open. Clients that
-    /// would come back because this node owns their matches are not asked.
+    /// Asks up to `count` clients to resume their sessions on the node `to`, starting with those in no match. Their sockets stay open.
+    /// Clients that would come back because this node owns their matches are skipped.
     fn shed_sessions(&self, to: &NodeName, count: usize) -> u64 {
         let Some(url) = self
             .hub
@@ -248,7 +249,8 @@ impl Balancer {
     }
 }
 
-/// A region to which matches should return, and all of whose nodes are full. One without any node may have been given up.
+/// Finds a region to which matches should return but whose nodes are all full. A region without nodes does not count, since it may have
+/// been retired.
 fn region_without_room(survey: &Survey) -> Option<&String> {
     let homes = survey.values().flat_map(|holdings| &holdings.abroad);
     homes.map(|(region, _)| region).find(|region| {

@@ -157,7 +157,7 @@ fn nothing_moves_from_one_region_to_another() {
 }
 
 proptest! {
-    /// Each node is a region, whether it has room, and the regions in which its matches were created.
+    /// Each generated node is a tuple: its region, whether it has spare capacity, and the regions in which its matches were created.
     #[test]
     fn matches_return_to_their_regions_where_those_have_room(
         mut nodes in prop::collection::vec((0..3_u8, any::<bool>(), prop::collection::vec(0..4_u8, 0..100)), 1..7),

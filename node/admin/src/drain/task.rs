@@ -27,13 +27,13 @@ use tokio::task::JoinSet;
 use super::{Drain, Effect, Facts};
 use crate::cut_off::next_order;
 
-/// How often the node checks what is left.
+/// How often a draining node checks what is still on it.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
-/// The same while matches move. Most moves take less than that.
+/// How often a draining node checks what is still on it while matches are being moved. Most moves finish sooner than this.
 const CHECK_MOVES_EVERY: Duration = Duration::from_millis(20);
 
-/// How often a move is tried. The node that was chosen may have begun to drain, too.
+/// How many times a match's move is attempted. The chosen target node may have begun to drain too.
 const MOVE_TRIES: usize = 3;
 
 /// Waits for the order to drain, and carries it out.
@@ -152,7 +152,7 @@ async fn move_away(matches: Arc<Matches>, match_id: MatchId) {
     }
 }
 
-/// Whether a node that has not left is not heard.
+/// Whether any member is suspected or considered dead.
 fn doubts_a_member(context: &NodeContext) -> bool {
     let members = context.cluster().members().borrow().clone();
     members

@@ -210,7 +210,7 @@ fn a_node_that_parks_ends_no_match_and_keeps_time_for_parking() {
 }
 
 proptest! {
-    /// Sessions come late or never leave, matches end by themselves or not, and the clock jumps.
+    /// Drains a node while sessions arrive late or never leave, only some matches end by themselves, and the clock jumps.
     #[test]
     fn nobody_is_closed_untold_and_nothing_outlasts_the_deadline(
         deadline_ms in 0..30_000_u64,

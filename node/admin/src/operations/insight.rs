@@ -1,4 +1,4 @@
-//! What authors learn of a match, through any node: its log, its failed calls and its profile.
+//! Fetches a match's log, failed calls and profile for game developers, from whichever node is asked.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use rookery_protocol::trouble::Trouble;
 use super::Operator;
 use crate::ops::insight::LogPage;
 
-/// As many as a live match keeps.
+/// How many failed calls are returned from a match's log. A live match keeps the same number.
 const FAILURES_MAX: usize = 8;
 
-/// For the call that runs when the sampling ends, and for naming the functions.
+/// The time that a profiling request is allowed beyond its sampling period, to finish the running call and resolve function names.
 const PROFILED_WITHIN: Duration = Duration::from_secs(20);
 
 impl Operator {
@@ -36,7 +36,7 @@ impl Operator {
         })
     }
 
-    /// The last failed calls that the log of a match tells of, oldest first, and its counts of trouble.
+    /// Reads from a match's log its latest failed calls, oldest first, and its counts of errors and warnings.
     pub(super) async fn logged_trouble(&self, match_id: MatchId) -> Result<(Vec<MatchFailure>, Vec<Trouble>), Refusal> {
         let (lines, _) = logs::read(&self.parts.peers, self.parts.context.store(), match_id, 0).await?;
         let trouble = logs::current_trouble(lines.iter().filter_map(|line| line.trouble.as_deref().cloned()));

@@ -1,5 +1,5 @@
-//! What upgrades of many matches have left, by the database's rows. The nodes' own lists lack matches that move, and those of a node that
-//! stands still.
+//! Finds the matches that a bulk upgrade has left on an old version. It reads the database, because the nodes' own lists miss matches that
+//! are moving or whose node has stalled.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -15,11 +15,11 @@ use crate::ops::view::{LeftMatch, UpgradingSleeping};
 
 const LEFT_MAX: u32 = 1_000;
 
-/// While so many matches sleep, a count of missed upgrades is kept for so many times as long as it took.
+/// With at least this many sleeping matches, the count of missed upgrades is cached, for `KEPT_FOR_TIMES` times as long as counting took.
 const KEPT_FROM_SLEEPERS: i64 = 1_000;
 const KEPT_FOR_TIMES: u32 = 50;
 
-/// The last count of missed upgrades.
+/// Caches the latest count of matches that have missed an upgrade.
 #[derive(Default)]
 pub(super) struct MissedCount(parking_lot::Mutex<Kept>);
 
@@ -31,8 +31,8 @@ struct Kept {
 }
 
 impl Kept {
-    /// Takes the outcome of counting, and returns it. The last count stands in after one failure, so that one slow answer is not
-    /// reported for minutes.
+    /// Caches the result of a new count (`None` if it failed), and returns it. The previous count stays cached after a single failure, so
+    /// that one slow query is not reported as a failure for minutes.
     fn renew(&mut self, counted: Option<Vec<MissedUpgrade>>) -> Option<Vec<MissedUpgrade>> {
         let had_failed = std::mem::replace(&mut self.has_failed, counted.is_none());
         if counted.is_some() || had_failed {
@@ -43,7 +43,8 @@ impl Kept {
 }
 
 impl Operator {
-    /// The answer to an order that has found so many sleepers of another version.
+    /// Builds the answer to a bulk upgrade that found `asleep` sleeping matches on another version. It lists the matches that are not on
+    /// `to` yet.
     pub(super) async fn left_by_order(
         &self,
         module: &str,
@@ -96,7 +97,7 @@ impl Operator {
         }
     }
 
-    /// The matches that have missed an upgrade. None if the store does not say in time.
+    /// The matches that have missed an upgrade, by module. `None` if the database does not answer in time.
     pub(super) async fn not_upgraded(&self) -> Option<Vec<AffectedMatches>> {
         if self.parts.member.impairment().is_some() {
             return None;

@@ -1,4 +1,4 @@
-//! Creates and signals matches for operators, rolls modules back, and names the versions of matches.
+//! Creates and signals matches for operators, rolls modules back, and looks up the version names of matches.
 
 use axum::body::Bytes;
 use rookery_hosting::create::CreateRequest;
@@ -52,7 +52,7 @@ impl Operator {
         })
     }
 
-    /// Looks up the versions that no owner has stated. Matches are shown without them while the store is away.
+    /// Fills in the module version of the views whose owner did not report one. While the database is unavailable they stay without it.
     pub(super) async fn name_versions(&self, views: &mut [MatchView]) {
         if views.iter().all(|view| view.version.is_some()) {
             return;

@@ -1,4 +1,4 @@
-//! What operators see of parked matches, and what becomes of their orders to one.
+//! Lists parked matches for operators, and handles operators' commands to a parked match.
 
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,12 @@ use super::views::view_of_row;
 use super::{Operator, VIEW_TIMEOUT};
 use crate::ops::view::MatchView;
 
-/// How long an order waits for its match to be resumed.
+/// How long an operator's command waits for a parked match to be resumed.
 const RESUMED_WITHIN: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl Operator {
-    /// Up to `limit` parked matches after this id; none if the store does not say in time.
+    /// Lists up to `limit` parked matches with ids after `after`. `None` if the database does not answer in time.
     pub(super) async fn parked_matches(&self, mut after: Option<MatchId>, limit: u32) -> Option<Vec<MatchView>> {
         if self.parts.member.impairment().is_some() {
             return None;
@@ -46,7 +46,7 @@ impl Operator {
         Some(views)
     }
 
-    /// A match's row. A parked match is resumed first, if a node can.
+    /// Reads a match's database row. A parked match is resumed first, if any node can resume it.
     pub(super) async fn resumed_row(&self, target: &str) -> Result<MatchRow, Refusal> {
         let (mut row, began) = (self.row(target).await?, Instant::now());
         while row.is_parked() && began.elapsed() < RESUMED_WITHIN {
@@ -58,7 +58,8 @@ impl Operator {
         Ok(row)
     }
 
-    /// A match that stays parked or cannot be woken can only be ended.
+    /// Handles an operator's command to a match that stays parked or cannot be woken. Only ending it succeeds; any other command is
+    /// refused.
     pub(super) async fn order_parked(&self, row: &MatchRow, order: &PeerRequest) -> Result<(), Refusal> {
         if let PeerRequest::End { .. } = order {
             let ended = self.parts.matches.end_parked(row, FinalStatus::Ended, None).await;

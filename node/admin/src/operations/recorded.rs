@@ -1,4 +1,4 @@
-//! What lists of matches and the removal of modules need to know of whole recordings.
+//! Looks up whole-match recordings, to show them in lists of matches and to block the removal of module versions that they need.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ impl Operator {
         Ok(recorded.into_iter().map(|(id, row)| (id, row.into())).collect())
     }
 
-    /// Adds their recordings to the views of live matches. These are shown without the store too.
+    /// Adds recording details to the views of live matches. While the database is unavailable the views stay without them.
     pub(super) async fn name_recordings(&self, views: &mut [MatchView]) {
         let is_recorded =
             rookery_hosting::recordings::wanted::guess(self.parts.context.config(), self.parts.matches.modules());
@@ -29,7 +29,7 @@ impl Operator {
         }
     }
 
-    /// Refuses if a whole recording needs the version `name@digest`.
+    /// Fails if a whole-match recording still needs the module version `reference`, given as `name@digest`.
     pub(super) async fn unless_recorded(&self, reference: &str) -> Result<(), Refusal> {
         let digest = reference
             .split_once('@')

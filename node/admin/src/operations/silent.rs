@@ -1,4 +1,4 @@
-//! What operators see of nodes that have fallen silent, and how they declare one dead.
+//! Reports unresponsive nodes and their matches to operators, and lets an operator declare such a node dead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +17,8 @@ use super::{Operator, OperatorParts, VIEW_TIMEOUT};
 use crate::ops::view::{MatchView, SilentView};
 
 impl Operator {
-    /// None if the store does not say in time: the rest of a view is needed most when it is away.
+    /// Looks up the unresponsive nodes. Returns `None` if the database does not answer in time, because the rest of the view is needed most
+    /// during an outage.
     async fn silent(&self) -> Option<Silent> {
         if self.parts.member.impairment().is_some() {
             return None;
@@ -38,8 +39,8 @@ impl Operator {
         Some(views.collect())
     }
 
-    /// The matches after this id of the nodes that did not answer, are dead or have stranded some, as their rows describe them. There are
-    /// up to `limit` of each owner, and none if the store does not say in time.
+    /// Reads from the database the matches whose owner did not answer, is dead or has left matches stranded. Returns up to `limit` per
+    /// owner with ids after `after`, or `None` if the database does not answer in time.
     pub(super) async fn unanswered_matches(
         &self,
         unanswered: &[String],
@@ -66,7 +67,7 @@ impl Operator {
         tokio::time::timeout(VIEW_TIMEOUT, reading).await.ok()?
     }
 
-    /// The worlds that are not online; none if that is not known in time.
+    /// The worlds that are not online. `None` if that cannot be determined in time.
     pub(super) async fn offline_worlds(&self) -> Option<Vec<WorldView>> {
         let OperatorParts {
             context,
@@ -114,7 +115,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Whether a node that this one does not hear still renews its row. Waits until its next renewal is overdue.
+    /// Whether a node that this one cannot reach still renews its lease in the database. Waits until its next renewal is overdue.
     async fn renews(&self, name: &NodeName) -> Result<bool, Refusal> {
         let read = async || {
             self.parts

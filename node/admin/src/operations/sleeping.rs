@@ -1,4 +1,4 @@
-//! What operators see of sleeping matches, and how they put one to sleep, wake it, and have all of a module upgraded.
+//! Lets operators list sleeping matches, put a match to sleep, wake it, and upgrade all sleeping matches of a module.
 
 use std::time::{Duration, Instant};
 
@@ -15,12 +15,13 @@ use crate::ops::view::{
     MatchView, RestingView, SleepRequest, SleepView, Sleeping, UpgradeSleepingRequest, UpgradingSleeping,
 };
 
-/// How long an order to sleep waits for what the match has under way.
+/// How long a command to put a match to sleep waits for the match's pending work.
 const ASLEEP_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 impl Operator {
-    /// Up to `limit` sleeping matches after this id. Beside other matches there are none if the store does not say in time.
+    /// Lists up to `limit` sleeping matches with ids after `after`. Without a filter in `which`, a slow or failing database yields `None`
+    /// instead of an error, so that other matches can still be listed.
     pub(super) async fn sleeping_matches(
         &self,
         after: Option<MatchId>,
@@ -42,7 +43,7 @@ impl Operator {
         Ok(Some(sleepers.into_iter().map(view_of_sleeper).collect()))
     }
 
-    /// The view of a match whose row says that it sleeps; none if it has woken since.
+    /// Builds the view of a match that its database row marks as sleeping. `None` if it has woken since.
     pub(super) async fn sleeper_view(&self, row: &MatchRow) -> Result<Option<MatchView>, Refusal> {
         let read = self.parts.context.store().read_sleepers(&[row.id]).await;
         let Some(sleeper) = read.map_err(|error| unavailable(&error))?.pop() else {
@@ -56,7 +57,8 @@ impl Operator {
         }))
     }
 
-    /// The last counts stand in while the store does not answer.
+    /// Counts the parked, sleeping and unwakeable matches; `None` if there are none. Uses the previous counts if the database does not
+    /// answer.
     pub(super) async fn resting(&self) -> Option<RestingView> {
         let (metrics, store) = (self.parts.context.metrics(), self.parts.context.store());
         if self.parts.member.impairment().is_none()
@@ -104,7 +106,7 @@ impl Operator {
         }
     }
 
-    /// The row of a match, which is woken if it sleeps.
+    /// Reads a match's database row, and wakes the match if it is sleeping.
     pub(super) async fn woken_row(&self, target: &str) -> Result<MatchRow, Refusal> {
         let row = self.row(target).await?;
         let id = row.id;
@@ -114,7 +116,7 @@ impl Operator {
         }
     }
 
-    /// Adds why a match cannot be woken, which is not for players.
+    /// Adds to a refusal the reason why the match cannot be woken. Only operators get that detail, players do not.
     pub(super) async fn with_trouble(&self, id: MatchId, refusal: Refusal) -> Refusal {
         if refusal.code != ErrorCode::ModuleInvalid {
             return refusal;

@@ -1,4 +1,5 @@
-//! The synced state of a match, through any node. The owner only copies it out; the asked node makes the JSON and a seat's view.
+//! Fetches a match's synced state from whichever node is asked. The owner only copies the state; the asked node builds the JSON and a
+//! seat's view.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The trouble of matches and modules, through any node.
+//! Collects the errors and warnings ("trouble") of matches and modules, from whichever node is asked.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use rookery_protocol::trouble::{ModuleTrouble, Trouble};
 use super::{ASK_TIMEOUT, Operator};
 use crate::ops::insight::TroubleView;
 
-/// The logs that one request reads for examples, and how many of them at once.
+/// How many match logs one request reads to find examples of errors and warnings.
 const LOGS_MAX: usize = 64;
 const LOGS_AT_ONCE: usize = 4;
 
 impl Operator {
-    /// Adds the counts in a match's stored log to those of its owner, which are all that there is without the store.
+    /// Merges the error and warning counts in a match's stored log with `own`, the owner's counts. Without the database only `own` is used.
     pub(super) async fn with_stored_trouble(&self, match_id: MatchId, own: Vec<Trouble>) -> Vec<Trouble> {
         let lines = self.parts.context.store().read_log(match_id, 0).await;
         let stored = lines.into_iter().flatten().filter_map(|line| Some(*line.trouble?));

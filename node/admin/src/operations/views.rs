@@ -49,7 +49,7 @@ pub(super) fn saved_view(saved: Saved) -> SavedView {
     }
 }
 
-/// A match whose owner could not be asked, as its row describes it.
+/// Builds the view of a match from its database row alone, for when its owner could not be asked.
 pub(super) fn view_of_row(row: MatchRow) -> MatchView {
     let (status, owner) = match row.configuration.owner.name.to_string() {
         _ if row.is_sleeping() => ("sleeping", String::new()),
@@ -88,7 +88,7 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
     }
 }
 
-/// An outcome for people: as JSON if it is JSON, else in base64.
+/// Formats a match's outcome for display: as JSON if it is JSON, else in base64.
 fn outcome_value(outcome: &[u8]) -> serde_json::Value {
     use base64::Engine;
     JsonText::tree_of(outcome).unwrap_or_else(|| base64::engine::general_purpose::STANDARD.encode(outcome).into())

@@ -1,7 +1,7 @@
 //! Decides who a request to the operators' listener comes from, and what they may do.
 //!
-//! `ops.token` has all rights, and so have programs on this machine if the node has none. A named token has its classes on any node.
-//! Web pages of another origin change nothing, whatever token they present.
+//! `ops.token` has all rights. If the node has no such token, programs on this machine have all rights. A named token has its classes of
+//! rights on every node. Web pages of another origin change nothing, whatever token they present.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl Caller {
         }
     }
 
-    /// The name of the modder, if it is one.
+    /// The caller's name, if the caller is a modder.
     pub(super) fn modder(&self) -> Option<&Arc<str>> {
         match self {
             Self::Named(Holder { name, classes, .. }) if classes.contains(&Class::Mod) => Some(name),
@@ -66,8 +66,8 @@ impl Denial {
     }
 }
 
-/// Checks requests. It does not keep `ops.token`, only its tag under a random key. Comparing tags takes the same time whatever
-/// token is presented, and of whatever length.
+/// Authenticates and authorizes operators' requests. It keeps only an HMAC tag of `ops.token` under a random key, so the comparison takes
+/// constant time whatever token is presented, of whatever length.
 pub(super) struct Access {
     expected: Option<(hmac::Key, hmac::Tag)>,
     named: Option<Arc<Tokens>>,
@@ -170,12 +170,13 @@ pub(super) fn denial_of(why: NoHolder) -> Denial {
     }
 }
 
-/// The value of a header. One that is not text counts as present and empty.
+/// Returns a header's value. A value that is not text counts as present and empty.
 fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name).map(|value| value.to_str().unwrap_or_default())
 }
 
-/// Whether a browser has sent a request for a page of another origin. Another port of the same host is one: a game's page may be there.
+/// Whether a browser has sent a request for a page of another origin. Another port of the same host counts as another origin, since a
+/// game's page may be served there.
 ///
 /// Browsers send `Sec-Fetch-Site` only over HTTPS and to loopback, and `Origin` with every change. A page can set neither, nor can it set
 /// `X-Forwarded-Host` without a preflight, which is never granted.
@@ -195,8 +196,9 @@ fn is_cross_origin(headers: &HeaderMap) -> bool {
     !own.any(|host| host.trim().eq_ignore_ascii_case(from))
 }
 
-/// Without a token, any web page that the operator visits could send requests to loopback: from another origin or,
-/// after DNS rebinding, under its own host name. Commands send no origin, and an address as the host.
+/// Rejects requests from foreign web pages when no token is configured. Any page that the operator visits could otherwise send requests to
+/// loopback, from another origin or, after DNS rebinding, under its own host name. CLI commands pass, because they send no origin and an
+/// address as the host.
 fn check_browser(headers: &HeaderMap) -> Result<(), Denial> {
     let host = text(headers, "host").unwrap_or_default();
     let origin = text(headers, "origin");
@@ -210,7 +212,8 @@ fn check_browser(headers: &HeaderMap) -> Result<(), Denial> {
     Err(Denial::new(OpsRefusal::Origin, message))
 }
 
-/// Whether a `Host` header is an address. Anybody can make a host name resolve to this machine.
+/// Whether a `Host` header is an address rather than a DNS name. Names are not trusted, because anybody can make one resolve to this
+/// machine.
 fn is_address(host: &str) -> bool {
     let name = host
         .rsplit_once(':')

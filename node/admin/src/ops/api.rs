@@ -23,17 +23,17 @@ pub(super) const REQUEST_BYTES_MAX: usize = 64 << 10;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Class {
-    /// Reads, and changes nothing.
+    /// The right to read, without changing anything.
     View,
-    /// Acts on players and on single matches.
+    /// The right to act on players and on single matches.
     Moderate,
-    /// Changes code, content and the cluster.
+    /// The right to change code, content and the cluster.
     Deploy,
-    /// Exports and erases players.
+    /// The right to export and erase players.
     Erase,
-    /// Deploys and rolls back releases. A token with it has no other class, and uses no other route.
+    /// The right to deploy and roll back game releases. A token with it has no other class, and uses no other route.
     Release,
-    /// A modder's token: it publishes their own mods. It has no other class, and uses no other route.
+    /// A modder's right to publish their own mods. A token with it has no other class, and uses no other route.
     Mod,
 }
 
@@ -74,12 +74,12 @@ impl FromStr for Class {
 /// The right that a route needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Not even a token.
+    /// The route is open: it needs no token.
     Nothing,
     /// A valid token of any class but `release` and `mod`.
     Token,
     Class(Class),
-    /// `ops.token` itself.
+    /// The route needs `ops.token` itself; no named token will do.
     Root,
 }
 
@@ -104,7 +104,7 @@ pub(super) struct Done {}
 /// The answer to a change that is stored, and that each node has to apply.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub(super) struct Announced {
-    /// The nodes that have not confirmed it. They apply it when they read it in the database.
+    /// The nodes that have not confirmed the change. They apply it when they read it in the database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) unanswered: Vec<String>,
 }
@@ -198,7 +198,7 @@ impl Route {
         self
     }
 
-    /// Also serves the route with two segments for `{target}`: a zone's name has a slash, which not every client escapes.
+    /// Also serves the route with two path segments for `{target}`. A zone's name contains a slash, which not every client escapes.
     pub(super) fn also_for_zones(mut self) -> Self {
         self.is_also_for_zones = true;
         self

@@ -18,7 +18,7 @@ use super::failure::Answer;
 use super::operations::Operations;
 use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX};
 
-/// An empty parameter counts as absent. A misspelt one is refused, or the answer would look filtered.
+/// The query of `GET /v1/audit`. An empty parameter counts as absent. An unknown one is refused rather than ignored.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct AuditRequest {
@@ -42,7 +42,7 @@ pub struct AuditPage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
     pub id: String,
-    /// Unix milliseconds.
+    /// When the request was made, in Unix milliseconds.
     pub at: u64,
     /// The name of the token.
     pub operator: String,
@@ -51,7 +51,7 @@ pub struct AuditEntry {
     pub method: String,
     /// The path as it is declared, with its parameters in braces.
     pub route: String,
-    /// The path as it was sent. It is the route once the player is erased.
+    /// The path as it was sent. Once the player is erased, it is replaced by the route.
     pub path: String,
     /// The id of the player whom the request names.
     pub player: Option<String>,

@@ -1,4 +1,4 @@
-//! The routes of the cluster and its nodes, of queues and of worlds.
+//! Defines the operators' routes for the cluster, its nodes, queues and worlds.
 
 use axum::Json;
 use axum::body::Bytes;

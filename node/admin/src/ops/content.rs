@@ -38,7 +38,7 @@ pub struct PutContent {
 /// The query parameters of a request.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 struct Parameters {
-    /// For a change: the version that the value must have, or 0 if there must be none.
+    /// For a write or delete: the version that the value must have, or 0 if the value must not exist.
     version: Option<u64>,
     /// For reading: answers with the bytes as they were put, under their own content type.
     #[serde(default)]

@@ -48,7 +48,7 @@ struct LedgerRequest {
     limit: Option<u32>,
 }
 
-/// Lines of one counter, the newest first.
+/// A page of the ledger of one counter, the newest line first.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LedgerPage {
     pub lines: Vec<LedgerLine>,
@@ -58,7 +58,7 @@ pub struct LedgerPage {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CommitRequest {
-    /// It counts in the whole namespace, as `once` of a module does. A refusal is final for the same key and operations.
+    /// An idempotency key for the whole namespace, like a module's `once`. A refusal is final for the same key and operations.
     pub key: Option<String>,
     /// The operations, each an object with `op` and its fields.
     #[schemars(with = "Vec<serde_json::Map<String, Value>>")]
@@ -69,7 +69,7 @@ pub struct CommitRequest {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CommitView {
     pub results: Vec<Value>,
-    /// The key was used before, and nothing has changed.
+    /// Whether the commit's key was used before, so that nothing has changed.
     pub repeat: bool,
 }
 
@@ -172,7 +172,7 @@ async fn commit<O: Operations>(
     Ok(Json(CommitView { results, repeat }))
 }
 
-/// The namespace of a published module, or one that the configuration names.
+/// Resolves `name` to a namespace: that of the published module with this name, or a namespace that the configuration names.
 async fn namespace_of(backend: &Backend, name: &str) -> Result<String, Refusal> {
     let config = backend.context().config();
     let mut configured = config.modules.by_name.values();
@@ -183,7 +183,7 @@ async fn namespace_of(backend: &Backend, name: &str) -> Result<String, Refusal> 
     Ok(config.namespace(&module).to_owned())
 }
 
-/// An owner as it was typed. Modules know a player by the one spelling of their id.
+/// Normalizes a counter's owner as an operator typed it. A player id gets its canonical spelling, the only one that modules use.
 pub fn owner_of(typed: &str) -> String {
     let player = typed.trim().parse::<rookery_protocol::PlayerId>();
     player.map_or_else(|_| typed.to_owned(), |player| player.to_string())

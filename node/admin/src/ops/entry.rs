@@ -1,7 +1,7 @@
 //! Decides what the audit log says about a request.
 //!
 //! An entry has only listed fields, each of a bounded length, so no secret, stored value or component gets in. Free text is kept only in an
-//! entry that names a player, because erasure cleans by that column.
+//! entry that names a player, because erasing a player finds the entries to clean by that column.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,7 +19,7 @@ use serde_json::{Map, Value};
 use super::api::{Content, Route};
 use crate::tokens::PREFIX;
 
-/// The fields that an entry keeps if it names a player.
+/// Additional request fields that an audit entry keeps, but only if the entry names a player.
 const OF_PLAYERS: &[&str] = &["reason", "until", "kind", "module", "collection", "key", "bucket"];
 
 /// The fields that name a player.
@@ -28,15 +28,15 @@ const NAMING: [&str; 2] = ["player", "owner"];
 const PATH_CHARS_MAX: usize = 512;
 const TEXT_CHARS_MAX: usize = 200;
 
-/// The most items of a list, such as the operations of a commit.
+/// The most items of a list that an audit entry keeps, such as the operations of a commit.
 const LIST_LEN_MAX: usize = 10;
 
-/// An object whose values are not parsed, so that no depth or number in one of them hides the others.
+/// A JSON object whose values stay unparsed, so that excessive nesting or an invalid number in one value cannot hide the other fields.
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-/// Describes the requests of one route.
+/// Builds the audit entries for the requests of one route.
 pub(super) struct Description {
-    /// The fields that its body declares. A body that is a stored value declares none.
+    /// The fields that the route's request body declares. Empty if the body is a raw value to be stored.
     declared: BTreeSet<String>,
 }
 
@@ -51,7 +51,7 @@ impl Description {
         Self { declared }
     }
 
-    /// Whether a body has its fields in an array, without their names.
+    /// Whether a request body sends its fields as a JSON array, without names, so that the audit log could not pick them out.
     pub(super) fn hides_fields(&self, body: &[u8]) -> bool {
         !self.declared.is_empty() && body.trim_ascii_start().starts_with(b"[")
     }
@@ -103,8 +103,8 @@ fn written(detail: Map<String, Value>) -> Option<String> {
     (!detail.is_empty()).then(|| Value::Object(detail).to_string())
 }
 
-/// Returns the path for an entry, and the player in it. Where something else stands in a player's place, such as a name, the route
-/// stands in for the rest.
+/// Returns the path to record in an audit entry, and the player id in it. If the player segment is not an id (a name, say), the path is
+/// replaced by the route's pattern from that segment on.
 fn path_of(route: &str, path: &str) -> (String, Option<PlayerId>) {
     let (declared, sent): (Vec<&str>, Vec<&str>) = (route.split('/').collect(), path.split('/').collect());
     let place = match route.starts_with("/v1/players/{") {
@@ -120,7 +120,7 @@ fn path_of(route: &str, path: &str) -> (String, Option<PlayerId>) {
     (shortened(&path, PATH_CHARS_MAX), player)
 }
 
-/// An operation of a commit without its keys, values and texts.
+/// Summarizes one operation of a commit for the audit log, without its keys, values and texts.
 fn operation(op: &Fields) -> Value {
     let names: &[&str] = match plain(op, "op").as_ref().and_then(Value::as_str) {
         Some("add") => &["op", "name", "amount"],
@@ -140,7 +140,7 @@ fn player_id(text: &str) -> Option<PlayerId> {
     text.trim().parse().ok()
 }
 
-/// A field that is a text, a number, a boolean or a list of texts.
+/// Returns a field for the audit log, if it is a string, a number, a boolean or a list of strings.
 fn plain(fields: &Fields, name: &str) -> Option<Value> {
     match serde_json::from_str::<Value>(fields.get(name)?.get()).ok()? {
         Value::String(sent) => Some(text(&sent)),
@@ -157,7 +157,7 @@ fn plain(fields: &Fields, name: &str) -> Option<Value> {
     }
 }
 
-/// A text up to its limit, or up to a named token that was pasted into it.
+/// Truncates a string for the audit log: at the length limit, or before an operator's token that was pasted into it.
 fn text(sent: &str) -> Value {
     match sent.trim().split_once(PREFIX) {
         Some((before, _)) => shortened(&format!("{before}…"), TEXT_CHARS_MAX).into(),

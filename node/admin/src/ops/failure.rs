@@ -1,4 +1,4 @@
-//! Refusals as HTTP responses, and the status of each error code.
+//! Converts refusals to HTTP responses, and maps each error code to a status.
 
 use axum::Json;
 use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};

@@ -39,7 +39,7 @@ pub struct FunctionView {
 #[serde(deny_unknown_fields)]
 pub struct CallRequest {
     pub data: Option<JsonText>,
-    /// A repeat with this key counts once.
+    /// An idempotency key: repeated calls with the same key count once.
     pub key: Option<String>,
     /// The id of the player for whom the operator acts.
     pub player: Option<String>,
@@ -49,7 +49,7 @@ pub struct CallRequest {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Called {
     pub data: Option<JsonText>,
-    /// The lines that it has logged, each after its level.
+    /// The lines that the function has logged, each prefixed with its level.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<String>,
 }

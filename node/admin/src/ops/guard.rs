@@ -22,7 +22,7 @@ use super::entry::{self, Description};
 use super::failure::{Failure, method_not_allowed};
 use crate::audit::Audit;
 
-/// The route and path in the entry of a request that no route takes. Its own path may hold anything.
+/// The placeholder for route and path in the audit entry of a request that matches no route. The real path could contain anything.
 const NO_ROUTE: &str = "(none)";
 
 /// The checks and records that all routes share.
@@ -30,12 +30,12 @@ pub(super) struct Guard {
     access: Access,
     audit: Option<Arc<Audit>>,
     metrics: Arc<Metrics>,
-    /// Of each modder: reads, which ask all nodes, and changes, which fill the audit log.
+    /// Rate-limits each modder's read requests, which query all nodes. `modder_changes` limits their writes, which fill the audit log.
     modder_reads: Rates<Arc<str>>,
     modder_changes: Rates<Arc<str>>,
 }
 
-/// A route behind the guard.
+/// A route together with the guard that checks and audits its requests.
 struct Guarded {
     guard: Arc<Guard>,
     route: Route,
@@ -60,7 +60,7 @@ impl Guard {
         }
     }
 
-    /// Hands a request on as this caller's, unless it is a modder who asks too often.
+    /// Passes a request to the next handler as coming from `caller`. Refuses it if the caller is a modder over their rate limit.
     pub(super) async fn pass(&self, caller: Caller, mut request: Request, next: Next) -> Response {
         let rates = if request.method().is_safe() {
             &self.modder_reads
@@ -75,7 +75,7 @@ impl Guard {
         next.run(request).await
     }
 
-    /// Returns the router of a table. A caller without a valid token does not learn which paths exist.
+    /// Builds the router from the table of routes, with authentication. A caller without a valid token does not learn which paths exist.
     pub(super) fn protect<O: Send + Sync + 'static>(self, api: Api<O>) -> Router<Arc<O>> {
         let guard = Arc::new(self);
         let (open, closed) = guard.routers(api);
@@ -94,7 +94,8 @@ impl Guard {
         open.merge(closed)
     }
 
-    /// Returns the routes that need no token, and the others. Those take the [`Caller`] and the [`Author`] from a layer around them.
+    /// Returns two routers: the routes that need no token, and those that do. The latter expect an outer layer to supply the [`Caller`] and
+    /// the [`Author`].
     pub(super) fn routers<O: Send + Sync + 'static>(self: &Arc<Self>, api: Api<O>) -> (Router<Arc<O>>, Router<Arc<O>>) {
         let (mut open, mut closed) = (Router::new(), Router::new());
         for (route, handler) in api.routes {
@@ -123,7 +124,7 @@ impl Guard {
         Failure(refusal).into_response()
     }
 
-    /// Records a request that no route takes, unless it only reads.
+    /// Writes an audit entry for a request that matches no route, unless its method is read-only.
     async fn stray(&self, caller: &Caller, method: &Method, response: Response) -> Response {
         if let Some(audit) = self.audit.as_ref().filter(|_| !method.is_safe()) {
             let row = AuditRow {
@@ -221,7 +222,8 @@ async fn admit(
     })
 }
 
-/// Masks the reset codes in a JSON answer. A game may have put one into a webhook, a job, a value or a log, and it gives a whole account.
+/// Masks password reset codes in a JSON response. A game may have put one into a webhook, a job, a value or a log, and it grants access to
+/// an account.
 async fn without_reset_codes(response: Response) -> Response {
     let kind = response.headers().get(CONTENT_TYPE);
     if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/json")) {

@@ -1,4 +1,4 @@
-//! `/v1/matches/{id}/logs` and `/profile`, and `/v1/trouble`: what authors learn of their matches.
+//! Defines `/v1/matches/{id}/logs`, `/v1/matches/{id}/profile` and `/v1/trouble`, the routes for debugging matches.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::failure::Answer;
 use super::operations::Operations;
 use super::request::{Node, Target};
 
-/// For how long a match is sampled if the request does not say.
+/// For how many seconds a match is profiled by default.
 pub const PROFILE_SECONDS: u64 = 5;
 
 /// `GET /v1/matches/{id}/logs`, the oldest line first.
@@ -26,20 +26,20 @@ pub const PROFILE_SECONDS: u64 = 5;
 pub struct LogPage {
     #[serde(rename = "match")]
     pub id: MatchId,
-    /// As in the view of the match.
+    /// The match's status, as in the view of the match.
     pub status: String,
     pub lines: Vec<LogLine>,
-    /// What to ask with for the lines that come later.
+    /// The cursor to pass in the next request, to get the lines that follow.
     pub cursor: String,
     /// The nodes that did not answer. Lines that they have not stored yet are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<String>,
 }
 
-/// `GET /v1/trouble`.
+/// The answer of `GET /v1/trouble`: counts of the matches' errors and warnings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TroubleView {
-    /// By module, kind and place.
+    /// The errors and warnings, by module, kind and place.
     pub trouble: Vec<ModuleTrouble>,
     /// The nodes whose counts are included, each since its start.
     pub nodes: Vec<String>,

@@ -1,4 +1,4 @@
-//! The routes of jobs and schedules, and their answers. Both are wholly in the store.
+//! Defines the operators' routes for jobs and schedules, and their answers. Jobs and schedules live entirely in the database.
 
 use std::time::SystemTime;
 
@@ -39,7 +39,7 @@ pub struct JobView {
     pub event: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// Not in lists.
+    /// The job's data. Lists of jobs omit it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data: Option<Box<RawValue>>,
     pub attempts: u32,
@@ -81,7 +81,7 @@ pub struct ScheduleView {
     pub cron: String,
     pub time_zone: String,
     pub missed: Missed,
-    /// None if it has no further due time.
+    /// When the schedule is due next. None if it has no further due time.
     pub next_at: Option<u64>,
 }
 
@@ -103,7 +103,7 @@ struct ListRequest {
 #[derive(PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Listed {
-    /// With those that run.
+    /// The jobs that are waiting or running.
     Waiting,
     Failed,
 }

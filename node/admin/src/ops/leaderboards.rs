@@ -35,7 +35,7 @@ struct Reading {
     around: Option<String>,
 }
 
-/// A misspelt parameter is refused: ignoring it would remove more than was meant.
+/// Limits a removal to one bucket or period. An unknown parameter is refused: ignoring it would remove more than was meant.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Narrowing {

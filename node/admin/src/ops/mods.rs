@@ -1,4 +1,4 @@
-//! `/v1/mods`: what operators see of modders and their mods, and do to them. `mods/own.rs` has the modders' own routes.
+//! Defines `/v1/mods`, the operators' routes to view and manage modders and their mods. `mods/own.rs` has the modders' own routes.
 
 pub(super) mod own;
 pub mod view;
@@ -31,7 +31,7 @@ use super::request::{Node, PAGE_LEN, read};
 
 const REASON_CHARS_MAX: usize = 200;
 
-/// How long a suspension waits for its matches to end. Nodes read it within two seconds.
+/// How long a request to suspend a modder or mod waits for the affected matches to end. Nodes notice a suspension within two seconds.
 const ENDED_WITHIN: Duration = Duration::from_secs(10);
 
 type Name = Result<Path<String>, PathRejection>;
@@ -120,7 +120,7 @@ async fn caught_up(node: &impl Operations) -> Result<&Arc<Mods>, Refusal> {
     Ok(mods)
 }
 
-/// The modder that a path names, by itself or in the name of a mod, and that mod.
+/// Resolves a name in a path, which is a modder's or a mod's. Returns the modder and, for a mod's name, that mod.
 async fn named(node: &impl Operations, name: Name) -> Result<(Arc<Modder>, Option<String>), super::failure::Failure> {
     let name = name?.0.trim().to_ascii_lowercase();
     let missing = |what| {
@@ -266,7 +266,7 @@ async fn erase<O: Operations>(State(node): Node<O>, name: Name) -> Answer<Remova
     Ok(Json(view::remove(node.backend()?, &names, true).await?))
 }
 
-/// Answers a change once it holds on this node.
+/// Turns the result of a database change into the response, after waiting until this node has applied the change.
 async fn done(node: &impl Operations, changed: Result<(), rookery_store::StoreError>) -> Answer<Done> {
     changed.map_err(|error| unavailable(&error))?;
     caught_up(node).await?;
@@ -294,7 +294,7 @@ pub(super) async fn give_token(node: &impl Operations, token: &OperatorRow) -> R
     }
 }
 
-/// Returns whether the modder had a token. Their mods stay.
+/// Revokes a modder's token, and returns whether they had one. Their mods stay.
 pub(super) async fn revoke_token(node: &impl Operations, name: &str) -> Result<bool, Refusal> {
     let changed = node.store()?.change_modder(name, &ModderChange::Revoke).await;
     let had_one = changed.map_err(|error| unavailable(&error))? == ModderChanged::Done;

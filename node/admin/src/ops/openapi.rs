@@ -12,13 +12,13 @@ use serde_json::{Map, Value, json};
 use super::api::{Api, Class, Content, JSON, Need, Route, Shape, TEXT};
 use super::failure::status_of;
 
-/// The statuses with which any route behind the guard may refuse.
+/// The HTTP error statuses that any route which needs a token may return.
 const ALWAYS: &[u16] = &[401, 403, 500, 503];
 
-/// The further statuses of a route that has parameters or changes something.
+/// The additional HTTP error statuses of a route that has parameters or changes something.
 const WITH_INPUT: &[u16] = &[400, 404, 409, 413, 429];
 
-/// Adds the route of the document to a complete table. The document is made when it is first asked for.
+/// Adds the route of the OpenAPI document to a table that has all other routes. The document is built on its first request.
 pub(super) fn with_document<O: Send + Sync + 'static>(api: Api<O>) -> Api<O> {
     let own = Route::new(Method::GET, "/v1/openapi.json", Need::Token, "This document").answer::<Map<String, Value>>();
     let routes: Vec<Route> = api
@@ -171,7 +171,7 @@ fn path_parameter(name: &str) -> Value {
     parameter
 }
 
-/// One parameter for each field of the query's type.
+/// Builds one OpenAPI parameter for each field of the query's type.
 fn query_parameters(shape: Shape, requests: &mut SchemaGenerator) -> Vec<Value> {
     let query = shape(requests).to_value();
     let required = query["required"].as_array().cloned().unwrap_or_default();
@@ -190,7 +190,7 @@ fn query_parameters(shape: Shape, requests: &mut SchemaGenerator) -> Vec<Value> 
     fields.into_iter().map(parameter).collect()
 }
 
-/// A query has no null: an optional parameter is left out.
+/// Removes `null` from a query parameter's schema. A query cannot express null: an optional parameter is just omitted.
 fn remove_null(schema: &mut Map<String, Value>) {
     for key in ["type", "enum", "anyOf", "oneOf"] {
         if let Some(Value::Array(choices)) = schema.get_mut(key) {
@@ -229,7 +229,7 @@ fn content(content: Content, generator: &mut SchemaGenerator) -> Value {
     }
 }
 
-/// The response with one status, which names its error codes.
+/// Builds the OpenAPI response for one error status, listing the error codes that map to it.
 fn refusal_with(status: u16) -> (String, Value) {
     let codes = ErrorCode::ALL.iter().filter(|code| status_of(**code) == status);
     let codes: Vec<String> = codes.map(|code| format!("`{code}`")).collect();

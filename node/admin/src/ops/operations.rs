@@ -1,4 +1,4 @@
-//! The requests that the routes make of their node.
+//! Defines `Operations`, the trait through which the operators' HTTP routes call into the node.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -26,8 +26,8 @@ use crate::tokens::Tokens;
 
 /// The requests of operators. Every method answers for the whole cluster, on whichever node it is called.
 pub trait Operations: Send + Sync + 'static {
-    /// Whether players may be sent here. `Ok` may contain a problem that exists all the same; the error is the reason
-    /// why not. Both are one line.
+    /// Whether this node is ready for players. `Ok` may carry a problem that does not affect readiness; `Err` says why the node is not
+    /// ready. Each text is one line.
     fn ready(&self) -> Result<Option<String>, String>;
     fn cluster(&self) -> impl Future<Output = Result<ClusterView, Refusal>> + Send;
     /// A page of live matches. `limit` is always set, to a value from 1 to 1,000.
@@ -36,11 +36,11 @@ pub trait Operations: Send + Sync + 'static {
     fn match_view(&self, target: &str) -> impl Future<Output = Result<MatchView, Refusal>> + Send;
     /// A recording of a match, live or failed, for `rookery match replay`.
     fn recording(&self, target: &str) -> impl Future<Output = Result<Bytes, Refusal>> + Send;
-    /// The lines of a match's log after this time, in Unix microseconds.
+    /// The lines of a match's log after `after_us`, in Unix microseconds.
     fn log(&self, target: &str, after_us: u64) -> impl Future<Output = Result<insight::LogPage, Refusal>> + Send;
-    /// The trouble of each module.
+    /// The counts of errors and warnings ("trouble") of each module.
     fn trouble(&self) -> impl Future<Output = insight::TroubleView> + Send;
-    /// Samples a live match for this long.
+    /// Profiles a live match for the given time.
     fn profile(&self, target: &str, time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send;
     /// The synced state of a live match.
     fn state(
@@ -69,7 +69,7 @@ pub trait Operations: Send + Sync + 'static {
         request: view::SleepRequest,
     ) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn wake_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
-    /// Has the matches of a module that sleep now upgraded when they wake.
+    /// Schedules an upgrade for the currently sleeping matches of a module. Each is upgraded when it wakes.
     fn upgrade_sleeping(
         &self,
         request: view::UpgradeSleepingRequest,
@@ -79,9 +79,9 @@ pub trait Operations: Send + Sync + 'static {
         &self,
         request: view::CreateMatchRequest,
     ) -> impl Future<Output = Result<view::CreatedMatch, Refusal>> + Send;
-    /// Gives a match the signal `operator`. Returns after the call.
+    /// Sends a match the signal `operator`. Returns after the match has handled it.
     fn signal(&self, target: &str, request: view::SignalRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
-    /// Makes the name of a module mean an earlier version again.
+    /// Rolls a module back, so that its name refers to an earlier version again.
     fn roll_back_module(
         &self,
         name: &str,
@@ -93,23 +93,23 @@ pub trait Operations: Send + Sync + 'static {
     /// The service for relations, groups and notifications.
     fn social(&self) -> Result<&Social, Refusal>;
 
-    /// Acts on players for their routes.
+    /// The service that carries out operators' requests about players.
     fn players(&self) -> Result<&crate::players::Players, Refusal>;
 
-    /// Carries out the requests about releases.
+    /// The service that carries out requests about game releases.
     fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal>;
 
-    /// The domains of which ACME has brought no valid certificate.
+    /// The domains that have no valid ACME certificate.
     fn uncertified_domains(&self) -> Vec<String>;
 
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;
-    /// Returns when the module is stored, and compiled on this node.
+    /// Publishes a module. Returns once it is stored, and compiled on this node.
     fn publish(&self, publication: Publication) -> impl Future<Output = Result<Published, Refusal>> + Send;
     /// Removes a version of a module, `name@digest`, that no match uses.
     fn remove_module(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
-    /// Removes a version also if whole recordings need it.
+    /// Removes a version of a module even if whole-match recordings need it.
     fn force_module_removal(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Joins a cluster through the peer at `host:port`. Fails if it does not answer, but keeps it as a seed and retries.
     fn join_peer(&self, peer: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -124,7 +124,7 @@ pub trait Operations: Send + Sync + 'static {
     /// A page of one collection. `limit` is always set, to a value from 1 to 1,000.
     fn content_list(&self, collection: &str, page: ContentPageRequest) -> Result<ContentPage, Refusal>;
     fn content_get(&self, collection: &str, key: &str) -> Result<Item, Refusal>;
-    /// Writes a value for all nodes. Returns its version when this node's copy contains it.
+    /// Writes a value of shared content for all nodes. Returns its version once this node's copy contains it.
     fn content_put(
         &self,
         collection: &str,
@@ -137,11 +137,11 @@ pub trait Operations: Send + Sync + 'static {
         key: &str,
         expect: Option<u64>,
     ) -> impl Future<Output = Result<u64, Refusal>> + Send;
-    /// The backend of games, which its routes ask directly.
+    /// The game backend, which the operators' backend routes call directly.
     fn backend(&self) -> Result<&Arc<Backend>, Refusal>;
-    /// The database, which routes ask directly where they need nothing else.
+    /// The database, for routes that only need to query it.
     fn store(&self) -> Result<&rookery_store::Store, Refusal>;
-    /// Replays recordings for the routes of timelines.
+    /// The service that replays recordings for the `/v1/timelines` routes.
     fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal>;
     /// The named tokens. Without them only `ops.token` is accepted.
     fn tokens(&self) -> Option<&Arc<Tokens>>;

@@ -24,7 +24,7 @@ use crate::tokens;
 
 const NAME_LEN_MAX: usize = 64;
 
-/// The end of the year 9999, the last time that commands can print.
+/// The latest allowed expiry of a token, in Unix milliseconds: the end of the year 9999, the last time that the CLI can print.
 const EXPIRY_MAX: u64 = 253_402_300_799_999;
 
 /// The sender of the request.
@@ -32,7 +32,7 @@ const EXPIRY_MAX: u64 = 253_402_300_799_999;
 pub(crate) struct CallerView {
     pub name: String,
     pub classes: BTreeSet<Class>,
-    /// Whether the caller has all rights, with that to make and revoke tokens.
+    /// Whether the caller has all rights, including the right to create and revoke tokens.
     pub root: bool,
 }
 
@@ -40,11 +40,12 @@ pub(crate) struct CallerView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OperatorRequest {
-    /// Up to 64 ASCII letters, digits and `.`, `_`, `-` or `@`, beginning with a letter or a digit. It is stored in lower case.
+    /// The token's name: up to 64 ASCII letters, digits and `.`, `_`, `-` or `@`, beginning with a letter or a digit. It is stored in lower
+    /// case.
     pub name: String,
     #[schemars(length(min = 1))]
     pub classes: Vec<Class>,
-    /// Unix milliseconds. Without it the token is valid until it is revoked.
+    /// When the token expires, in Unix milliseconds. Without it the token is valid until it is revoked.
     #[schemars(range(max = EXPIRY_MAX))]
     pub expires_at: Option<u64>,
 }
@@ -236,7 +237,7 @@ fn row_of(request: OperatorRequest, token: &str) -> Result<OperatorRow, Refusal>
     })
 }
 
-/// A name as it is stored, if it is one.
+/// Normalizes a token's name to its stored form. `None` if it is not a valid name.
 fn name_of(typed: &str) -> Option<String> {
     let name = typed.trim().to_ascii_lowercase();
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c));

@@ -30,16 +30,16 @@ use super::operations::Operations;
 use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX};
 use crate::players::{Players, stored};
 
-/// How long one request works on an erasure.
+/// How long one request spends on erasing a player before it answers.
 const ERASE_FOR: Duration = Duration::from_secs(10);
 
 type Id = Result<Path<String>, PathRejection>;
 
 #[derive(Debug, Deserialize, JsonSchema)]
 struct PlayerSearch {
-    /// An id, or the beginning of a name in any case. Without it the newest players come first.
+    /// A player's id, or the beginning of a name, ignoring case. Without it the newest players come first.
     query: Option<String>,
-    /// Only players under this sanction, the latest first. It takes no query.
+    /// Lists only players under this sanction, the latest first. It cannot be combined with `query`.
     only: Option<Only>,
     cursor: Option<String>,
     limit: Option<u32>,
@@ -180,7 +180,7 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
     }))
 }
 
-/// The live zones that hold a player.
+/// The running zones that a player is in or is still leaving.
 async fn places(store: &Store, player: PlayerId) -> Result<Vec<PlaceView>, Refusal> {
     let places = stored(store.places_of(player).await)?.into_iter().filter_map(|place| {
         let holder = place.holder.filter(|holder| holder.is_live)?;
@@ -210,7 +210,7 @@ async fn erase<O: Operations>(State(node): Node<O>, id: Id) -> Answer<Erased> {
     }))
 }
 
-/// The player in the path.
+/// Parses the player id in the path, and returns it with the node's `Players` service.
 fn named<O: Operations>(node: &O, id: Id) -> Result<(&Players, PlayerId), Failure> {
     let player = player_id(&id?)?;
     Ok((node.players()?, player))

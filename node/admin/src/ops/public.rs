@@ -1,7 +1,7 @@
-//! The routes of releases and of modders on the client listener (`releases.public`, `mods.public`).
+//! Serves the routes for game releases and for modders on the client listener (`releases.public`, `mods.public`).
 //!
-//! Invariant: a request gets further, and has its body read, only over TLS and with a token of the route's own class. Neither `ops.token`
-//! nor being on this machine counts here, and a token of another class looks like an unknown one.
+//! Invariant: a request is handled, and its body read, only over TLS and with a token of the route's own class. Neither `ops.token` nor a
+//! request from this machine is accepted here, and a token of another class is treated like an unknown one.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -29,9 +29,10 @@ const NEEDS_TLS: &str = "the public port takes deploys only over TLS: use https,
 struct PublicAccess {
     guard: Arc<Guard>,
     tokens: Arc<Tokens>,
-    /// `release` or `mod`.
+    /// The token class that these routes require: `release` or `mod`.
     class: Class,
-    /// Counts unknown tokens alone, so that nobody who shares an author's address can lock them out.
+    /// Rate-limits requests with unknown tokens, by address. Valid tokens are exempt, so that nobody who shares a developer's address can
+    /// lock them out.
     guesses: Rates<IpAddr>,
 }
 

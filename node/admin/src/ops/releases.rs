@@ -21,7 +21,7 @@ use super::failure::{Answer, Failure};
 use super::operations::Operations;
 use super::request::{Node, read};
 
-/// A batch that stalls gives its place to another after this time.
+/// The timeout for receiving one batch of a game release's upload, so that a stalled upload frees its slot.
 const BATCH_WITHIN: Duration = Duration::from_secs(240);
 
 const OUTCOME: &[&str] = &["number", "from", "digest"];

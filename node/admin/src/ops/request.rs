@@ -1,4 +1,4 @@
-//! The parts of requests that many routes read alike: the node, a match in the path, a body, the length of a page.
+//! Parses the parts of a request that many routes share: the node, a match in the path, the body, the page length.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 
 use super::failure::Failure;
 
-/// The default and the maximum length of a page.
+/// The default number of items in a page of results.
 pub(super) const PAGE_LEN: u32 = 100;
 pub(super) const PAGE_LEN_MAX: u32 = 1_000;
 

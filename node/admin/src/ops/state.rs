@@ -19,7 +19,7 @@ use super::request::{Node, Target};
 pub struct StateRequest {
     /// The seat whose view is wanted in place of the whole state.
     pub seat: Option<u32>,
-    /// With `false` the answer has only the figures.
+    /// With `false` the answer has only the sizes, without the state's values.
     pub values: Option<bool>,
 }
 
@@ -37,10 +37,10 @@ pub struct StateView {
     pub id: MatchId,
     /// The match time of the last step.
     pub at_ms: u64,
-    /// The seats that can be asked for.
+    /// The seats whose view can be requested.
     pub seats: Vec<u32>,
     pub seat: Option<u32>,
-    /// The figures are those of the whole state, also for a seat.
+    /// The size of each table in the whole state, even if one seat's view was requested.
     pub tables: Vec<TableView>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<Value>,
@@ -49,12 +49,12 @@ pub struct StateView {
 /// The size of one table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TableView {
-    /// Empty for the root.
+    /// The table's name; empty for the root.
     pub name: String,
     pub rows: u64,
-    /// The rows as the match puts them, which counts against the limit of a state.
+    /// The size of the rows as the match writes them, which counts against the size limit of the state.
     pub bytes: u64,
-    /// The table's changes in a recent step, on average: what a client gets that sees all of its rows.
+    /// The average size of the table's changes in a recent step: what a client that sees all rows receives.
     pub step_bytes: u64,
 }
 

@@ -286,7 +286,7 @@ impl Operations for Node {
         Ok(ContentPage::default())
     }
 
-    /// Returns the value that was written last.
+    /// Returns a fixed value for the keys `sword`, `song` and `picture`, and records the request.
     fn content_get(&self, collection: &str, key: &str) -> Result<Item, Refusal> {
         let (content_type, value) = match key {
             "sword" => ("application/json", &br#"{"damage": 3}"#[..]),

@@ -25,7 +25,7 @@ pub struct ClusterView {
     #[serde(default)]
     pub players: u64,
     pub nodes: Vec<NodeView>,
-    /// Absent if no match sleeps or is parked.
+    /// The counts of sleeping and parked matches. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resting: Option<RestingView>,
     /// The parked matches that the answering node could not resume, by module and cause.
@@ -52,13 +52,13 @@ pub struct ClusterView {
     /// The peers that the answering node refused within the last ten minutes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<RefusedView>,
-    /// Nodes that live matches name, and that are neither heard nor renew their rows. They need not be among `nodes`.
+    /// Nodes that own or back up live matches, but neither answer nor renew their leases. They need not be among `nodes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<SilentView>,
     /// The active release, as the answering node has loaded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<rookery_releases::wire::ReleaseView>,
-    /// The spans whose writes the database has lost within the last three days, the newest first.
+    /// The periods within the last three days whose writes the database has lost, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_writes: Vec<rookery_store::Loss>,
     /// The certificates that nodes get by ACME, if the answering node is one of them.
@@ -72,7 +72,7 @@ pub struct ClusterView {
 /// A setting that differs between nodes. Its values are not shown.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DifferingView {
-    /// The key, or its section if that has very many.
+    /// The configuration key that differs, or its section if the section has very many keys.
     pub key: String,
     /// The nodes, in groups with the same value. The largest group is first.
     pub nodes: Vec<Vec<String>>,
@@ -83,11 +83,11 @@ pub struct DifferingView {
 pub struct SilentView {
     pub name: String,
     pub generation: u64,
-    /// How long ago it last renewed its row.
+    /// How long ago the node last renewed its lease in the database.
     pub silent_ms: u64,
-    /// Its matches of which no node is left, as owner or backup.
+    /// How many of the node's matches have neither an owner nor a backup left.
     pub stranded: u64,
-    /// How much longer these wait, unless their nodes are forgotten.
+    /// How much longer the stranded matches wait, unless an operator has their nodes forgotten.
     pub left_ms: u64,
 }
 
@@ -116,9 +116,9 @@ impl std::ops::AddAssign for Rebalanced {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RefusedView {
     pub address: String,
-    /// Why it was refused. If the secrets differ, this contains the fingerprints of both.
+    /// Why the peer was refused. If the secrets differ, this contains the fingerprints of both.
     pub why: String,
-    /// How often it tried, and how long ago the last attempt was.
+    /// How many times the peer has tried to connect.
     pub times: u64,
     pub last_ms: u64,
 }
@@ -130,7 +130,7 @@ pub struct NodeView {
     pub generation: u64,
     /// `joining`, `ready`, `draining`, `leaving`, `suspect` or `dead`.
     pub state: String,
-    /// How its drain or stop has gone; left out before one begins.
+    /// The progress and outcome of the node's drain or stop; left out before one begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<StopView>,
     pub version: String,
@@ -143,42 +143,42 @@ pub struct NodeView {
     #[serde(default)]
     pub players: u64,
     pub matches: u64,
-    /// How many of them should have a backup and have none; left out if there are none.
+    /// How many of the node's matches should have a backup and have none; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
-    /// How many of them have their backup in another region; left out if there are none.
+    /// How many of the node's matches have their backup in another region; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups_overseas: Option<u64>,
     /// Matches that have been over for 5 s or more, and whose result and prizes are not written; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_overdue: Option<u64>,
-    /// Its zones and `stored` matches that are not being saved.
+    /// The node's zones and `stored` matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,
-    /// Its zones and `stored` matches of which images are stored in place of states.
+    /// The node's zones and `stored` matches that are saved as memory snapshots in place of states.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saved_as_images: Vec<AffectedMatches>,
-    /// Its matches whose mail, transfers or doors have waited for over 10 s, or whose `leave` keeps failing.
+    /// The node's matches whose mail, transfers or entering players have waited for over 10 s, or whose `leave` keeps failing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<AffectedMatches>,
-    /// Matches that it took over and has no room to run; left out if there are none.
+    /// Matches that the node took over and has no capacity to run; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaiting_room: Option<u64>,
     /// The resource that the other nodes together lack to take over this node's matches: `memory`, `mappings` or `processor time`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub others_lack: Option<String>,
-    /// The modules of which it serves an older version, because it has not compiled the newest.
+    /// The modules of which the node serves an older version, because it has not compiled the newest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outdated: Vec<String>,
-    /// Its `node.zone`.
+    /// The node's `node.zone` setting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Its `node.region`.
+    /// The node's `node.region` setting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// None for the answering node itself, and before the first measurement.
+    /// The round trip from the answering node. None for the answering node itself, and before the first measurement.
     pub rtt_ms: Option<f64>,
-    /// Its round trip to the database; left out until it has stated one.
+    /// The node's round trip to the database; left out until it has reported one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_rtt_ms: Option<u64>,
     /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`.
@@ -190,7 +190,7 @@ pub struct NodeView {
     /// Whether the node itself reported its sessions and matches. If it did not, they are 0 here and unknown.
     #[serde(default = "answered_by_default")]
     pub answered: bool,
-    /// The latest version of the mesh's protocol that it understands.
+    /// The latest version of the mesh's protocol that the node understands.
     #[serde(default)]
     pub wire: u32,
     /// How long the node has been in this state.
@@ -199,7 +199,7 @@ pub struct NodeView {
     /// How long ago there was a sign of life, directly or through other nodes. None for the answering node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heard_ms: Option<u64>,
-    /// Whether the answering node can reach it directly. False for a node that only others can reach, and for dead ones.
+    /// Whether the answering node can reach this node directly. False for a node that only others can reach, and for dead ones.
     #[serde(default)]
     pub reachable: bool,
     /// How many keys the node has in gossip.
@@ -221,7 +221,7 @@ pub struct SuspicionView {
     pub since_ms: u64,
     /// Probes by the answering node.
     pub probes: u32,
-    /// How many nodes were asked to probe it in this round, and how many of them reported that it does not answer.
+    /// How many other nodes were asked to probe the suspect in this round. `nacks` counts those that got no answer.
     pub helpers: u32,
     pub nacks: u32,
 }
@@ -230,15 +230,15 @@ pub struct SuspicionView {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LocalView {
     pub name: String,
-    /// Lifeguard's local health: 0 is healthy, 8 is the worst.
+    /// The node's local health score in the Lifeguard failure detector: 0 is healthy, 8 is the worst.
     pub health: u32,
     /// The node does not trust its own view: it declares no other node dead and takes over no matches.
     pub isolated: bool,
-    /// How many facts and groups the node has in gossip, from which number on it warns, and how many are allowed.
+    /// How many facts and groups the node has in gossip. The next two fields are the warning threshold and the limit.
     pub keys: u64,
     pub keys_soft: u64,
     pub keys_hard: u64,
-    /// The number of keys of all nodes together.
+    /// The number of gossip keys of all nodes together.
     pub cluster_keys: u64,
 }
 
@@ -262,7 +262,7 @@ pub struct AddressView {
     pub address: String,
     /// Whether the address is the answering node's own.
     pub is_ourselves: bool,
-    /// Which node answered there last, and how long ago; 0 while it is connected.
+    /// The node that last answered at this address. The next field says how long ago, and is 0 while it is connected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_by: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -294,10 +294,10 @@ pub struct MatchView {
     /// Why a zone or a `stored` match is not being saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved: Option<String>,
-    /// Why images of it are stored in place of its state.
+    /// Why the match is saved as a memory snapshot in place of its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved_as_images: Option<String>,
-    /// In hexadecimal. None if the match's owner could not be asked.
+    /// The hash of the match's state, in hexadecimal. None if the match's owner could not be asked.
     pub state_hash: Option<String>,
     /// The result of an ended match, as the module wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -308,23 +308,23 @@ pub struct MatchView {
     /// The latest calls of the match logic that were aborted, oldest first. The owner keeps them as long as it has the match.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<MatchFailure>,
-    /// The match's trouble by kind and place, the oldest first. A list of matches leaves it out.
+    /// The match's errors and warnings by kind and place, the oldest first. A list of matches leaves them out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trouble: Vec<Trouble>,
     /// How much of its budgets the match uses. None if the match's owner could not be asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<MatchUsage>,
     /// Why the match is paused, if it is: `store` if the database has not answered the owner for the length of a lease,
-    /// `backup` while that is replaced, `owner` if its nodes are silent.
+    /// `backup` while its backup is replaced, `owner` if its nodes are silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
-    /// Why the answering node could not resume a parked match, and the way out.
+    /// Why the answering node could not resume a parked match, and how to fix that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unresumed: Option<String>,
     /// What keeps a running match awake, if its module sleeps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awake: Option<String>,
-    /// Only of a match that sleeps. Its `owner` is empty.
+    /// The details of the match's sleep, if it is sleeping. Its `owner` is then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleep: Option<SleepView>,
     /// The record of an ended match.
@@ -333,16 +333,16 @@ pub struct MatchView {
     /// The last state of an ended match, if it was saved: zones and matches of durability `stored`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved: Option<SavedView>,
-    /// The version in the manifest of its module. None if that was removed, or cannot be looked up now.
+    /// The version in the manifest of the match's module. None if the module was removed, or cannot be looked up now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// What became of its last upgrade, as long as its owner has the match.
+    /// The outcome of the match's last upgrade, as long as its owner has the match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<LastUpgrade>,
     /// The label of a live match, which its logic sets and which may quote players. Absent if it is empty, or the owner could not be asked.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub label: BTreeMap<String, String>,
-    /// Its whole recording, if it has one.
+    /// The recording of the match from its start, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<RecordedView>,
 }
@@ -351,20 +351,20 @@ pub struct MatchView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SleepView {
     pub since: u64,
-    /// When it wakes by itself: for a timer, or the end of a grace period.
+    /// When the match wakes by itself: for a timer, or the end of a grace period.
     pub wakes_at: Option<u64>,
-    /// The version to which it is upgraded when it wakes.
+    /// The version to which the match is upgraded when it wakes.
     pub upgrades_to: Option<Digest>,
-    /// Why it did not wake at the last try.
+    /// Why the last attempt to wake the match failed.
     pub trouble: Option<String>,
 }
 
-/// The matches of the cluster that have no owner.
+/// Counts of the cluster's parked and sleeping matches, which have no owner.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RestingView {
     pub parked: u64,
     pub sleeping: u64,
-    /// How many of those that sleep did not wake at the last try.
+    /// How many sleeping matches failed to wake at the last attempt.
     pub unwakeable: u64,
 }
 
@@ -372,19 +372,19 @@ pub struct RestingView {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SleepRequest {
-    /// The match wakes as if it had slept for so much longer, up to a year. For trying timers out.
+    /// Extra time that the match will seem to have slept when it wakes, up to a year. For testing timers.
     #[serde(default)]
     pub skip_ms: u64,
 }
 
-/// Has the matches of a module that sleep now upgraded when they wake.
+/// A request to upgrade the currently sleeping matches of a module, each when it wakes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UpgradeSleepingRequest {
     pub module: String,
-    /// The version that they are to run.
+    /// The version to upgrade the matches to.
     pub to: Digest,
-    /// Without a trial on a copy, and without a rollback if a match fails afterwards.
+    /// Upgrades without a trial on a copy, and without a rollback if a match fails afterwards.
     #[serde(default)]
     pub force: bool,
 }
@@ -392,11 +392,11 @@ pub struct UpgradeSleepingRequest {
 /// The response to an [`UpgradeSleepingRequest`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UpgradingSleeping {
-    /// How many of them have another version, and get this one when they wake.
+    /// How many sleeping matches have another version, and get the requested one when they wake.
     pub matches: u64,
     /// How many other live matches of the module have another version, by the database's rows. An upgrade is done when this is 0.
     pub behind: u64,
-    /// The first 1,000 of those.
+    /// The first 1,000 of the matches that `behind` counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<LeftMatch>,
 }
@@ -406,7 +406,7 @@ pub struct UpgradingSleeping {
 pub struct LeftMatch {
     #[serde(rename = "match")]
     pub id: MatchId,
-    /// Why it cannot be asked now, with the way out. None if it can.
+    /// Why the match cannot be reached now, and how to fix that. None if it can.
     pub why: Option<String>,
     /// Whether waiting will not help: the match could not be woken or resumed at the last try.
     #[serde(default)]
@@ -416,9 +416,9 @@ pub struct LeftMatch {
 /// The recording of a match from its start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordedView {
-    /// Its size in the database.
+    /// The recording's size in the database.
     pub bytes: u64,
-    /// The setting at whose bound it has stopped: `matches.recording_size` or `matches.recordings_total`.
+    /// The limit that stopped the recording: `matches.recording_size` or `matches.recordings_total`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped: Option<String>,
 }
@@ -435,16 +435,16 @@ impl From<rookery_store::RecordedMatch> for RecordedView {
 /// How to remove a version of a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 pub(crate) struct RemovalRequest {
-    /// Also if whole recordings need it. Their events under this version can then be listed, and not replayed.
+    /// Removes the version even if whole recordings need it. Their events under this version can then be listed, but not replayed.
     pub force: Option<bool>,
 }
 
 /// The last saved state of a match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SavedView {
-    /// Unix milliseconds.
+    /// When the state was saved, in Unix milliseconds.
     pub saved_at: u64,
-    /// The last event that the state includes, and its incarnation.
+    /// The number of the last event that the saved state includes.
     pub event: u64,
     pub incarnation: u64,
     /// The version of the module that saved it.
@@ -468,10 +468,10 @@ pub struct RecordView {
     pub outcome: Option<serde_json::Value>,
     /// Why the match failed or was lost.
     pub reason: Option<String>,
-    /// The error with which one of its last commits was refused, such as `floor`. Its log has the details.
+    /// The error with which one of the match's last commits was refused, such as `floor`. The match's log has the details.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit_refused: Option<String>,
-    /// The call with which it failed for good.
+    /// The failed call that ended the match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<MatchFailure>,
     /// The players, at most 256.
@@ -481,12 +481,12 @@ pub struct RecordView {
     pub epoch: u64,
     pub incarnation: u64,
     pub durability: String,
-    /// Unix milliseconds.
+    /// When the match was created, in Unix milliseconds.
     pub created_at: u64,
-    /// None if the match was never started.
+    /// When the match started. None if it never did.
     pub started_at: Option<u64>,
     pub ended_at: u64,
-    /// Its whole recording, if it has one.
+    /// The recording of the match from its start, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<RecordedView>,
 }
@@ -532,7 +532,7 @@ pub struct PageRequest {
     pub cursor: Option<String>,
     pub limit: Option<u32>,
     pub module: Option<String>,
-    /// Which matches that sleep are listed. By default all of them, beside the others.
+    /// Which sleeping matches are listed. By default all of them, together with the other matches.
     pub sleeping: Option<Sleeping>,
 }
 
@@ -541,9 +541,9 @@ pub struct PageRequest {
 #[serde(rename_all = "lowercase")]
 pub enum Sleeping {
     None,
-    /// No others.
+    /// Only sleeping matches.
     Only,
-    /// Only those that did not wake at the last try.
+    /// Only sleeping matches that failed to wake at the last attempt.
     Unwakeable,
 }
 
@@ -568,7 +568,7 @@ pub struct ModuleView {
     pub durability: String,
     pub tick_hz: u32,
     pub max_players: u32,
-    /// Unix milliseconds.
+    /// When the version was published, in Unix milliseconds.
     pub published_at: u64,
     /// The length of the component.
     #[serde(default)]
@@ -597,7 +597,7 @@ pub struct Published {
     pub name: String,
     pub version: String,
     pub digest: Digest,
-    /// What its matches get in place of the durability that it asks for, and which nodes have not compiled it.
+    /// A warning if the module's matches get another durability than it asks for, or if some nodes have not compiled it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
@@ -613,7 +613,7 @@ pub struct KickRequest {
 /// `POST /v1/matches/{id}/move`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MoveRequest {
-    /// The node that should own the match. If none is named, another node than now is chosen.
+    /// The node that should own the match. By default any node but the current owner is chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
 }
@@ -633,7 +633,7 @@ pub struct UpgradeRequest {
     /// The version to run: its digest, the beginning of that, or the `version` of its manifest. By default it is the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Without a trial on a copy, and without a rollback if the match fails afterwards.
+    /// Upgrades without a trial on a copy, and without a rollback if the match fails afterwards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
 }
@@ -644,7 +644,7 @@ pub struct Upgraded {
     #[serde(rename = "match")]
     pub id: MatchId,
     pub module: String,
-    /// The version that the match runs now, and the digest that it ran before. They are the same if nothing had to be done.
+    /// The version that the match runs now. `digest` equals `from` if nothing had to be done.
     pub version: String,
     pub digest: Digest,
     pub from: Digest,
@@ -656,9 +656,9 @@ pub struct Upgraded {
 /// `POST /v1/matches`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CreateMatchRequest {
-    /// A name, or `name@digest`.
+    /// The module to run: a name, or `name@digest`.
     pub module: String,
-    /// Any JSON; one string in base64 for a `binary` module.
+    /// The match's parameters: any JSON, or one string in base64 for a `binary` module.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub params: Option<Box<RawValue>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -677,19 +677,19 @@ pub struct CreatedMatch {
 /// `POST /v1/matches/{id}/signal`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SignalRequest {
-    /// Any JSON, whatever the module's codec.
+    /// The signal's data: any JSON, whatever the module's codec.
     pub data: Box<RawValue>,
 }
 
 /// `POST /v1/modules/{name}/rollback`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RollbackRequest {
-    /// A version, named as in an [`UpgradeRequest`]. By default it is the one that the name meant before.
+    /// The version to roll back to, named as in an [`UpgradeRequest`]. By default it is the one that was current before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
 }
 
-/// The response to a [`RollbackRequest`]: the version that the name means now, and the one that it meant.
+/// The response to a [`RollbackRequest`]: the module's current version after the rollback, and before it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RolledBack {
     pub name: String,
@@ -697,7 +697,7 @@ pub struct RolledBack {
     pub digest: Digest,
     pub from_version: String,
     pub from: Digest,
-    /// The live matches that still run the version that it meant.
+    /// How many live matches still run the version that was current before the rollback.
     pub matches: u64,
 }
 
@@ -711,26 +711,26 @@ pub struct JoinPeerRequest {
 /// `POST /v1/nodes/{name}/drain`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DrainRequest {
-    /// By default this is `drain.deadline` of the node that gets the request.
+    /// How long the drain may take. By default this is `drain.deadline` of the node that gets the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
-    /// The caller will read the outcome from `GET /v1/cluster`. A node that drains itself stays for that, 5 s at most.
+    /// Whether the caller will read the outcome from `GET /v1/cluster`. A node that drains itself stays up for that, 5 s at most.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waits: bool,
 }
 
-/// How the stop of a node has gone.
+/// The progress and outcome of a node's stop.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StopView {
-    /// The node has compared its matches with the database.
+    /// Whether the stopping node has finished checking its matches against the database, so that `lost` is final.
     pub done: bool,
-    /// The matches that it loses against their settings, and why; left out if there are none.
+    /// The matches that the stop loses although their settings should preserve them, and why; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
 }
 
 impl StopView {
-    /// Reads what a node states in gossip.
+    /// Parses the stop status that a node publishes in gossip.
     pub(crate) fn of_fact(fact: &str) -> Self {
         use rookery_cluster::facts::{STOP_CLEAN, STOP_UNDER_WAY};
         Self {
@@ -740,7 +740,7 @@ impl StopView {
     }
 }
 
-/// The response to `POST /v1/nodes/{name}/drain`: which life of which node leaves, and how much time it has.
+/// The response to `POST /v1/nodes/{name}/drain`: which node and generation is leaving, and how much time it has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DrainOrdered {
     pub node: String,
@@ -751,7 +751,7 @@ pub struct DrainOrdered {
     pub told_by: String,
 }
 
-/// `GET /v1/content`: the copy of the answering node.
+/// `GET /v1/content`: a summary of the answering node's copy of the shared content.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentSummary {
     /// Two nodes with the same version have the same content.
@@ -787,7 +787,7 @@ pub struct ContentEntry {
     pub version: u64,
     pub content_type: String,
     pub bytes: u64,
-    /// Unix milliseconds.
+    /// When the value was last written, in Unix milliseconds.
     pub updated_at: u64,
 }
 
@@ -810,7 +810,7 @@ pub struct ContentItem {
     /// How `value` is encoded: `json`, `text`, or `base64` for bytes that are neither.
     pub encoding: String,
     pub value: serde_json::Value,
-    /// Unix milliseconds.
+    /// When the value was last written, in Unix milliseconds.
     pub updated_at: u64,
 }
 

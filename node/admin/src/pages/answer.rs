@@ -1,7 +1,7 @@
-//! The HTTP of a game's page, whether its files are in a folder or in a release: paths, types, ranges and caching. It reads
+//! Holds the HTTP rules for serving a game's web page, from a folder or a game release: paths, content types, ranges and caching. It reads
 //! no files.
 //!
-//! Invariant: no answer names an absolute path, so the page works under any path of a proxy.
+//! Invariant: no response contains an absolute path, so the page works under any path prefix of a proxy.
 
 use std::ops::Range;
 use std::path::Path;
@@ -14,22 +14,24 @@ use percent_encoding::percent_decode_str;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 
-/// The header by which a page knows that a node serves it, and so takes players under the same path.
+/// The response header that tells a game's page that a node is serving it, so that players can connect under the same path.
 pub const SERVED_BY_NODE: &str = "rookery-page";
 
-/// The hexadecimal digits of a hash in a file's name. Words and dates may look like a shorter one.
+/// The minimum number of hexadecimal digits for part of a file name to count as a content hash. Words and dates can look like shorter
+/// hashes.
 pub const HASH_DIGITS: usize = 16;
 
-/// The file that a folder's path means.
+/// The file that is served for a folder's path.
 pub(super) const INDEX: &str = "index.html";
 
-/// The values of `Cache-Control`.
+/// The `Cache-Control` value for a file that never changes.
 pub(super) const FOR_GOOD: &str = "public, max-age=31536000, immutable";
 pub(super) const REVALIDATED: &str = "no-cache";
 pub(super) const PRIVATE: &str = "private, no-cache";
 pub(super) const NOT_STORED: &str = "no-store";
 
-/// The `Cache-Control` that browsers follow as they follow `caching`, and that keeps an answer out of shared caches.
+/// Returns the private form of the `Cache-Control` value `caching`: browsers treat it the same, but shared caches do not store the
+/// response.
 pub(super) fn unshared(caching: &'static str) -> &'static str {
     match caching {
         FOR_GOOD => "private, max-age=31536000, immutable",
@@ -38,7 +40,7 @@ pub(super) fn unshared(caching: &'static str) -> &'static str {
     }
 }
 
-/// Puts names before those of an answer's `Vary`.
+/// Prepends header names to a response's `Vary` header.
 pub(super) fn vary_by(answer: &mut Response, names: &'static str) {
     let others = answer.headers().get(VARY).and_then(|others| others.to_str().ok());
     let all = others.and_then(|others| format!("{names}, {others}").parse().ok());
@@ -47,7 +49,8 @@ pub(super) fn vary_by(answer: &mut Response, names: &'static str) {
         .insert(VARY, all.unwrap_or(HeaderValue::from_static(names)));
 }
 
-/// The file that a request asks for, without escapes and without its first `/`. The path may be hidden or lead out of the page.
+/// The path of the requested file, percent-decoded and without its leading `/`. It is not validated: it may name a hidden file or lead
+/// outside the page.
 pub(super) fn requested(method: &Method, uri: &Uri) -> Option<String> {
     let mut path = percent_decode_str(uri.path().strip_prefix('/')?)
         .decode_utf8()
@@ -59,7 +62,7 @@ pub(super) fn requested(method: &Method, uri: &Uri) -> Option<String> {
     (matches!(*method, Method::GET | Method::HEAD) && !path.starts_with("v1/")).then_some(path)
 }
 
-/// The redirect that gives a folder's path its last `/`.
+/// Redirects a folder's path to the same path with a trailing `/`.
 pub(super) fn into_folder(uri: &Uri) -> Response {
     let name = uri.path().rsplit('/').next().unwrap_or_default();
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
@@ -91,7 +94,8 @@ pub fn content_type(file: impl AsRef<Path>) -> String {
     }
 }
 
-/// The one range that a request asks for; Safari plays no sound without it. Any other request gets the whole file (RFC 9110, 14.2).
+/// The single byte range that a request asks for. `None` for any other request, which gets the whole file (RFC 9110, 14.2). Safari plays no
+/// sound without range support.
 pub(super) fn range(headers: &HeaderMap, tag: &str, len: u64) -> Option<Range<u64>> {
     if len == 0 || headers.get(IF_RANGE).is_some_and(|version| version != tag) {
         return None;
@@ -103,7 +107,7 @@ pub(super) fn range(headers: &HeaderMap, tag: &str, len: u64) -> Option<Range<u6
     }
 }
 
-/// The answer for a file that the node will have later.
+/// The 503 response for a file that this node does not have yet.
 pub(super) fn unavailable(why: &'static str) -> Response {
     let headers = [(CACHE_CONTROL, NOT_STORED), (RETRY_AFTER, "1")];
     (
@@ -114,7 +118,8 @@ pub(super) fn unavailable(why: &'static str) -> Response {
         .into_response()
 }
 
-/// The answer of a node without a page. It is not cached: during a deployment another node may have the file already.
+/// The 404 response, the same as from a node that serves no page. It is not cached: during a deployment another node may have the file
+/// already.
 pub(super) fn not_found() -> Response {
     let refusal = Refusal::new(ErrorCode::UnknownType, "there is nothing at this path");
     (StatusCode::NOT_FOUND, [(CACHE_CONTROL, NOT_STORED)], Json(refusal)).into_response()

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::{CACHING, File, routes_under};
 
-/// The console talks to its own node only, and no script can make markup of a text.
+/// The console's `Content-Security-Policy`: it may talk only to its own node, and no script can turn a string into markup.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
      form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -72,7 +72,7 @@ pub fn link(path: &str, ops: SocketAddr) -> Router {
     Router::new().route(path, get(redirect))
 }
 
-/// A listener on all addresses is reached under the host that the browser has used.
+/// Builds the console's URL. If the operators' listener is bound to all addresses, the URL has the host that the browser used.
 fn url(ops: SocketAddr, headers: &HeaderMap) -> String {
     let asked = headers.get(HOST).map(HeaderValue::as_bytes);
     match asked.and_then(|host| Authority::try_from(host).ok()) {

@@ -13,7 +13,7 @@ use rookery_platform::paths;
 use rookery_protocol::Digest;
 use rookery_releases::manifest::sha256;
 
-/// How much is read at a time, and so what a slow client holds beside the buffer of its connection.
+/// How many bytes of a file are read at a time. This is the memory that a slow client ties up, besides its connection's buffer.
 pub(super) const PIECE_BYTES: u64 = 128 << 10;
 
 pub(super) type Pieces = BoxStream<'static, io::Result<Bytes>>;
@@ -31,14 +31,14 @@ pub(super) enum Origin {
 #[derive(Clone)]
 pub(super) struct Content {
     pub(super) origin: Origin,
-    /// Changes with the bytes, and fits into an entity tag.
+    /// A version string that changes with the file's bytes, and is valid inside an ETag.
     pub(super) version: Arc<str>,
     pub(super) len: u64,
     pub(super) reader: Arc<dyn Fn(Range<u64>) -> Pieces + Send + Sync>,
 }
 
 impl Content {
-    /// The content of an open file, which stays readable if the file is replaced. It blocks.
+    /// Wraps an open file, which stays readable even if it is replaced on disk. Blocks.
     pub(super) fn of_file(origin: Origin, file: File) -> io::Result<Self> {
         let metadata = file.metadata()?;
         // Not the time of modification: images of containers give all versions the same, and index.html keeps its length.
@@ -77,7 +77,7 @@ impl Content {
     }
 }
 
-/// Cuts a part of a file at the multiples of [`PIECE_BYTES`].
+/// Splits a byte range of a file at the multiples of [`PIECE_BYTES`].
 pub(super) fn pieces(part: Range<u64>) -> impl Iterator<Item = Range<u64>> {
     (part.start / PIECE_BYTES..part.end.div_ceil(PIECE_BYTES))
         .map(move |piece| part.start.max(piece * PIECE_BYTES)..part.end.min((piece + 1) * PIECE_BYTES))

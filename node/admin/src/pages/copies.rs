@@ -1,8 +1,8 @@
-//! The compressed copies of a page's files. A copy is made when it is first asked for, and stays on disk until its file changes or its release goes,
-//! its room is needed, or the node starts again. `writing` makes one.
+//! Caches compressed copies of a web page's files on disk. A copy is made on its first request. It stays until its file changes, its game
+//! release is removed, it is evicted, or the node restarts. `writing` does the compression.
 //!
-//! Invariant: the first request for a version in an encoding leaves an entry, and no other request compresses while that is there. So
-//! neither a crowd nor a client that hangs up causes more work, and a file that does not shrink is tried once.
+//! Invariant: the first request for a version in an encoding creates an entry, and no other request compresses while that entry exists. So
+//! neither many concurrent requests nor a client that hangs up causes more work, and a file that does not shrink is tried only once.
 
 mod writing;
 
@@ -24,17 +24,18 @@ use tracing::warn;
 use self::writing::{FILE_BYTES_MAX, PREFIX, Written};
 use super::content::{Content, Origin};
 
-/// The disk space and the number of all entries. Past either, those that were unused longest go.
+/// The disk space that all compressed copies may use. Beyond this or `ENTRIES_MAX`, the least recently used ones are evicted.
 const BYTES_MAX: u64 = 2 << 30;
 const ENTRIES_MAX: usize = 50_000;
 
-/// Compressions that wait or run. Each may hold an open file. A further file is compressed when it is asked for again.
+/// How many compressions may be queued or running. Each may hold an open file. Beyond that, a file is compressed only on a later request.
 const PENDING_MAX: usize = 128;
 
-/// Larger files have a thread of their own, so that a page's scripts do not wait for its engine.
+/// The size limit of a "small" file. Larger files are compressed on a separate thread, so that a page's scripts do not wait behind a large
+/// game engine.
 const SMALL_BYTES_MAX: u64 = 1 << 20;
 
-/// How long a failure is remembered, and the least time between two warnings.
+/// How long a failed compression is remembered before it is retried. Also the minimum time between two warnings.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// The compressed copies of one page's files.
@@ -43,26 +44,27 @@ pub struct Copies {
     metrics: Arc<Metrics>,
     table: Mutex<Table>,
     pending: Arc<Semaphore>,
-    /// One compression at a time of small files, of large ones, and of those for which a request must wait.
+    /// Allows one compression of a small file at a time. `large` and `needed` do the same for large files, and for copies that a request
+    /// must wait for.
     small: Semaphore,
     large: Semaphore,
     needed: Semaphore,
 }
 
-/// The outcome of a request for a copy.
+/// The result of looking up a compressed copy of a file.
 pub(super) enum Found {
     Copy(Content),
-    /// Compressing the file does not pay, or its content is too large to be recoded.
+    /// Compressing the file saves too little, or its content is too large to re-encode.
     NoGain,
     NotYet,
-    /// The cause is logged.
+    /// The compression failed. The cause has been logged.
     Failed,
 }
 
 #[derive(Default)]
 struct Table {
     entries: HashMap<Key, Entry>,
-    /// The length of all kept copies.
+    /// The total size of all cached compressed copies.
     bytes: u64,
     warned_at: Option<Instant>,
 }
@@ -89,7 +91,8 @@ enum State {
 }
 
 impl Copies {
-    /// Keeps copies in a folder of their own, which is made when it is needed. Removes those of an earlier process, and so blocks.
+    /// Creates a cache of compressed copies in a dedicated folder, which is created when needed. Blocks, because it deletes the copies of
+    /// an earlier process.
     pub fn in_folder(dir: &Path, metrics: Arc<Metrics>) -> Arc<Self> {
         for entry in dir.read_dir().into_iter().flatten().flatten() {
             if entry.file_name().to_string_lossy().starts_with(PREFIX) {
@@ -100,7 +103,7 @@ impl Copies {
         Self::beside_others(dir.into(), metrics)
     }
 
-    /// Keeps copies in a folder that other processes use too.
+    /// Creates a cache of compressed copies in a folder that other processes use too.
     pub(super) fn beside_others(dir: PathBuf, metrics: Arc<Metrics>) -> Arc<Self> {
         Arc::new(Self {
             dir,
@@ -113,8 +116,10 @@ impl Copies {
         })
     }
 
-    /// Returns the `content` of the file at `path`, which has the encoding `from`, in the encoding `to`. A request that can do without it waits until `within` after
-    /// the first one came, and any other for that long from now.
+    /// Returns `content`, the file at `path`, re-encoded from `from` to `to`. Starts the compression if needed.
+    ///
+    /// If the original can be served instead, it waits only until `within` after the compression began. Otherwise it waits for `within`
+    /// from now.
     pub(super) async fn find(
         self: &Arc<Self>,
         path: &str,
@@ -150,7 +155,8 @@ impl Copies {
         });
     }
 
-    /// Returns none if too many compressions are pending.
+    /// Returns the state of a compressed copy, and starts the compression if there is no entry. `None` if too many compressions are
+    /// pending.
     fn look_up_or_begin(self: &Arc<Self>, path: &str, key: &Key, content: &Content) -> Option<State> {
         let mut state = None;
         self.change(|table| {
@@ -214,7 +220,7 @@ impl Copies {
         });
     }
 
-    /// A copy that was changed or deleted is forgotten, so that the next request makes it again.
+    /// Opens a compressed copy on disk. If its file was changed or deleted, the entry is dropped, so that the next request recreates it.
     async fn open(&self, path: &str, key: &Key, written: Arc<Written>) -> Found {
         let (origin, own) = (key.origin.clone(), Arc::clone(&written));
         let open = move || {
@@ -244,7 +250,8 @@ impl Copies {
         }
     }
 
-    /// `change` returns the entries that it has removed. Dropping them deletes their files, which may block.
+    /// Runs `change` on the locked cache table. `change` returns the entries that it has removed; dropping them deletes their files, which
+    /// may block.
     fn change(&self, change: impl FnOnce(&mut Table) -> Vec<Entry>) {
         let mut table = self.table.lock();
         let removed = change(&mut table);
@@ -265,7 +272,7 @@ impl Copies {
 }
 
 impl Table {
-    /// The state of this version, unless it is a failure that may be tried again.
+    /// The cached state for this version of a file. `None` if there is no entry, or its failed compression is due for a retry.
     fn look_up(&mut self, key: &Key, version: &str) -> Option<State> {
         if let Some(entry) = self.entries.get_mut(key).filter(|entry| *entry.version == *version) {
             entry.used_at = Instant::now();
@@ -278,7 +285,7 @@ impl Table {
         (*other.version == *version && matches!(other.state, State::NoGain)).then_some(State::NoGain)
     }
 
-    /// Returns the entries that have made room for this one.
+    /// Inserts an entry, and returns the entries that it replaced or evicted.
     fn put(&mut self, key: &Key, version: &Arc<str>, state: State) -> Vec<Entry> {
         let entry = Entry {
             version: Arc::clone(version),
@@ -308,7 +315,7 @@ impl Table {
 }
 
 impl Key {
-    /// Whether a request cannot do without the copy, because it cannot read the stored encoding.
+    /// Whether the request must wait for this copy, because the client cannot decode the file's stored encoding.
     fn is_needed(&self) -> bool {
         self.from != Encoding::Identity
     }

@@ -1,9 +1,11 @@
-//! Serves the page of the active release, and the files of the other retained releases to the pages that are still open.
+//! Serves the web page of the active game release. Pages that are still open in a browser get the files of their own, older release while
+//! it is retained.
 //!
-//! Invariants: a request's path is only a key in a manifest, and never a path on disk. A node asks the database before it denies a file or
-//! a release, since another node may know them already.
+//! Invariants: a request's path is only a key in a manifest, never a path on disk. A node checks the database before it reports a file or a
+//! release as missing, since another node may know it already.
 //!
-//! Parts: `choice`* which release answers, `pin`* how a browser names its release, `cache` the content, `disk` its files. (* pure)
+//! Parts: `choice` picks the release that answers, and `pin` tells which release a browser is on; both do no IO. `cache` holds the content,
+//! and `disk` its files.
 
 mod cache;
 mod choice;
@@ -102,7 +104,7 @@ impl DeployedPage {
         Arc::clone(&self.releases.retained().borrow())
     }
 
-    /// The document of a single-page app, if this request may get it. The node's own setting wins.
+    /// The fallback document of a single-page app, if this request may get it. The node's own setting overrides the game release's.
     fn fallback(&self, retained: &Retained, path: &str, headers: &HeaderMap) -> Option<String> {
         let (config, active) = (self.context.config(), retained.active.as_ref()?);
         let fallback = Fallback {

@@ -6,16 +6,17 @@ use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 use rookery_config::Config;
 
-/// Endings that no router's path has. Others may be part of a name, as in `/players/ana.b`.
+/// File extensions that mark a path as an asset, never as a route of a single-page app. Other extensions may be part of a name, as in
+/// `/players/ana.b`.
 const ASSETS: [&str; 14] = [
     "avif", "css", "gif", "ico", "jpeg", "jpg", "js", "json", "map", "mjs", "png", "svg", "wasm", "webp",
 ];
 
-/// The file for paths that have none.
+/// The document of a single-page app, which is served for paths that match no file.
 #[derive(Debug, Clone)]
 pub(crate) struct Fallback {
     pub(super) file: String,
-    /// Whether `/dev` is the node's own.
+    /// Whether the node serves its playground at `/dev`, so that the fallback does not apply there.
     pub(super) has_playground: bool,
 }
 
@@ -27,7 +28,7 @@ impl Fallback {
         })
     }
 
-    /// Whether a GET or HEAD of a path without a file gets this one.
+    /// Whether a GET or HEAD of a path that matches no file gets the fallback document.
     pub(super) fn answers(&self, path: &str, headers: &HeaderMap) -> bool {
         opens_page(path, headers) && !(self.has_playground && is_under(path, "dev"))
     }
@@ -46,7 +47,7 @@ pub fn is_under(path: &str, folder: &str) -> bool {
     path.split('/').next() == Some(folder)
 }
 
-/// A wildcard does not count: browsers send one for scripts, pictures and `fetch`.
+/// Whether the `Accept` header explicitly lists HTML. A wildcard does not count: browsers send one for scripts, pictures and `fetch`.
 pub(super) fn accepts_html(headers: &HeaderMap) -> bool {
     let is_refusal = |parameter: &str| {
         let weight = parameter.strip_prefix("q=").or_else(|| parameter.strip_prefix("Q="));

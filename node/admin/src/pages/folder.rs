@@ -36,14 +36,14 @@ struct Folder {
     copies: Arc<Copies>,
 }
 
-/// The entry to which a path of the folder leads.
+/// What a requested path within the served folder resolves to.
 enum Entry {
     File(Content),
     Directory,
     Other,
 }
 
-/// The routes of the folder. All other routes of the listener come before them. Compressed copies are temporary files.
+/// The routes that serve the folder. The listener's other routes take precedence. Compressed copies are kept as temporary files.
 pub fn routes(dir: &Path) -> Router {
     Folder::plain(dir).routes()
 }
@@ -59,8 +59,8 @@ pub fn routes_with(dir: &Path, config: &Config, copies: Arc<Copies>) -> Router {
     folder.routes()
 }
 
-/// Joins an untrusted path to a directory, as [`paths::below`] does. A name that is not there may be there in another spelling of Unicode:
-/// macOS may save `é` as `e` and an accent. It blocks.
+/// Joins an untrusted path to a directory, as [`paths::below`] does. A name that is not found is also looked for in other Unicode
+/// normalizations, since macOS may save `é` as `e` plus an accent. Blocks.
 pub fn below_in_any_spelling(dir: &Path, path: &str) -> Option<PathBuf> {
     path.split('/').try_fold(dir.to_owned(), |dir, name| {
         let exact = paths::below(&dir, name)?;
@@ -91,7 +91,7 @@ impl Folder {
             .with_state(Arc::new(self))
     }
 
-    /// Returns none if the folder serves nothing at this path.
+    /// Answers a request for `path`. `None` if the folder serves nothing at this path.
     async fn answer(&self, path: &str, caching: &'static str, request: &Parts) -> Option<Response> {
         let (file, below) = inside(&self.dir, path).await?;
         let answered = match open(file.clone(), below).await {
@@ -137,7 +137,7 @@ fn or_failure(file: &Path, answered: io::Result<Response>) -> Response {
     })
 }
 
-/// The file or directory that a path means, if it may be served, and its real path within the folder.
+/// Resolves a request's path to a file or directory, if that may be served. Also returns its real path relative to the folder.
 async fn inside(dir: &Path, path: &str) -> Option<(PathBuf, String)> {
     let (dir, path) = (dir.to_owned(), path.to_owned());
     let find = move || {

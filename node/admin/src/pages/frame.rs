@@ -1,8 +1,9 @@
-//! Gives the console the game's page, for the frame of a timeline. The operators' listener serves it too, since a tunnel may lead to no
-//! other.
+//! Serves the game's web page on the operators' listener, so that the console can show it in a timeline's iframe. An operator's tunnel may
+//! reach no other listener.
 //!
-//! Invariant: every file of the game leaves this listener with a sandbox in its policy. So no document of the game has the console's
-//! origin, in a frame or in a tab of its own. `ops::access` refuses its requests to the API. No header that a game has set leaves this listener.
+//! Invariant: every file of the game is served here with a sandbox in its security policy. So no document of the game has the console's
+//! origin, in a frame or in a tab of its own, and `ops::access` refuses its requests to the API. No header that a game has set is sent on
+//! this listener.
 
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
@@ -20,10 +21,11 @@ use tower::ServiceExt;
 
 use super::fallback::is_under;
 
-/// The variable in which `rookery dev` tells its nodes the URL of the project's page.
+/// The environment variable in which `rookery dev` passes its nodes the URL of the project's page.
 pub const PROJECT_PAGE: &str = "ROOKERY_PAGE_FOR_TIMELINES";
 
-/// A page may load scripts, pictures and fonts from anywhere, and connects only to where it came from.
+/// The security policy of a game's page in the console. It may load scripts, pictures and fonts from anywhere, but connect only to where it
+/// came from.
 pub const POLICY: &str = "connect-src 'self' data: blob:; frame-src 'none'; object-src 'none'; form-action 'none'";
 
 const SCRIPT: &str = concat!(
@@ -32,7 +34,8 @@ const SCRIPT: &str = concat!(
     "</script>"
 );
 
-/// The headers of a file that pass, none of which `node.page_headers` may have. A game's own could, for one, clear the console's storage.
+/// The response headers that are forwarded with a game's file. `node.page_headers` cannot set any of them. A game's own headers are
+/// dropped, since they could, for example, clear the console's storage.
 const PASSED: [&str; 12] = [
     "accept-ranges",
     "cache-control",
@@ -48,14 +51,14 @@ const PASSED: [&str; 12] = [
     "x-content-type-options",
 ];
 
-/// A document is changed in memory.
+/// The size limit of a game's HTML document, which has to be rewritten in memory.
 const DOCUMENT_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Clone)]
 enum Page {
-    /// The routes that serve it to players.
+    /// This node serves the game's page itself. Holds the routes that serve it to players.
     Own(Router),
-    /// Its URL in `rookery dev`, at an origin that serves nothing else.
+    /// The URL of the project's page under `rookery dev`, at an origin that serves nothing else.
     Project(String),
 }
 
@@ -68,7 +71,8 @@ pub fn around(ops: Router, page: Router, config: &Config) -> Router {
         .layer(from_fn_with_state(page, serve))
 }
 
-/// Puts a script before all else of a document but its doctype, without which a browser would lay it out differently.
+/// Inserts a script at the start of an HTML document. It goes after the doctype, without which a browser would lay the document out
+/// differently.
 pub fn with_script(html: &[u8], script: &str) -> Vec<u8> {
     let doctype = html.windows(9).position(|word| word.eq_ignore_ascii_case(b"<!doctype"));
     let end = doctype.and_then(|at| Some(at + html[at..].iter().position(|byte| *byte == b'>')? + 1));
@@ -116,7 +120,8 @@ impl Page {
         }
     }
 
-    /// Lets the console's document frame this page's origin. The frame cannot navigate to another one either.
+    /// Extends the console's security policy so that it may frame the game page's origin. This also keeps the frame from navigating to
+    /// another origin.
     fn allowed_in(&self, mut console: Response) -> Response {
         let source = match self {
             Self::Own(_) => "'self'".into(),
@@ -132,7 +137,8 @@ impl Page {
     }
 }
 
-/// Returns a file of the active release. Cookies pass in neither direction: a game that is open on another port shares them.
+/// Returns a file of the active game release. Cookies are forwarded in neither direction, because a game open on another port of this host
+/// shares them.
 async fn file(routes: &Router, path: &str, headers: &HeaderMap) -> Response {
     let Ok(mut request) = Request::get(format!("/{path}")).body(Body::empty()) else {
         return StatusCode::NOT_FOUND.into_response();
@@ -171,7 +177,8 @@ async fn document(routes: &Router) -> Response {
     Response::from_parts(head, with_script(html.as_bytes(), SCRIPT).into())
 }
 
-/// A proxy may pass on nothing but `/console/` and `/v1/`, or put them under a prefix.
+/// Rewrites absolute paths in `src` and `href` attributes to relative ones. A proxy may forward only `/console/` and `/v1/`, or put them
+/// under a prefix.
 fn with_relative_links(html: &str) -> String {
     [" src=\"", " href=\""].iter().fold(html.into(), |html, name| {
         let all = html.replace(&format!("{name}/"), &format!("{name}./"));

@@ -16,7 +16,8 @@ use crate::ops::view::PageRequest;
 /// The maximum number of matches in the view.
 const MATCHES_MAX: u32 = 50;
 
-/// The page waits 3 s for the view, and shows the nodes also while the store is away.
+/// How long the cluster view waits for the database. The demo page gives up after 3 s, and should still show the nodes during a database
+/// outage.
 const ROWS_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Serialize)]

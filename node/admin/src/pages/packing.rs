@@ -1,7 +1,7 @@
 //! Decides how a file of a game's page is encoded for a request: as it is stored, compressed, or recoded. It reads and compresses nothing.
 //!
-//! Invariant: only names that Unity gives are taken for encoded content. Any other `.gz` or `.br` file is a download, or its page
-//! decodes it itself.
+//! Invariant: only files named like those of a Unity build are treated as already encoded content. Any other `.gz` or `.br` file is a
+//! download, or its page decodes it itself.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -9,44 +9,46 @@ use rookery_compression::{Accepted, Encoding};
 
 use super::answer::content_type;
 
-/// A shorter file fits into one packet anyway.
+/// The minimum size of a file that is compressed. A shorter file fits into one packet anyway.
 pub(super) const COMPRESSED_FROM_BYTES: u64 = 1 << 10;
 
-/// How much of a `.unityweb` file is searched for its mark. In gzip the mark follows the file's name.
+/// How many leading bytes of a `.unityweb` file are searched for the marker that tells its compression. In gzip the marker follows the
+/// file's name.
 pub(super) const MARK_WITHIN_BYTES: u64 = 512;
 
-/// The endings before `.gz` or `.br` in a build of Unity.
+/// The file extensions that precede `.gz` or `.br` in a Unity build.
 const OF_UNITY: [&str; 5] = [".data", ".js", ".mem", ".symbols.json", ".wasm"];
 
-/// The endings of archives, and of formats that are compressed already. Other files are tried once.
+/// The extensions of archives and of formats that are already compressed. For other files, compression is tried once.
 const PACKED: &str = "7z aab aac apk avif br bz2 deb dmg flac gif gz heic ipa jar jpeg jpg jxl lz4 m4a m4v mkv mov mp3 mp4 oga ogg ogv \
                       opus png rar rpm tar tgz webm webp woff woff2 xz zip zst";
 
 /// The kind of a file's bytes: compressed already, or not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Packing {
-    /// Compressing it does not pay.
+    /// The file is not worth compressing.
     Opaque,
     Compressible,
-    /// Unity has compressed it, and its loader needs the browser to decode it.
+    /// Unity has compressed the file, and Unity's loader relies on the browser to decode it.
     Encoded(Encoding),
-    /// Unity has compressed it, and its loader decodes it, more slowly, if the browser has not.
+    /// Unity has compressed the file. If the browser does not decode it, Unity's loader does, more slowly.
     WithFallback(Encoding),
 }
 
 /// How a file is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// The stored bytes, with this `Content-Encoding`.
+    /// Send the stored bytes, with this `Content-Encoding`.
     Stored(Encoding),
-    /// A compressed copy if there is one soon, and otherwise the stored bytes.
+    /// Send a compressed copy if one is ready soon, and otherwise the stored bytes.
     Compressed(Encoding),
-    /// A copy in another encoding, since the client cannot read the stored one.
+    /// Send a copy in another encoding, since the client cannot decode the stored one.
     Recoded { from: Encoding, to: Encoding },
 }
 
 impl Packing {
-    /// `start` is the beginning of a file that [has a mark](may_have_mark), and empty for any other.
+    /// Classifies a file by its path, length and first bytes. `start` is the beginning of a file that [may have a marker](may_have_mark),
+    /// and empty for any other.
     pub(super) fn of(path: &str, len: u64, start: &[u8]) -> Self {
         let has = |mark: &[u8]| start.windows(mark.len()).any(|part| part == mark);
         let ending = path.rsplit_once('.').map_or("", |(_, ending)| ending);
@@ -63,7 +65,8 @@ impl Packing {
         }
     }
 
-    /// A range counts the stored bytes, which are the same on every node.
+    /// Decides how to send the file, given the encodings that the client accepts. A range request is not compressed: its offsets refer to
+    /// the stored bytes, which are the same on every node.
     pub(super) fn plan(self, accepted: Accepted, asks_range: bool) -> Plan {
         match self {
             Self::Compressible if !asks_range => match accepted.best_of(&[Encoding::Brotli, Encoding::Gzip]) {
@@ -95,7 +98,7 @@ impl Packing {
     }
 }
 
-/// The `Content-Encoding` and the `Content-Type` of a file that Unity has compressed, for one that another server has sent as it is.
+/// The `Content-Encoding` and `Content-Type` that a Unity-compressed file needs. Used when another server has sent the file without them.
 pub fn headers_of_unity(path: &str) -> Option<(&'static str, String)> {
     let encoding = encoding_by_name(path)?;
     Some((encoding.name(), Packing::Encoded(encoding).content_type(path, encoding)))

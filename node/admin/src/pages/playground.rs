@@ -14,14 +14,14 @@ use crate::ops::view::{MatchView, ModuleView};
 
 #[derive(Deserialize)]
 struct Parameters {
-    /// By id or name.
+    /// The match to show, by id or name.
     #[serde(rename = "match")]
     target: Option<String>,
 }
 
 #[derive(Serialize)]
 struct View {
-    /// The version that was published last.
+    /// The most recently published module version.
     module: Option<ModuleView>,
     /// The newest version of each module.
     modules: Vec<ModuleView>,

@@ -27,13 +27,13 @@ use super::copies::{Copies, Found};
 use super::packing::{self, MARK_WITHIN_BYTES, Packing, Plan};
 use super::{accepted, is_known};
 
-/// How long after a compression was ordered requests still wait for it. Later ones get the stored bytes at once.
+/// How long after a compression has started requests still wait for it. Later requests get the stored bytes at once.
 const COMPRESSED_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long a request waits that cannot read the stored bytes. The listener gives up after 30 s.
+/// How long a request waits for a re-encoded copy when the client cannot decode the stored bytes. The listener times out after 30 s.
 const RECODED_WITHIN: Duration = Duration::from_secs(25);
 
-/// A file of a page, and what its answers say about it.
+/// A file of a game's web page, with the headers that its responses carry.
 pub struct PageFile<'a> {
     pub(super) path: &'a str,
     pub(super) content: Content,
@@ -45,7 +45,8 @@ pub struct PageFile<'a> {
 struct Variant {
     packing: Packing,
     encoding: Encoding,
-    /// Whether a node has made it. Other nodes may make other bytes, so it has a weak tag and no ranges.
+    /// Whether this node compressed this variant itself. Other nodes may produce other bytes, so it gets a weak ETag and does not support
+    /// ranges.
     is_copy: bool,
     caching: &'static str,
 }
@@ -70,7 +71,7 @@ impl PageFile<'_> {
 }
 
 impl<'a> PageFile<'a> {
-    /// A file of `rookery dev`, which browsers do not store. It blocks while it hashes the bytes.
+    /// A file held in memory for `rookery dev`, which browsers are told not to cache. Blocks while it hashes the bytes.
     pub fn in_memory(path: &'a str, bytes: Vec<u8>, added: &'a PageHeaders) -> Self {
         Self {
             path,
@@ -80,7 +81,8 @@ impl<'a> PageFile<'a> {
         }
     }
 
-    /// Returns the variant to send with its content, or none if the request must come again.
+    /// Chooses the encoding to send, and returns it with its content. `None` if the client needs a re-encoded copy that is not available,
+    /// and must retry.
     async fn choose(&self, copies: &Arc<Copies>, headers: &HeaderMap) -> io::Result<Option<(Variant, Content)>> {
         let (packing, content) = (self.packing().await?, self.content.clone());
         let variant = |encoding, is_copy| Variant {
@@ -126,7 +128,8 @@ impl<'a> PageFile<'a> {
         Ok(Packing::of(self.path, self.content.len, &start))
     }
 
-    /// The tag with its quotes, and without `W/`. It covers the added headers, since a browser keeps those that a 304 lacks.
+    /// The variant's ETag, with quotes and without `W/`. It also depends on the game's added headers, since a browser keeps cached headers
+    /// that a 304 omits.
     fn tag(&self, variant: &Variant) -> String {
         let mut tag = self.content.version.to_string();
         if !self.added.is_empty() {

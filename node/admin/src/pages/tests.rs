@@ -87,7 +87,8 @@ fn every_file_that_a_page_asks_for_is_served() {
     check_served(PLAYGROUND, |_| "/dev/");
 }
 
-/// `base_of`: the base path of relative imports in the file at this path.
+/// Asserts that every file that one of `files` imports or links to is served. `base_of` returns the base path for relative imports in the
+/// file at a given path.
 fn check_served(files: &[File], base_of: fn(&str) -> &str) {
     let served: BTreeSet<&str> = files.iter().map(|file| file.path).collect();
     let mut asked = BTreeSet::new();

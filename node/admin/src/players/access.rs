@@ -1,5 +1,5 @@
-//! Connects this node's accounts to the cluster, so that players' access survives a database that loses writes. The rules are in
-//! `rookery_auth`.
+//! Keeps bans, mutes, sign-outs and password changes in force when the database loses writes, by sharing them with the other nodes and
+//! writing them again. The rules are in `rookery_auth`.
 
 use std::time::Duration;
 
@@ -19,14 +19,15 @@ use super::{ASK_WITHIN, Players};
 /// How often the accounts of new sessions are checked.
 const DOUBTED_EVERY: Duration = Duration::from_secs(2);
 
-/// The latest mutes that are remembered.
+/// How many recent mutes are remembered, to write them again if the database loses them.
 const MUTES_MAX: usize = 1_024;
 
-/// The most sign-outs or changes of passwords in one message.
+/// The most sign-outs or password changes in one message to other nodes.
 const RELAYED_AT_ONCE: usize = 512;
 
 impl Players {
-    /// Runs until the node stops.
+    /// Relays sign-outs and password changes to other nodes, and rewrites access changes that the database has lost. Runs until the node
+    /// stops.
     pub(super) async fn keep_access(&self, hub: &Hub) {
         tokio::join!(
             self.rewrite_access(hub),
@@ -79,7 +80,8 @@ impl Players {
         }
     }
 
-    /// Returns when the other nodes would notice the loss of this node's last write. They remember the asker's position, and answer nothing.
+    /// Sends this node's position in the database's write history to the other nodes, which only remember it. After this returns, they
+    /// would notice if the database lost this node's last write.
     pub(super) async fn tell_position(&self) {
         let Some(position) = self.store().position() else {
             return;
@@ -92,7 +94,7 @@ impl Players {
         self.peers.ask_all_within(&request, ASK_WITHIN).await;
     }
 
-    /// Keeps a mute or its lifting that went through this node, to write it again after a loss.
+    /// Remembers a mute or unmute made through this node, to write it again if the database loses it.
     pub(super) fn remember_mute(&self, player: PlayerId, mute: Sanction, changed_ms: u64) {
         let mut mutes = self.mutes.lock();
         mutes.push_front((player, mute, changed_ms));
@@ -131,7 +133,7 @@ impl Players {
         }
     }
 
-    /// Tells the other nodes of sign-outs or changed passwords at once: the database may lose one before they have read it.
+    /// Forwards sign-outs or password changes to the other nodes immediately, because the database may lose one before they have read it.
     async fn relay<T: Clone>(&self, mut news: Receiver<T>, request: fn(Vec<T>) -> PeerRequest) {
         loop {
             let mut all = match news.recv().await {

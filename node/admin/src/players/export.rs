@@ -14,11 +14,11 @@ use serde_json::json;
 
 use super::Players;
 
-/// The lists of a document that are still to be written.
+/// The lists of a player's export that are still to be written.
 struct Lists {
     store: Store,
     player: PlayerId,
-    /// The next one is the last.
+    /// The lists that remain to be exported, in reverse order: the last element is next.
     left: Vec<&'static Listing>,
     cursor: Option<String>,
 }

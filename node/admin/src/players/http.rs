@@ -17,7 +17,7 @@ use serde_json::json;
 
 use super::Players;
 
-/// Clients wait 8 s for the answer to an account call.
+/// How long a player's own erase request works before it answers. Clients wait 8 s for the answer to an account call.
 const ERASE_FOR: Duration = Duration::from_secs(4);
 
 type Address = Option<Extension<ConnectInfo<SocketAddr>>>;

@@ -1,5 +1,5 @@
-//! The work on players that nobody asks for. Every node notes who has a session. The leader continues erasures, gives names their keys,
-//! and erases guests who have stayed away.
+//! Runs the background maintenance of players. Every node records when its connected players were last seen. The leader continues erasures,
+//! fills in the lookup keys of names, and erases inactive guests.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,14 +19,14 @@ const ROUND_EVERY: Duration = Duration::from_secs(3);
 /// How long one kind of work may take in a round, so that the others get their turn.
 const TURN: Duration = Duration::from_secs(2);
 
-/// How often players are noted whose sessions last.
+/// How often the last-seen time of players with ongoing sessions is updated.
 const ALL_SEEN_EVERY: Duration = Duration::from_secs(3_600);
 const SEEN_AT_ONCE: usize = 1_000;
 
-/// The pause between two searches for guests who have stayed away.
+/// The pause between two searches for inactive guests to erase.
 const EXPIRY_EVERY: Duration = Duration::from_secs(3_600);
 
-/// Runs until the node stops.
+/// Runs the background maintenance of players until the node stops.
 #[boxed]
 pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
     let seeing = async {
@@ -67,7 +67,8 @@ pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
     tokio::join!(seeing, leading, players.keep_access(&hub));
 }
 
-/// The store logs its outages itself, and the next round makes up for them.
+/// Logs a failed maintenance step and discards the error. Transient errors are only logged at debug level: the store logs outages itself,
+/// and the next round retries.
 fn note<T>(done: Result<T, StoreError>) -> Option<T> {
     let log = |error: &StoreError| match error.is_lasting() {
         true => tracing::error!(
@@ -80,7 +81,7 @@ fn note<T>(done: Result<T, StoreError>) -> Option<T> {
 }
 
 impl Players {
-    /// Also asks whether these players may be here, in case this node has missed a ban or an erasure.
+    /// Updates these players' last-seen time. Also checks whether any is banned or erased, in case this node has missed that.
     async fn see(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         for some in players.chunks(SEEN_AT_ONCE) {
             self.accounts.learn(self.store().barred_among(some).await?);
@@ -107,7 +108,7 @@ impl Players {
         Ok(())
     }
 
-    /// Goes on with the search after this player. Returns whether it is complete.
+    /// Erases inactive guests, continuing the scan after the player `after`. Returns whether the scan is complete.
     async fn expire_guests(&self, after: &mut Option<PlayerId>) -> Result<bool, StoreError> {
         let Some(away) = self.context.config().auth.guests_expire_after else {
             return Ok(true);

@@ -1,13 +1,15 @@
-//! Makes the saved fields of a script readable. `wasm-sdk/typescript/sdk/state.ts` and `wasm-sdk/typescript/engine/tree.c` define their format. The result is for
-//! people, and cannot be loaded: it has no classes, and an object that several places share is shown at the first.
+//! Makes the saved fields of a script readable. `wasm-sdk/typescript/sdk/state.ts` and `wasm-sdk/typescript/engine/tree.c` define their
+//! format. The result is for people, and cannot be loaded: it has no classes, and an object that is referenced from several places is shown
+//! only at the first.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value, json};
 
-/// The deepest level of a tree, as in the engine.
+/// The maximum nesting depth of a script's saved fields, as in the script engine.
 const DEPTH_MAX: usize = 32;
 
-/// The keys that a tree may repeat, in bytes. A module writes the tree, and could name one long key a million times.
+/// How many bytes of repeated keys a script's saved fields may expand to. The module writes that data, and could refer to one long key a
+/// million times.
 const KEY_BYTES_MAX: usize = 16 << 20;
 
 const SHARED: &str = "(an object that is shown above)";
@@ -57,7 +59,7 @@ fn tree(packed: &Value) -> Option<Value> {
     tree.value(0)?.get_mut(0).map(Value::take)
 }
 
-/// Reads a tree. Every method returns none if it is damaged.
+/// A decoder for the tree of a script's saved fields. Every method returns `None` if the data is corrupt.
 struct Tree<'a> {
     bytes: &'a [u8],
     rest: std::slice::Iter<'a, Value>,
@@ -112,7 +114,7 @@ impl<'a> Tree<'a> {
         })
     }
 
-    /// A key has no parts, so it is read as if at the deepest level.
+    /// Reads a key. A key cannot contain nested values, so it is read as if at the maximum depth.
     fn key(&mut self) -> Option<String> {
         self.value(DEPTH_MAX).as_ref().map(key_of)
     }

@@ -1,11 +1,12 @@
-//! The gaps of a whole recording, in words.
+//! Describes the gaps in a whole-match recording for operators.
 
 use rookery_hosting::recordings::whole::{Gap, WholeRecording};
 use rookery_store::RecordingBound;
 
 use super::view::GapView;
 
-/// `stopped` is the bound at which the recording has stopped. Its last gap is that one's.
+/// Describes each gap of a recording. `stopped` is the size limit that stopped the recording, if any; it is given as the cause of the last
+/// gap.
 pub(super) fn views(whole: &WholeRecording, stopped: Option<RecordingBound>) -> Vec<GapView> {
     let gaps = whole.gaps();
     let last = gaps.len().saturating_sub(1);

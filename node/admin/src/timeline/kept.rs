@@ -1,7 +1,8 @@
-//! The recordings that a node keeps in memory for timelines.
+//! Caches match recordings in memory for timelines.
 //!
-//! A live match renews its recording all the time. So a recording that was fetched is kept for some minutes under an id, and a request
-//! with that id sees the same events. A kept recording goes when a player of its match is erased, and when the store's is deleted.
+//! A live match's recording changes all the time. So a fetched recording is cached for some minutes under an id, and requests with that id
+//! see the same events. A cached recording is dropped when a player of its match is erased, or when the recording is deleted from the
+//! database.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -20,29 +21,29 @@ use rookery_store::{MatchRow, Store, StoreError};
 use super::search::Paces;
 use super::{Ending, Replay};
 
-/// The recordings that are kept, and for how long after their last use. The one that was used least recently goes first.
+/// How many recordings are cached. The least recently used one is evicted first.
 const KEPT_MAX: usize = 8;
 const KEPT_BYTES_MAX: usize = 256 << 20;
 const KEPT_FOR: Duration = Duration::from_secs(600);
 
-/// A recording, and what replays have made of it.
+/// A cached recording, with the results of replaying it so far.
 pub(super) struct Kept {
     pub(super) match_id: MatchId,
     pub(super) id: String,
-    /// The forgotten id for which it was fetched. Without this, each request with that id would fetch another.
+    /// The id of the evicted recording that this one was fetched to replace. Without it, each request with that id would fetch again.
     replaces: Mutex<Option<String>>,
     pub(super) whole: Arc<WholeRecording>,
     pub(super) stored: Stored,
-    /// That of the match's row when it was read.
+    /// The epoch in the match's database row when the recording was read.
     epoch: u64,
     bytes: usize,
     pub(super) ending: OnceLock<Ending>,
     pub(super) paces: OnceLock<Paces>,
-    /// Where the last request has stopped. One for a later event of that chapter goes on from there.
+    /// The replay where the last request left it. A request for a later event of the same chapter continues from there.
     pub(super) replay: Mutex<Option<Replay>>,
 }
 
-/// With the time of their last use, and in that order.
+/// The cached recordings, each with the time of its last use, and ordered by that time.
 type Recordings = Mutex<VecDeque<(Arc<Kept>, Instant)>>;
 
 pub(super) struct Shelf {
@@ -56,7 +57,8 @@ impl Shelf {
         Self { store, recordings }
     }
 
-    /// Returns the kept recording with this id, or else a whole one that has this event, or else a new one of the match.
+    /// Returns the cached recording with this id, or else a cached whole-match recording that contains `event`. Failing both, it fetches
+    /// the match's recording.
     pub(super) async fn get(
         &self,
         matches: &Matches,
@@ -136,7 +138,7 @@ async fn is_void(store: &Store, kept: &Kept) -> Result<bool, StoreError> {
     }
 }
 
-/// Drops a recording when it is no longer used, or void.
+/// Evicts a cached recording once it has been unused for a while, or has been deleted or erased in the database.
 async fn forget(recordings: Weak<Recordings>, store: Store, kept: Weak<Kept>) -> Option<()> {
     loop {
         tokio::time::sleep(KEPT_FOR / 60).await;

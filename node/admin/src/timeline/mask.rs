@@ -20,7 +20,8 @@ use super::view::{EventView, SeatView};
 pub(super) struct Mask {
     players: BTreeSet<PlayerId>,
     seats: BTreeSet<Seat>,
-    /// Their ids and names, each with its replacement. These are numbered, so that the keys of an object stay distinct.
+    /// The erased players' ids and names, each with its replacement. Replacements are numbered, so that the keys of an object stay
+    /// distinct.
     words: BTreeMap<String, String>,
     word_lens: BTreeSet<usize>,
 }
@@ -53,7 +54,7 @@ impl Mask {
         self.words.entry(word).or_insert(replacement);
     }
 
-    /// Returns what is shown of an event's input.
+    /// Returns an event's input with erased players masked.
     pub(super) fn input(&self, event: &Event, mut input: Value) -> Value {
         if self.hides(event) {
             return erased();
@@ -62,7 +63,7 @@ impl Mask {
         input
     }
 
-    /// Masks all that came of an event.
+    /// Masks erased players in everything that an event produced, such as outputs, effects and log lines.
     pub(super) fn results(&self, event: &Event, view: &mut EventView) {
         if self.hides(event) {
             (view.outputs, view.effects, view.log, view.refused, view.failure) = Default::default();
@@ -91,7 +92,7 @@ impl Mask {
         }
     }
 
-    /// Replaces ids and names, unless they are a part of a longer word.
+    /// Replaces erased players' ids and names in a text, unless they are part of a longer word.
     pub(super) fn text(&self, text: &str) -> String {
         let in_word = |c: char| c.is_ascii_alphanumeric();
         let (mut masked, mut rest) = (String::new(), text);
@@ -117,7 +118,7 @@ impl Mask {
             || event.input().is_some_and(|(seat, _)| self.seats.contains(&seat))
     }
 
-    /// Whether somebody who has played, and not only visited, is erased.
+    /// Whether the recording has an erased player who took part in the match, rather than only watching or being refused.
     pub(super) fn hides_a_player_of(&self, whole: &WholeRecording) -> bool {
         !self.players.is_empty() && whole.cast().iter().any(|one| self.is_erased(&one.player))
     }

@@ -1,4 +1,5 @@
-//! The landmarks of a recording, for the bar of a timeline. They come from one pass over its journal, and are not masked yet.
+//! Finds a recording's landmarks, the notable events that a timeline marks on its bar. They come from one scan of the journal, and erased
+//! players are not masked yet.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +13,13 @@ use super::gaps;
 use super::shown::event_kind;
 use super::view::LandmarkView;
 
-/// The most landmarks of one kind. The first ones are kept.
+/// How many landmarks (notable events) of one kind are listed. The earliest ones are kept.
 const OF_A_KIND_MAX: u64 = 1_000;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outline {
     pub(super) landmarks: Vec<LandmarkView>,
-    /// The number of landmarks of each kind, with those that are left out.
+    /// The number of landmarks (notable events) of each kind, including those left out of the list.
     pub(super) landmark_counts: BTreeMap<&'static str, u64>,
     /// The number of events of each kind.
     pub(super) kinds: BTreeMap<&'static str, u64>,
@@ -69,7 +70,8 @@ impl Outline {
     }
 }
 
-/// Spectators are no landmarks. They may be thousands, and the recording outlasts their erasure.
+/// Returns kind and text if the event is notable: a failure, an upgrade or a join. Spectators' joins are left out: there may be thousands,
+/// and the recording outlasts their erasure.
 fn landmark(record: &Recorded) -> Option<(&'static str, String)> {
     match (record.outcome, &record.event) {
         (Outcome::Trapped(_), event) => Some(("failure", format!("{} failed", event_kind(event).0))),

@@ -15,10 +15,10 @@ use super::mask::Mask;
 use super::shown::{event_input, event_kind, summary};
 use super::view::{EventSummary, SearchRequest};
 
-/// A journal is read forwards. A search backwards reads this many events at a time.
+/// How many events a backward search reads at a time. A journal can only be read forwards.
 const WINDOW_LEN: u64 = 4_096;
 
-/// The pace of inputs, for each version that has one.
+/// The input pacing rule of each module version that has one.
 pub(super) type Paces = HashMap<Digest, StepRule>;
 
 pub(super) struct Search<'a> {
@@ -29,7 +29,8 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns the events that it finds, and the one at which to continue. It reads at least one event, however late it is.
+    /// Runs the search. Returns the matching events, and the event at which to continue. It reads at least one event, even if `is_late` is
+    /// already true.
     pub(super) fn run(&self, limit: usize, is_late: impl Fn() -> bool) -> (Vec<EventSummary>, Option<u64>) {
         let Self { whole, request, .. } = *self;
         let from = request.from.or_else(|| Some(event_at(whole, request.at?)));
@@ -74,7 +75,7 @@ impl Search<'_> {
     }
 }
 
-/// Whether an input's JSON has a text, as it is or escaped as in a string. `text` is in lower case.
+/// Whether an input's JSON contains `text`, literally or with JSON string escapes. `text` must be in lower case.
 fn contains(input: &Value, text: &str) -> bool {
     let json = input.to_string().to_lowercase();
     let escaped = || text.replace('\\', "\\\\").replace('"', "\\\"");

@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 
 use super::view::EventSummary;
 
-/// The characters of an input that a list of events shows.
+/// How many characters of an input a list of events shows.
 const PREVIEW_CHARS: usize = 80;
 
-/// Returns an event for a list.
+/// Builds the summary of an event that lists of events show.
 pub(super) fn summary((no, at_ms): (u64, u64), event: &Event, outcome: Outcome, input: &Value) -> EventSummary {
     let (kind, seat) = event_kind(event);
     let preview = if input.is_null() {
@@ -70,7 +70,7 @@ pub(super) fn event_kind(event: &Event) -> (&'static str, Option<Seat>) {
     }
 }
 
-/// Returns what the match was given with an event.
+/// Returns an event's input to the match, as JSON.
 pub(super) fn event_input(event: &Event, start: &StartRecord) -> Value {
     let travelling = |traveller: &TransferredPlayer| json!({"player": traveller.player, "name": traveller.name, "ctx": payload(&traveller.ctx)});
     match event {

@@ -14,7 +14,7 @@ use crate::ops::view::RecordedView;
 /// Selects a page of a timeline.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 pub struct TimelineRequest {
-    /// The `recording` of an earlier answer, to see the same events of a live match. If the node no longer has it, it takes a new one.
+    /// The `recording` of an earlier answer, to see the same events of a live match. If the node no longer has it, it fetches a new one.
     pub recording: Option<String>,
     /// The number of the page's first event.
     pub from: Option<u64>,
@@ -38,9 +38,9 @@ pub struct EventRequest {
 pub struct TimelineView {
     #[serde(rename = "match")]
     pub id: MatchId,
-    /// Names this recording.
+    /// The id of this recording. Pass it in later requests to see the same events.
     pub recording: String,
-    /// The numbers of its first and its last event. It has none if `first` is the greater.
+    /// The number of the recording's first event. The recording is empty if `first` is greater than `last`.
     pub first: u64,
     pub last: u64,
     /// The events whose calls were aborted, the last 1,000 at most.
@@ -49,11 +49,11 @@ pub struct TimelineView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverged: Option<u64>,
     pub events: Vec<EventSummary>,
-    /// The seats that are taken at its end.
+    /// The seats that are occupied at the end of the recording.
     pub seats: Vec<SeatView>,
     /// The match's label at its end.
     pub label: BTreeMap<String, String>,
-    /// Present if the match is recorded whole.
+    /// Details of the stored recording, if the match is recorded from its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<RecordedView>,
     /// Where a whole recording is interrupted, in order.
@@ -61,16 +61,16 @@ pub struct TimelineView {
     pub gaps: Vec<GapView>,
 }
 
-/// A place at which a whole recording does not simply go on.
+/// An interruption in the recording of a whole match.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct GapView {
-    /// The last event before it; 0 if the recording lacks the match's start.
+    /// The last event before the gap; 0 if the recording lacks the match's start.
     pub after: u64,
-    /// The first event after it; null if nothing follows.
+    /// The first event after the gap; null if nothing follows.
     pub next: Option<u64>,
-    /// `stopped` at a bound, `restored` if the match continued from a save, or `missing`.
+    /// The cause of the gap: `stopped` at a size limit, `restored` if the match continued from a save, or `missing`.
     pub kind: String,
-    /// The same for people.
+    /// A human-readable description of the gap.
     pub message: String,
 }
 
@@ -83,13 +83,13 @@ pub struct EventSummary {
     /// Such as `start`, `join`, `message`, `tick`, `timer`, `answer` or `signal`.
     pub kind: String,
     pub seat: Option<Seat>,
-    /// The beginning of its input.
+    /// The beginning of the event's input.
     pub preview: String,
     /// `applied`, `refused`, `failed`, or `stale` if its seat, timer or request was gone.
     pub outcome: String,
 }
 
-/// An event with all that came of it. Payloads are JSON, or base64 where they are not JSON.
+/// An event with all its results. Payloads are JSON, or base64 where they are not JSON.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct EventView {
     pub recording: String,
@@ -101,11 +101,11 @@ pub struct EventView {
     /// The requests to the node: storage, commits, mail.
     pub effects: Vec<Value>,
     pub log: Vec<LoggedView>,
-    /// The reason for which the match refused to start, or a player.
+    /// The reason with which the match refused to start, or refused a player.
     pub refused: Option<String>,
     /// Why the call was aborted when it was recorded.
     pub trap: Option<String>,
-    /// How it fails when it is made again on a copy. A call that was cut for its time may not fail again.
+    /// How the call fails when it is repeated on a copy of the match. A call that was aborted for taking too long may not fail again.
     pub failure: Option<MatchFailure>,
     pub seats: Vec<SeatView>,
     /// The synced state after the event. Null if the module has none, or nobody has the seat.
@@ -148,11 +148,11 @@ pub struct SearchRequest {
     pub from: Option<u64>,
     /// In place of `from`: a match time. The search begins at the last event up to it.
     pub at: Option<u64>,
-    /// Whether it goes towards the start.
+    /// Whether the search goes towards the start of the recording.
     #[serde(default)]
     pub backwards: bool,
     pub limit: Option<u32>,
-    /// A part of the input's JSON, or a whole kind or outcome, in any case.
+    /// Text to find, ignoring case: a part of the input's JSON, or a whole kind or outcome.
     pub text: Option<String>,
     /// Kinds of events, separated by commas.
     pub kinds: Option<String>,
@@ -162,12 +162,12 @@ pub struct SearchRequest {
     pub skip_steps: bool,
 }
 
-/// The events that a search has found, in its direction.
+/// The events that a search has found, in the order of the search.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SearchView {
     pub recording: String,
     pub events: Vec<EventSummary>,
-    /// The `from` that continues the search; null at the recording's end. A page may be empty and have one.
+    /// The `from` that continues the search; null at the recording's end. It may be set even if the page is empty.
     pub next: Option<u64>,
 }
 
@@ -182,16 +182,16 @@ pub struct OutlineRequest {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct OutlineView {
     pub recording: String,
-    /// Its first and its last match time.
+    /// The match time at which the recording starts.
     pub start: u64,
     pub end: u64,
-    /// The players and bots whose views a clip can have.
+    /// The players and bots from whose view a clip can be shown.
     pub players: Vec<CastView>,
     /// The number of events of each kind.
     pub kinds: BTreeMap<String, u64>,
-    /// In order, and the first 1,000 of each kind at most.
+    /// The notable events in order, at most the first 1,000 of each kind.
     pub landmarks: Vec<LandmarkView>,
-    /// The number of landmarks of each kind, with those that are left out.
+    /// The number of landmarks of each kind, including those left out of the list.
     pub landmark_counts: BTreeMap<String, u64>,
 }
 
@@ -204,7 +204,7 @@ pub struct CastView {
     pub role: Role,
 }
 
-/// An event that is worth a mark on the bar.
+/// A notable event, which the timeline marks on its bar.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct LandmarkView {
     pub event: u64,
@@ -221,20 +221,20 @@ pub struct ClipRequest {
     pub recording: Option<String>,
     /// The seat whose view is wanted. Default: the audience's, which 0 also means.
     pub seat: Option<Seat>,
-    /// The match time at which it begins. Default: the recording's start.
+    /// The match time at which the clip begins. Default: the recording's start.
     pub from: Option<u64>,
-    /// The match time up to which it should reach. Default: `from`.
+    /// The match time up to which the clip should reach. Default: `from`.
     pub until: Option<u64>,
-    /// That of the clip which ended at `from`.
+    /// The cursor of the previous clip, which ended at `from`.
     pub cursor: Option<String>,
 }
 
 /// A part of a recording, as a client plays it.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ClipView {
-    /// The cues, in base64.
+    /// The clip's encoded content (its cues), in base64.
     pub data: String,
-    /// The match time up to which it reaches.
+    /// The match time up to which the clip reaches.
     pub until: u64,
     pub cursor: String,
     /// The recording's last match time.

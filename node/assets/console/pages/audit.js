@@ -1,4 +1,4 @@
-// The audit log, and operators' tokens.
+// The console's pages for the audit log and for operators' tokens.
 
 import { ask, button, lasting, until } from "../actions.js";
 import { call, path, withQuery } from "../api.js";

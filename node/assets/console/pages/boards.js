@@ -1,4 +1,4 @@
-// Leaderboards and their scores.
+// The console's pages for leaderboards and their scores.
 
 import { ask, button } from "../actions.js";
 import { call, path, withQuery } from "../api.js";
@@ -72,7 +72,7 @@ function boardPage(namespace, board) {
 }
 
 /**
- * A removal works for some seconds, and is repeated for the rest.
+ * Removes scores by repeating the DELETE until none are left. Each request works for only a few seconds.
  * @param {string} route
  */
 async function removeAll(route) {

@@ -1,4 +1,4 @@
-// The cluster: what is wrong, its nodes, and their figures.
+// The console's cluster page: the current problems, the nodes, and their metrics.
 
 import { ask, button, toast } from "../actions.js";
 import { call, path, sleep } from "../api.js";
@@ -11,7 +11,9 @@ import { problemsOf } from "../problems.js";
 
 /** @import { Source } from "../live.js" */
 
-/** The pause between two rounds of rebalancing, and their number: new players may keep the nodes uneven for ever. */
+/**
+ * The pause between two rounds of rebalancing. The number of rounds is limited too, since new players may keep the nodes uneven for ever.
+ */
 const ROUND_EVERY_MS = 2000;
 const ROUNDS_MAX = 150;
 
@@ -34,7 +36,8 @@ function problems(cluster) {
 }
 
 /**
- * A node stays `ready` in the mesh while it fails `/readyz`. Trouble of the store that all nodes share does not fail that.
+ * Returns the state to show for a node. One that fails `/readyz` is shown as `unready`, although the mesh still calls it `ready`. A
+ * database problem that all nodes share does not fail `/readyz`.
  * @param {Api.ClusterNode} node
  */
 function shownState({ state, why }) {

@@ -1,4 +1,5 @@
-// Shared content: its collections, their keys, and one value. A write names the version that was read, so it overwrites nobody's change.
+// The console's pages for shared content: its collections, their keys, and one value. A write carries the version that was read, so it
+// cannot overwrite somebody else's change.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, download, path, request, withQuery } from "../api.js";
@@ -95,7 +96,7 @@ async function write(route, type, text, version) {
 }
 
 /**
- * Edits the bytes as they were put, so that their layout and their numbers stay.
+ * Opens a dialog to edit a value's raw bytes, which preserves its formatting and exact numbers.
  * @param {string} route
  * @param {string} key
  */

@@ -1,4 +1,4 @@
-// What a player has: stored values, counters with their ledgers, and scores.
+// The console's views of a player's stored values, counters with their ledgers, and scores.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, path, withQuery } from "../api.js";

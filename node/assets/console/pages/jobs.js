@@ -1,4 +1,4 @@
-// Jobs that have failed or wait, and schedules.
+// The console's page for failed and waiting jobs, and for schedules.
 
 import { ask, button } from "../actions.js";
 import { call, path, withQuery } from "../api.js";

@@ -1,4 +1,5 @@
-// One match, live or over: its trouble, failures, budgets, seats, state and log, and what an operator can do to it.
+// The console's page for one match, live or ended: its errors and warnings, failed calls, budgets, seats, state and log, and the
+// operator's actions.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, download, LONG_MS, path, withQuery } from "../api.js";
@@ -31,7 +32,7 @@ import { here } from "../place.js";
 /** @import { Source } from "../live.js" */
 
 const LOG_LINES_MAX = 1000;
-/** From this share on, a budget is shown in red. */
+/** A budget is shown in red once this fraction of it is used. */
 const TIGHT = 0.8;
 
 const BUDGETS = new Map([
@@ -162,7 +163,8 @@ function budget({ name, used, limit }) {
 }
 
 /**
- * Only a recording says who has which seat. It is taken again when their number changes.
+ * Shows a match's seats and label. Who has which seat is only known from a recording, which is fetched again when the number of players
+ * changes.
  * @param {Api.Match} match
  */
 function seats({ match, players }) {

@@ -1,4 +1,4 @@
-// The lists of matches, live and over.
+// The console's lists of live and ended matches.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, path, withQuery } from "../api.js";
@@ -27,7 +27,7 @@ import { timelinePage } from "./timeline.js";
 
 /** @import { Source } from "../live.js" */
 
-/** The characters of a label's entry that a list shows. The match's page has all. */
+/** How many characters of a label's entry the list of matches shows. The match's own page shows all. */
 const LABEL_CHARS = 40;
 const LABEL_ENTRIES = 4;
 

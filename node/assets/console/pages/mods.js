@@ -1,4 +1,5 @@
-// Modders and their mods: what they use and log, and suspending, approving and erasing. Strangers write most of the texts here.
+// The console's pages for modders and their mods: their resource use and logs, and suspending, approving and erasing them. Most texts here
+// come from untrusted users.
 
 import { ask, button } from "../actions.js";
 import { call, path, withQuery } from "../api.js";
@@ -12,11 +13,11 @@ import { here } from "../place.js";
 
 const LOG_LINES_MAX = 500;
 
-/** The quotas whose amounts are bytes, and those in microseconds. The others are counts. */
+/** The quotas whose amounts are bytes. Other quotas are microseconds or counts. */
 const SIZES = ["module_size", "match_memory", "traffic", "stored", "recordings"];
 const TIMES = ["compile_time", "call_cpu", "cpu"];
 
-/** An erasure fails after so many requests that have waited for matches to end. */
+/** An erasure is reported as failed after this many requests that were still waiting for matches to end. */
 const WAITS_MAX = 4;
 
 /** @param {string} [name] Of a modder, or of one of their mods. */
@@ -96,7 +97,7 @@ function trouble({ module, kind, count, example }) {
 }
 
 /**
- * Isolates a stranger's text, so that it neither turns its neighbours round nor paints over them.
+ * Isolates untrusted text, so that it can neither reverse the writing direction of adjacent text nor draw over it.
  * @param {import("../dom.js").Child} text
  */
 function written(text) {
@@ -179,7 +180,7 @@ function log(name) {
 }
 
 /**
- * The button that suspends or resumes.
+ * Returns the button that suspends or resumes a modder or a mod.
  * @param {string} name Of a modder or a mod.
  * @param {{ suspended: string | null }} now
  */

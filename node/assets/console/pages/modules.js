@@ -1,4 +1,4 @@
-// Modules and their versions: publishing, rolling out and rolling back.
+// The console's pages for modules and their versions: publishing, rolling out and rolling back.
 
 import { ask, button, explain } from "../actions.js";
 import { call, path } from "../api.js";
@@ -56,7 +56,7 @@ export function modulesPage(name) {
   ];
 }
 
-/** A line for each roll-out that runs or has stopped, on other pages. */
+/** Returns a notice for each roll-out that is running or has stopped early, to show on other pages. */
 export function rolloutNotice() {
   const open = [...rollouts.values()].filter(({ phase }) => phase !== "done");
   return open.map(({ target, isRunning, asked, total }) =>

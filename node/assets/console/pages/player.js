@@ -1,4 +1,4 @@
-// One player: who they are, what they have said, and what a moderator can do about it.
+// The console's page for one player: their account, their chat lines, and a moderator's actions.
 
 import { ask, button, lasting, until } from "../actions.js";
 import { call, download, path, withQuery } from "../api.js";

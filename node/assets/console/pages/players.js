@@ -1,4 +1,4 @@
-// The search for players.
+// The console's page for searching players.
 
 import { withQuery } from "../api.js";
 import { read, SLOW_MS } from "../live.js";

@@ -1,4 +1,4 @@
-// Queues and worlds. Both are made in the nodes' configuration, so these pages only show them.
+// The console's pages for queues and worlds. They are read-only, since both are defined in the nodes' configuration.
 
 import { duration, number } from "../format.js";
 import { read } from "../live.js";

@@ -1,4 +1,4 @@
-// The recording of a match, event by event. The node replays it; the running match is not touched.
+// The console's page for stepping through a match's recording, event by event. The node replays it; the running match is not touched.
 
 import { call, LONG_MS, path, withQuery } from "../api.js";
 import { h } from "../dom.js";
@@ -108,6 +108,9 @@ function player(timeline) {
   ];
 }
 
-/** The keys work wherever the focus is, while a timeline is shown. @type {{ handle?: (event: KeyboardEvent) => void }} */
+/**
+ * Holds the timeline's keyboard handler. It works wherever the focus is, while a timeline is shown. @type {{ handle?: (event:
+ * KeyboardEvent) => void }}
+ */
 const keys = {};
 addEventListener("keydown", (event) => document.querySelector(".scrubber") && keys.handle?.(event));

@@ -1,10 +1,10 @@
-// The slider of a timeline, with its landmarks.
+// The slider of a timeline, with marks for notable events (landmarks).
 
 import { h } from "../dom.js";
 import { count, matchTime } from "../format.js";
 import { goTo } from "./events.js";
 
-/** The names of each kind for one and for many. Later kinds are drawn over earlier ones. */
+/** The singular and plural name of each kind of landmark (notable event). Later kinds are drawn over earlier ones. */
 const KINDS = {
   join: ["join", "joins"],
   mark: ["mark", "marks"],
@@ -14,7 +14,7 @@ const KINDS = {
   failure: ["failure", "failures"],
 };
 
-/** The bar has room for this many landmarks of a kind. */
+/** How many distinct positions the timeline's bar has for landmarks of one kind. */
 const PLACES = 250;
 
 /**

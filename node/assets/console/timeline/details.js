@@ -1,4 +1,4 @@
-// One event of a timeline: its input, what came of it, and what it has changed. The node replays up to it.
+// Shows one event of a timeline: its input, its results, and what it changed. The node replays the match up to that event.
 
 import { call, LONG_MS, path, withQuery } from "../api.js";
 import { h } from "../dom.js";
@@ -96,7 +96,8 @@ function audience(to) {
 }
 
 /**
- * A ticking match syncs its state after each tick, so the changes of other events show only then.
+ * Shows the synced state after an event, and what changed. A ticking match syncs its state only after each tick, so other events' changes
+ * show only at the next tick.
  * @param {Api.Event} event
  * @param {Api.Event} [before]
  */

@@ -11,7 +11,7 @@ import { changed, here, replace } from "../place.js";
 /** @import { Query } from "../api.js" */
 /** @import { Source } from "../live.js" */
 
-/** The events that are loaded on each side of the chosen one, and those that are listed. */
+/** How many events are loaded on each side of the selected one. */
 const LOADED = 200;
 const LISTED = 13;
 

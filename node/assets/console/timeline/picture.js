@@ -1,5 +1,5 @@
-// The game's own page in a frame, in step with the chosen event. The page is not trusted: it has another origin, and all that it can ask
-// for is clips of this recording. docs/reference/console.md has the messages.
+// Shows the game's own page in an iframe, in sync with the timeline's selected event. The page is not trusted: it has another origin, and
+// can request only clips of this recording. docs/reference/console.md describes the messages.
 
 import { ApiError, call, LONG_MS, path, sleep, withQuery } from "../api.js";
 import { h } from "../dom.js";
@@ -14,9 +14,9 @@ import { goTo, search } from "./events.js";
 const SPEEDS = [0.1, 0.25, 0.5, 1, 2, 4, 8];
 /** How long a page that has loaded may take to say `ready`. A later answer still counts. */
 const READY_WITHIN_MS = 4000;
-/** Safari allows 100 changes of the address in 30 s. */
+/** How often the selected event, and so the URL, follows the playback. Safari allows 100 URL changes in 30 s. */
 const FOLLOW_EVERY_MS = 350;
-/** The clips that are read at a time. One more cancels the oldest. */
+/** How many clips may be requested concurrently. A further request cancels the oldest. */
 const READS_MAX = 4;
 const FAULT_CHARS = 300;
 
@@ -37,9 +37,9 @@ class Picture {
   seat = 0;
   atMs = 0;
   fault = "";
-  /** How often the page was loaded again. It then stays visible, since it may wait for a click. */
+  /** How many times the game's page was reloaded. After a reload it stays visible, since it may be waiting for a click. */
   attempt = 0;
-  /** Whether the picture chooses the event. It does from Play until the operator chooses one. */
+  /** Whether playback drives the selected event. It does from pressing Play until the operator selects an event. */
   #leads = false;
   #event = 0;
   #isSeekDue = false;
@@ -57,7 +57,7 @@ class Picture {
   }
 
   /**
-   * Brings the page in line with the operator's choices.
+   * Updates the game's page to the event and seat that the operator has selected.
    * @param {number} event
    * @param {number | undefined} atMs The event's time, once that is loaded.
    * @param {number} seat
@@ -119,7 +119,7 @@ class Picture {
     redraw();
   }
 
-  /** Chooses the event at the picture's time. */
+  /** Keeps selecting the event at the current playback time, while playback drives the selection. */
   async #follow() {
     if (this.#isFollowing) return;
     this.#isFollowing = true;
@@ -170,7 +170,7 @@ class Picture {
 const whole = (value) => Math.min(Math.max(0, Math.floor(Number(value)) || 0), Number.MAX_SAFE_INTEGER);
 
 /**
- * Returns the card, and the picture if there is one.
+ * Returns the card that shows the game's page, and its `Picture` if there is one.
  * @param {Api.Timeline} timeline
  * @param {Source<Api.Outline>} outlined
  * @param {number} event

@@ -1,7 +1,8 @@
 //! Decides who may open a session, and until when.
 //!
-//! Invariant: a sign-in ends a bounded time after its player last showed a valid access token. Resume tokens carry that time along, so
-//! a chain of them ends too. A resume token that is too old to prove who the player is still names the session to continue.
+//! Invariant: a sign-in ends a bounded time after its player last showed a valid access token. Each resume token inherits that time, so
+//! resuming cannot extend a sign-in for ever. A resume token that is too old to prove who the player is still names the session to
+//! continue.
 
 use std::time::Duration;
 
@@ -53,7 +54,7 @@ impl Accounts {
         Ok(admission)
     }
 
-    /// The second half of [`Accounts::admit_session`]: asks the game.
+    /// The second half of [`Accounts::admit_session`]: asks the game's sign-in gate, unless the session is a resumed one.
     pub async fn gate_session(&self, admission: &Admission) -> Result<(), AuthError> {
         // A session that is resumed must not depend on the database.
         if admission.resumed.is_none() {
@@ -102,9 +103,11 @@ impl Accounts {
         }
     }
 
-    /// How long a sign-in lasts without a valid access token. An issuer tells nobody whom it has locked out, so its players return to it
-    /// soon; so do those whose kind of account the cluster no longer accepts. The cluster's own sign-ins are revoked at once, and the
-    /// bound only keeps them from outliving their refresh token.
+    /// How long a sign-in lasts without a valid access token.
+    ///
+    /// An external issuer does not report whom it has locked out, so its players must reauthenticate after `external_for`. So must players
+    /// whose kind of account the cluster no longer accepts. The cluster's own sign-ins can be revoked at once, so their bound only keeps
+    /// them from outliving their refresh token.
     fn lasts(&self, identity: &Identity, external_for: Duration) -> Duration {
         match (&self.policy, &identity.family) {
             (OpenPolicy::Open | OpenPolicy::Closed, Some(_)) => REFRESH_LIFETIME,
@@ -153,7 +156,7 @@ mod tests {
         }
     }
 
-    /// After how many hours a player is refused who resumes every hour, without an access token.
+    /// Simulates a player who resumes every hour without an access token, and returns after how many hours they are refused.
     fn hours_of_resuming(accounts: &Accounts, session: &ResumeToken, external_for: Duration) -> Option<u64> {
         let mut token = accounts.tokens.resume(session, NOW);
         (1..1_000).find(|hour| {

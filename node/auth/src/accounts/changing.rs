@@ -1,6 +1,6 @@
-//! Changes, removes and resets a player's password, and makes a change again that the database has lost.
+//! Changes, removes and resets a player's password, and reapplies changes that the database has lost.
 //!
-//! Hashes are compared here, outside of any transaction. The store then writes only if the hash or the code still counts.
+//! Hashes are compared here, outside any transaction. The database then writes only if the compared hash or the reset code is still valid.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -22,7 +22,7 @@ use crate::{name, reset_code};
 
 #[boxed]
 impl Accounts {
-    /// Replaces the holder's password. A client that lost the answer may repeat it.
+    /// Changes a signed-in player's password. Idempotent: a client that lost the answer may repeat the request.
     pub(crate) async fn change_password(
         &self,
         holder: &Holder,
@@ -63,7 +63,7 @@ impl Accounts {
         Err(wrong_password())
     }
 
-    /// Removes the holder's password, if they have one and another way to sign in.
+    /// Removes a signed-in player's password, if they have one and also another way to sign in.
     pub(crate) async fn remove_password(&self, holder: &Holder, current: &str, from: IpAddr) -> Result<(), AuthError> {
         self.catch_up_password(holder.player).await?;
         for _ in 0..2 {
@@ -84,7 +84,8 @@ impl Accounts {
         Err(wrong_password())
     }
 
-    /// Sets the password of a reset code's player, and returns them. `other_name` is for a player whose own name another one signs in with.
+    /// Sets a new password with a reset code, and returns the code's player. `other_name` is the login name to use if another player
+    /// already signs in with this player's name.
     pub(crate) async fn reset_password(
         &self,
         code: &str,
@@ -126,7 +127,8 @@ impl Accounts {
         Ok(name)
     }
 
-    /// Returns the change, or none if its proof does not count any more.
+    /// Writes a password change to the database and returns it. `None` if the password, code or sign-in that authorizes it is no longer
+    /// valid.
     async fn write_password(&self, player: PlayerId, edit: &PasswordEdit) -> Result<Option<PasswordChange>, AuthError> {
         let endpoints = self.password_endpoints.get().map_or(&[][..], Vec::as_slice);
         loop {
@@ -148,7 +150,7 @@ impl Accounts {
         }
     }
 
-    /// Enforces on this node what was written, and has the other nodes told.
+    /// Applies a written password change on this node, including the sign-ins that it ended, and queues it for the other nodes.
     fn follow(&self, written: PasswordWrite) -> PasswordWrite {
         if let PasswordWrite::Done(_, ended) | PasswordWrite::Unfinished(ended) = &written {
             self.signed_out(ended);
@@ -161,31 +163,31 @@ impl Accounts {
         written
     }
 
-    /// Has these endpoints told of each change from now on. Only the first call counts.
+    /// Sets the endpoints that get a webhook for each password change. Only the first call has an effect.
     pub fn set_password_endpoints(&self, endpoints: Vec<String>) {
         let _ = self.password_endpoints.set(endpoints);
     }
 
-    /// The changes of passwords that are made through this node from now on.
+    /// Subscribes to the password changes that are made through this node from now on.
     pub fn password_changes(&self) -> broadcast::Receiver<PasswordChange> {
         self.password_changes.subscribe()
     }
 
-    /// Takes changes of passwords that were made.
+    /// Remembers password changes made on any node, in case the database loses them.
     pub fn learn_passwords(&self, changes: Vec<PasswordChange>) {
         (self.recent.lock().changed).extend(changes.iter().map(|change| change.player));
         let (mut known, now) = (self.changed_passwords.lock(), Instant::now());
         changes.into_iter().for_each(|change| known.learn(change, now));
     }
 
-    /// Whether this node knows of a change after which the player would not have this stored hash. It does not ask whether a loss was
-    /// found: none is, if only a node that has died with the database had written.
+    /// Whether the stored hash `secret` contradicts the player's latest password change known to this node. This does not depend on a loss
+    /// of writes having been detected, since none is if the only writer died together with the database.
     pub(super) fn doubts_password(&self, player: PlayerId, secret: Option<&str>) -> bool {
         let latest = self.changed_passwords.lock().of(player).pop();
         latest.is_some_and(|change| change.login.as_ref().map(|login| login.secret.as_str()) != secret)
     }
 
-    /// Makes a player's changes again that the database lacks, and returns how many there were.
+    /// Reapplies a player's password changes that the database has lost, and returns how many there were.
     pub(super) async fn rewrite_password(&self, player: PlayerId) -> Result<u64, StoreError> {
         let (changes, mut written) = (self.changed_passwords.lock().of(player), 0);
         for change in changes {
@@ -206,7 +208,7 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Makes all changes again that the database lacks, and returns how many there were.
+    /// Reapplies all password changes that the database has lost, and returns how many there were.
     pub(super) async fn rewrite_passwords(&self) -> Result<u64, StoreError> {
         let since_ms = unix_s().saturating_sub(REVOKED_FOR.as_secs()) * 1_000;
         let stored = self.store.passwords_changed_since(since_ms).await?;
@@ -217,7 +219,8 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Lets lost changes be written first. A change by the old password or a used code would count as the later one.
+    /// Reapplies the player's lost password changes before a new change is made. Otherwise a change authorized by the old password or a
+    /// used code would win as the later one.
     async fn catch_up_password(&self, player: PlayerId) -> Result<(), StoreError> {
         self.rewrite_password(player).await?;
         self.store.await_lost_sign_ins().await;
@@ -231,7 +234,7 @@ impl Accounts {
     }
 }
 
-/// Not `unauthenticated`, to which clients answer by renewing their token.
+/// The error for a wrong current password. It is not `unauthenticated`, because clients react to that by renewing their token.
 fn wrong_password() -> AuthError {
     forbidden("wrong_password", "the current password is wrong")
 }
@@ -242,7 +245,7 @@ fn forbidden(reason: &'static str, message: &'static str) -> AuthError {
         .into()
 }
 
-/// Does not reveal whether the code was ever issued.
+/// The error for an invalid reset code. It does not reveal whether the code was ever issued.
 fn wrong_code() -> AuthError {
     let message = "the reset code is wrong, has expired or was used";
     Refusal::new(ErrorCode::Unauthenticated, message)

@@ -1,4 +1,4 @@
-//! A guest becomes a player with a name and a password, and keeps everything.
+//! Upgrades a guest account to one with a name and a password. The player keeps all their data.
 
 use std::net::IpAddr;
 

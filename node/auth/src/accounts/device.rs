@@ -1,11 +1,12 @@
-//! The key of a device's credential. An id that many devices share is none: it would give all their players one account.
+//! Derives a device credential's key from a device id. Placeholder ids that many devices share get no key, since all their players would
+//! end up in one account.
 
 use crate::error::AuthError;
 use crate::token::hash;
 
 const LEN_MAX: usize = 128;
 
-/// What platforms and languages give when they have no id, by their letters and digits in lower case.
+/// The placeholder values that platforms and languages report when they have no device id, in lower case and without separators.
 const PLACEHOLDERS: &[&str] = &[
     "null",
     "nil",
@@ -34,7 +35,7 @@ const PLACEHOLDERS: &[&str] = &[
     "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
 ];
 
-/// None if the id is a placeholder.
+/// Hashes a device id into its credential's key. `None` if the id is a placeholder that many devices share.
 pub(super) fn device_key(device: &str) -> Result<Option<String>, AuthError> {
     if device.is_empty() || device.chars().count() > LEN_MAX {
         return Err(AuthError::BadRequest(format!(

@@ -1,7 +1,7 @@
-//! The limits on wrong passwords and reset codes of accounts, on this node.
+//! Rate-limits wrong passwords and reset codes of accounts, on this node.
 //!
-//! One address cannot use up the guesses of an account, so a stranger cannot lock its player out alone. A name without an account has the
-//! same limits as one with, and a new password begins with fresh ones.
+//! One address cannot use up an account's guesses, so a single attacker cannot lock its player out. A name without an account has the same
+//! limits as a name with one, and a new password starts with fresh limits.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
@@ -20,14 +20,14 @@ use crate::guesses::{GuessLimit, Guesses};
 pub(super) enum Target<'a> {
     /// A password at a login, by its stored hash.
     Login(&'a str),
-    /// The key of a name that has no password.
+    /// A login attempt for a name that has no password, identified by the name's key.
     Unknown(&'a str),
     /// The password of a player who is signed in, by its stored hash. Strangers cannot use up these guesses.
     Own(&'a str),
     Code,
 }
 
-/// The wrong guesses on this node. Those at passwords have each cost a hash, which bounds their number.
+/// Counts the wrong guesses of passwords and reset codes on this node. Each password guess costs a hash, which bounds their number.
 pub(super) struct Guessing {
     guesses: Mutex<Guesses<u64>>,
     keys: RandomState,
@@ -63,7 +63,7 @@ impl Guessing {
 }
 
 impl Accounts {
-    /// Runs the check of a guess, unless there were too many wrong ones. It returns `None` for a wrong guess.
+    /// Runs `check` for one guess at `target`, unless there have been too many wrong guesses. `check` returns `None` for a wrong guess.
     pub(super) async fn guess<T>(
         &self,
         target: Target<'_>,
@@ -87,7 +87,7 @@ impl Accounts {
         Ok(found)
     }
 
-    /// Whether a password is that of `target`, as one guess. For an unknown name it takes as long as for a known one.
+    /// Checks a password against `target`, counting it as one guess. It takes as long for an unknown name as for a known one.
     pub(super) async fn guess_password(
         &self,
         target: Target<'_>,
@@ -117,7 +117,8 @@ impl Accounts {
     }
 }
 
-/// The address for which a guess counts. One IPv6 subscriber may have a /48, whose many /64 would use up an account's guesses.
+/// The address under which a guess is counted. IPv6 is cut to its /48, since one subscriber may have that many /64s and could use up an
+/// account's guesses.
 fn subscriber(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),

@@ -26,7 +26,8 @@ pub(crate) struct ProviderSignIn {
     pub(crate) provider_token: Option<String>,
 }
 
-/// The player of an access token, who may change their credentials while its sign-in is not revoked.
+/// A player authenticated by an access token, with that token's sign-in. They may change their credentials while the sign-in is not
+/// revoked.
 pub(crate) struct Holder {
     pub(crate) player: PlayerId,
     pub(crate) sign_in: String,
@@ -52,7 +53,8 @@ impl Accounts {
         }
     }
 
-    /// Signs in the player of the provider's subject, and opens their account if they have none. `name` is a wish for a new account.
+    /// Signs in the player who has the provider's subject, and opens an account if there is none. `name` is the requested name for a new
+    /// account.
     pub(crate) async fn sign_in_with(
         &self,
         provider: &str,
@@ -118,7 +120,7 @@ impl Accounts {
         Ok(self.store.held_credentials(player).await?)
     }
 
-    /// Gives a player the provider's subject. Returns the provider's access token, if it has one for the client.
+    /// Links a provider's identity to a player's account. Returns the provider's access token, if it has one for the client.
     pub(crate) async fn link_provider(
         &self,
         holder: &Holder,
@@ -137,7 +139,7 @@ impl Accounts {
         self.link(holder, CredentialKind::Device, &key).await
     }
 
-    /// Removes a provider, also one that is no longer configured, or all devices.
+    /// Unlinks a provider (even one that is no longer configured) or all devices from a player's account.
     pub(crate) async fn unlink(&self, holder: &Holder, which: Unlink<'_>) -> Result<(), AuthError> {
         if let Unlink::Provider(name) = which {
             let held = self.credentials(holder.player).await?;
@@ -185,7 +187,7 @@ impl Accounts {
         self.providers.get().ok_or_else(|| providers::unknown(Vec::new()))
     }
 
-    /// Returns the key of the proof's credential, and what the provider says.
+    /// Verifies a sign-in proof with its provider. Returns the credential's key, and the provider's answer.
     async fn verify_proof(&self, provider: &str, proof: Proof) -> Result<(String, Verified), AuthError> {
         let verified = self.providers()?.verify(provider, proof).await?;
         let key = provider_key(provider, &verified.subject);

@@ -1,7 +1,7 @@
-//! Compares the sign-ins of sessions with the database, seconds after they have opened. A token outlives a restore or a failover, and is
-//! accepted without a statement.
+//! Rechecks the sign-ins of new sessions against the database, a few seconds after they open. This is needed because tokens are accepted
+//! without a query, and so outlive a restore or failover that lost their rows.
 //!
-//! Invariant: a player who has a session has an account, or gets it within seconds of the database's next answer.
+//! Invariant: a player who has a session has an account, or gets it back within seconds of the database's next answer.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,14 +12,14 @@ use rookery_store::{CredentialKind, KnownSignIn, LostSignIn, NewCredential, Play
 use super::super::token::{Identity, REFRESH_LIFETIME, REVOKED_FOR};
 use super::{Accounts, OpenPolicy};
 
-/// The most sign-ins that wait to be checked. One beyond it is checked with its next session.
+/// How many sign-ins may wait to be rechecked against the database. Beyond that, a sign-in is rechecked only at its next session.
 const DOUBTED_MAX: usize = 200_000;
 
 const ROWS_AT_ONCE: usize = 500;
 
 #[boxed]
 impl Accounts {
-    /// Notes the sign-in of a session for [`Accounts::settle_doubts`]. Never waits.
+    /// Queues a session's sign-in to be rechecked against the database by [`Accounts::settle_doubts`]. Never waits.
     pub fn doubt(&self, Identity { player, name, family }: Identity) {
         let doubted = &mut self.recent.lock().doubted;
         if doubted.len() < DOUBTED_MAX {
@@ -27,12 +27,14 @@ impl Accounts {
         }
     }
 
-    /// Returns the players whose passwords were changed since the last call. The change has missed a sign-in whose row is lost.
+    /// Returns the players whose passwords were changed since the last call. Their sign-ins need a recheck, because a change cannot end a
+    /// sign-in whose row the database has lost.
     pub fn take_changed(&self) -> HashSet<PlayerId> {
         std::mem::take(&mut self.recent.lock().changed)
     }
 
-    /// Writes the doubted accounts that are missing, and ends the lost sign-ins that must not go on. Returns how many accounts it wrote.
+    /// Rechecks the queued sign-ins against the database. Recreates missing accounts, and ends the lost sign-ins that must not continue.
+    /// Returns how many accounts it wrote.
     pub async fn settle_doubts(&self) -> Result<u64, StoreError> {
         let (doubted, mut written) = (Vec::from_iter(self.recent.lock().doubted.keys().cloned()), 0);
         for some in doubted.chunks(ROWS_AT_ONCE) {
@@ -90,8 +92,8 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Ends the sign-ins that a change of the password would have ended, and those to whose account the player could never return. After a
-    /// failover the latter go on: a node that was cut off may still write their credentials.
+    /// Of the sign-ins that the database has lost, ends those that a password change would have ended, and those whose account has no
+    /// credential left. Shortly after a failover the latter continue, because a node that was cut off may still write their credentials.
     async fn end_lost(&self, lost: Vec<LostSignIn>) -> Result<(), StoreError> {
         let may_come_back = !self.store.losses_within(REVOKED_FOR).is_empty();
         let losses = self.store.losses_within(REFRESH_LIFETIME);

@@ -1,7 +1,8 @@
-//! Replaces a refresh token by its successor.
+//! Rotates refresh tokens, and detects their reuse.
 //!
-//! A token counts if it is the one in its sign-in's row, or descends from that one. The token before may be repeated for a short while,
-//! and at any time by a guest who has no other way in. Any other means that somebody has a copy, and the whole sign-in is revoked.
+//! A token is valid if it is the one in its sign-in's database row, or descends from that one. The previous token may be presented again
+//! for a short while, and at any time by a guest who has no other way to sign in. Any other token means that somebody has a copy, and the
+//! whole sign-in is revoked.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +15,7 @@ use super::super::token::{REFRESH_LIFETIME, RefreshToken};
 use super::sanctions::refuse;
 use super::{Accounts, IssuedTokens, new_family};
 
-/// How often a refresh starts over because its row has changed since it was read.
+/// How many times a refresh is attempted if its sign-in's row keeps changing between the read and the write.
 const ATTEMPTS_MAX: usize = 3;
 
 #[boxed]
@@ -67,7 +68,8 @@ impl Accounts {
         Err(StoreError::Busy.into())
     }
 
-    /// Notes the outages of the store, until it is closed. A refresh whose answer one has swallowed can be repeated only after it.
+    /// Records database outages until the store is closed. A client whose refresh lost its answer in an outage can retry only afterwards,
+    /// so the retry window must allow for that.
     pub async fn follow_outages(&self) {
         let mut up = self.store.up();
         while up.changed().await.is_ok() {
@@ -99,7 +101,7 @@ impl Accounts {
     }
 }
 
-/// The step of a row with the hash `from` to a token that was issued so long ago.
+/// Builds the rotation of a sign-in's row from the hash `from` to the token `issued`, which was issued `age` ago in exchange for `shown`.
 pub(super) fn step(from: String, shown: &RefreshToken, issued: &RefreshToken, age: Duration) -> TokenStep {
     TokenStep {
         family: shown.family.clone(),

@@ -1,7 +1,7 @@
-//! Writes again what this node knows of players' access, after the database has lost writes: changed passwords, sign-outs, bans, erasures,
-//! and the accounts and tokens that it has issued of late.
+//! Restores players' access data from this node's memory after the database has lost writes: changed passwords, sign-outs, bans, erasures,
+//! and the accounts and tokens that it issued recently.
 //!
-//! Invariant: nothing is forgotten here because the database lacks it.
+//! Invariant: nothing is dropped from memory just because the database lacks it.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Instant;
@@ -20,7 +20,7 @@ const STEPS_AT_ONCE: usize = 32;
 
 #[boxed]
 impl Accounts {
-    /// Writes what the database has lost, and returns how much that was. May be repeated.
+    /// Writes back the access data that the database has lost, and returns how many items that was. Idempotent.
     pub async fn rewrite(&self) -> Result<u64, StoreError> {
         // A change of a password ends all sign-ins that it finds, so it goes before those that were made after it.
         let mut written = self.rewrite_restrictions().await?;
@@ -61,7 +61,8 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Also repeats lost rotations. The new token would count without that, but so would a copy of the one that it has replaced.
+    /// Writes back the recently issued sign-ins that the database has lost, and repeats lost token rotations. The new token would be valid
+    /// without the rotation, but so would a stolen copy of the replaced one.
     async fn rewrite_issues(&self, issues: &[Issue], replaced: &HashSet<String>) -> Result<u64, StoreError> {
         let known = |issue: &Issue| KnownSignIn {
             player: issue.player.clone(),

@@ -1,4 +1,4 @@
-//! Keeps banned and erased players out. Tokens are issued only after the store was asked, and accepted by what [`Barred`] knows.
+//! Keeps banned and erased players out. Issuing a token checks the database; accepting one checks only the in-memory [`Barred`].
 //!
 //! [`Barred`]: crate::barred::Barred
 
@@ -18,10 +18,10 @@ use super::super::http::bearer;
 use super::super::token::{Identity, REVOKED_FOR};
 use super::{Accounts, OpenPolicy, unix_s};
 
-/// The most players whose sessions wait to be noted. Those beyond it are noted with all others within an hour.
+/// How many players may wait for their last-seen time to be written. Any beyond that are covered by the hourly update of all sessions.
 const SEEN_MAX: usize = 100_000;
 
-/// How long after a loss the store may lack a ban. Nodes that are short of CPU take long to write it again.
+/// How long after a loss of writes the database may still lack a ban. Nodes that are short of CPU take long to write it again.
 const BANS_DOUBTED_FOR: Duration = Duration::from_secs(10 * 60);
 
 /// The refusal that a banned player gets.
@@ -38,7 +38,7 @@ impl Accounts {
         self.barred.read().of(player, now.as_millis() as u64).cloned()
     }
 
-    /// Takes changes of players' access. If any is news, [`Accounts::revocations`] changes.
+    /// Applies bans, unbans and erasures to this node's list. If any of them is new, [`Accounts::revocations`] changes.
     pub fn learn(&self, changes: impl IntoIterator<Item = PlayerAccess>) {
         let (mut barred, now) = (self.barred.write(), Instant::now());
         let news = changes.into_iter().map(|change| barred.learn(change, now));
@@ -71,7 +71,7 @@ impl Accounts {
         }
     }
 
-    /// Checks an access token of this cluster. The rest of an HTTP request runs under its player's share.
+    /// Checks an access token of this cluster. The rest of the HTTP request then counts against that player's quota.
     pub(super) fn identify(&self, token: &str) -> Result<Identity, AuthError> {
         let identity = self.tokens.check_access(token, unix_s())?;
         self.unless_barred(identity.player)?;
@@ -84,13 +84,14 @@ impl Accounts {
         refuse(self.barred(player))
     }
 
-    /// Refuses a player whose ban the store may have lost. At other times the store decides, since a lifted ban takes seconds to get here.
+    /// Refuses a player whom this node knows to be banned, but only while the database may have lost the ban. At other times the database
+    /// decides, since a lifted ban takes seconds to reach this node.
     pub(super) fn unless_ban_is_lost(&self, player: PlayerId) -> Result<(), AuthError> {
         let may_be_lost = || self.store.may_lack_sign_ins() || !self.store.losses_within(BANS_DOUBTED_FOR).is_empty();
         refuse(self.barred(player).filter(|_| may_be_lost()))
     }
 
-    /// Asks the store, before anything is written for a sign-in.
+    /// Fails if the database says that the player is banned. Called before anything is written for a sign-in.
     pub(super) async fn unless_banned(&self, claimant: Claimant<'_>) -> Result<(), AuthError> {
         refuse(self.store.ban_of(claimant).await?.map(|ban| ban.access))
     }
@@ -102,7 +103,8 @@ impl Accounts {
         }
     }
 
-    /// An external issuer's tokens do not run out, so the store must be asked again about those of its players who are forgotten here.
+    /// Drops old bans and erasures from memory. Those players also leave the cache of external subjects, so that the database is asked
+    /// about them again: an external issuer keeps giving them valid tokens.
     pub(super) fn forget_barred(&self, now: Instant) {
         let forgotten: HashSet<PlayerId> = self.barred.write().forget_old(now, REVOKED_FOR).into_iter().collect();
         if let OpenPolicy::External { known, .. } = &self.policy {

@@ -40,7 +40,7 @@ impl KeySet {
         }
     }
 
-    /// Makes the key of HS256, HS384 or HS512.
+    /// Makes a key set from a shared secret, for HS256, HS384 or HS512.
     pub(crate) fn of_secret(secret: &str, algorithm: Algorithm) -> Result<Self, String> {
         let key = DecodingKey::from_secret(secret.as_bytes()).map_err(|_| "the secret is empty")?;
         Ok(Self {

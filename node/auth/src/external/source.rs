@@ -8,16 +8,16 @@ use rookery_config::KeySource;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use url::Url;
 
-/// A key set has a few keys of some hundred bytes each.
+/// The size limit for a fetched key set. A real one has a few keys of some hundred bytes each.
 const KEYS_BYTES_MAX: u64 = 1 << 20;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 const ANSWER_WITHIN: Duration = Duration::from_secs(6);
 
-/// Some providers answer from another one of their hosts.
+/// How many redirects are followed when keys are fetched. Some providers redirect to another of their hosts.
 const REDIRECTS_MAX: u32 = 3;
 
-/// Reads the source. For a URL it blocks up to [`ANSWER_WITHIN`].
+/// Reads the issuer's keys from their file or URL. For a URL it blocks up to [`ANSWER_WITHIN`].
 pub(crate) fn read(source: &KeySource) -> Result<Vec<u8>, String> {
     match source {
         KeySource::File(path) => std::fs::read(path).map_err(|error| format!("cannot be read: {error}")),

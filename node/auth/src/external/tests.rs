@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// An issuer with one key.
+/// A test token issuer with one signing key.
 pub(crate) struct Signer {
     algorithm: Algorithm,
     sign: EncodingKey,
@@ -35,7 +35,7 @@ pub(crate) fn ed25519() -> Signer {
     }
 }
 
-/// One of two keys for RS256.
+/// Returns a signer with one of the two RS256 test keys, chosen by `number`.
 pub(crate) fn rsa(number: u32) -> Signer {
     let keys: [&[u8]; 2] = [
         include_bytes!("../../../../tests/keys/rsa-1.der"),

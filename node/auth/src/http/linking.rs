@@ -35,7 +35,7 @@ struct LinkRequest {
 struct UnlinkRequest {
     provider: Option<String>,
     devices: Option<bool>,
-    /// The current password, to remove it.
+    /// The player's current password, which is needed to unlink the password itself.
     password: Option<String>,
 }
 
@@ -118,7 +118,7 @@ pub(super) async fn holder(accounts: &Accounts, address: Address, headers: &Head
     accounts.account_holder(token).await
 }
 
-/// The names of providers are in lower case.
+/// Trims a provider's name and converts it to lower case, the form in which providers are named.
 fn normalized(provider: &str) -> String {
     provider.trim().to_lowercase()
 }

@@ -40,7 +40,8 @@ pub(super) async fn change(
     Ok(uncached(listed(&accounts, holder.player).await?))
 }
 
-/// The answer has no tokens: the player logs in as usual, past the game's gate and any ban.
+/// Sets a new password with a reset code. The answer has no tokens: the player then logs in as usual, so the game's gate and any ban still
+/// apply.
 pub(super) async fn reset(
     State(accounts): State<Arc<Accounts>>,
     address: Address,

@@ -49,7 +49,7 @@ impl Publisher {
     }
 }
 
-/// Two signers may have the same key id. Then both keys are tried.
+/// Returns the JSON key set (JWKS) of these signers. If two have the same key id, verification tries both keys.
 fn set(keys: &[&Signer]) -> String {
     json!({"keys": keys.iter().map(|signer| &signer.jwk).collect::<Vec<_>>()}).to_string()
 }

@@ -1,14 +1,14 @@
-//! A bounded queue in which addresses take turns.
+//! A bounded queue that serves client addresses round-robin.
 //!
-//! Invariants: an address's items leave in their order, and its first item waits for at most one item of each other address. A full queue
-//! drops the newest item of the address that has most.
+//! Invariants: each address's items leave in order, and its first item waits for at most one item of each other address. A full queue drops
+//! the newest item of the address that has the most.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 
 pub(super) struct AddressQueue<T> {
-    /// The addresses that have items, in the order of their turns. They are few enough to be searched.
+    /// The addresses that have items, in round-robin order. They are few enough for a linear search.
     lines: VecDeque<Line<T>>,
     len_max: usize,
     next: u64,
@@ -19,7 +19,7 @@ struct Line<T> {
     items: BTreeMap<Entry, T>,
 }
 
-/// Names an item. A later item has a greater entry.
+/// The id of a queued item. A later item has a greater id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry(u64);
 
@@ -36,7 +36,7 @@ impl<T> AddressQueue<T> {
         self.lines.iter().map(|line| line.items.len()).sum()
     }
 
-    /// Adds an item. A full queue then drops one, which may be this one.
+    /// Adds an item. If the queue is full, one item is dropped, which may be the new one.
     pub(super) fn push(&mut self, address: IpAddr, item: T) -> Entry {
         let entry = Entry(self.next);
         self.next += 1;

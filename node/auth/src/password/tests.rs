@@ -1,4 +1,4 @@
-//! The queue under random use, and what its callers get.
+//! Tests of the password hashing queue under random use, and of the results that its callers get.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::{Rc, Weak};
@@ -12,7 +12,7 @@ fn address(number: usize) -> IpAddr {
     [10, 0, 0, number as u8].into()
 }
 
-/// Without threads, jobs wait until the test takes them.
+/// Returns a password hasher without threads, and its metrics. Its jobs stay queued until the test takes them.
 fn stalled() -> (Arc<Passwords>, Arc<Metrics>) {
     let (passwords, metrics) = (Passwords::with_threads(0), Metrics::new());
     passwords.set_metrics(Arc::clone(&metrics));

@@ -1,4 +1,5 @@
-//! Sign in with Apple: an ID token, and a code for the refresh token that Apple wants revoked when the player leaves.
+//! Implements Sign in with Apple: verifies an ID token, and exchanges a code for the refresh token that Apple requires us to revoke when
+//! the player leaves.
 
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use rookery_store::{ProviderToken, is_storable};

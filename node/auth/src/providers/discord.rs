@@ -1,11 +1,12 @@
-//! Asks Discord whose access token this is. An activity has a code in its place, which is exchanged first.
+//! Asks Discord which user an access token belongs to. A Discord Activity sends a code instead, which is first exchanged for a token.
 //!
-//! `/users/@me` would accept a token of any application, whose owner could then sign in as its users. `/oauth2/@me` names the application.
+//! It uses `/oauth2/@me`, which names the token's application. `/users/@me` would accept a token of any application, whose owner could then
+//! sign in as its users.
 
 use super::proof::{Failure, Proof, Verified};
 use super::web::Web;
 
-/// Discord's tokens have some dozens of characters.
+/// The length limit for a Discord token. Real ones have some dozens of characters.
 const TOKEN_LEN_MAX: usize = 1_024;
 
 pub(super) fn verify(web: Web<'_>, proof: &Proof) -> Result<Verified, Failure> {

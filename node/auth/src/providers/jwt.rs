@@ -83,7 +83,8 @@ fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
         .unwrap_or_else(|| name.split('.').fold(claims, |within, part| &within[part]))
 }
 
-/// Returns an id as text. A number beyond 64 bits is none, because it has lost digits and would stand for several players.
+/// Converts a claim that holds an id to text. `None` for a number beyond 64 bits, because it has lost digits and would stand for several
+/// players.
 fn id(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -111,7 +112,7 @@ pub(super) fn keys_in(published: &[u8], config: &Provider) -> Result<KeySet, Str
     KeySet::of_platform(published, algorithm(config)?)
 }
 
-/// The error does not quote the path, which may be a secret that was put into `key`.
+/// Reads a `jwt` provider's keys from a file. The error does not quote the path, which may be a secret that was put into `key` by mistake.
 pub(super) fn keys_in_file(path: &Path, config: &Provider) -> Result<KeySet, String> {
     let unread = |error| format!("is no URL with `https://` and no key's text, and cannot be read as a file: {error}");
     keys_in(&std::fs::read(path).map_err(unread)?, config)

@@ -1,8 +1,8 @@
-//! Finds an OpenID issuer's keys by discovery, or reads those of a `jwt` platform, and fetches them again when they are old or a token
-//! has another one.
+//! Fetches and caches a provider's signing keys, by OpenID discovery or from a `jwt` platform's configuration. They are fetched again when
+//! they are old or a token uses an unknown key.
 //!
-//! Unlike `issuer.rs` it has no task: the check that needs keys fetches them, one at a time. The intervals are the same. While the issuer
-//! is unavailable, the last good keys stay in use.
+//! Unlike `issuer.rs` it has no background task: the check that needs keys fetches them, one fetch at a time. The intervals are the same.
+//! While the issuer is unavailable, the last good keys stay in use.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,19 +19,19 @@ use super::jwt;
 use super::proof::Failure;
 use super::web::{Answer, Web, quote};
 
-/// Stands for any tenant in the issuer that Microsoft Entra's documents for several tenants name.
+/// The placeholder for the tenant in the issuer of Microsoft Entra's multi-tenant discovery documents.
 const TENANT: &str = "{tenantid}";
 
 pub(super) struct Keys {
     intervals: RefreshIntervals,
     current: ArcSwapOption<Fetched>,
-    /// Held during a fetch.
+    /// The history of attempts to fetch the keys. The lock is held during a fetch, so only one runs at a time.
     attempts: Mutex<Attempts>,
 }
 
 struct Fetched {
     keys: KeySet,
-    /// The issuer with [`TENANT`] in it, if it has several tenants.
+    /// For a multi-tenant issuer, the issuer's name with the placeholder [`TENANT`] in it.
     of_tenants: Option<String>,
     at: Instant,
 }
@@ -83,7 +83,7 @@ impl Keys {
         self.check(token).map_err(refused)
     }
 
-    /// Whether the issuer has several tenants, and this is the name of one's tokens.
+    /// Whether the provider is multi-tenant, and `issuer` is the name under which it issues the tokens of `tenant`.
     pub(super) fn is_of_tenant(&self, issuer: &str, tenant: &str) -> bool {
         let current = self.current.load();
         let pattern = current.as_ref().and_then(|fetched| fetched.of_tenants.as_deref());
@@ -100,7 +100,8 @@ impl Keys {
             .claims(token)
     }
 
-    /// Fetches old keys again, so that a key that the issuer has withdrawn stops counting. Other checks do not wait for it.
+    /// Refetches the keys if they are old, so that a key that the issuer has withdrawn is no longer accepted. Other checks do not wait for
+    /// this.
     fn renew_old(&self, web: Web<'_>) {
         let is_old = || {
             self.current
@@ -146,7 +147,7 @@ impl Keys {
     }
 }
 
-/// Whether the provider is this issuer. People add or drop the slash at the end of its URL.
+/// Whether `issuer` is one of the provider's configured issuers, ignoring a trailing slash.
 pub(super) fn is_issuer(web: Web<'_>, issuer: &str) -> bool {
     let is_same = |own: &String| own.trim_end_matches('/') == issuer.trim_end_matches('/');
     web.service.config.issuers().iter().any(is_same)

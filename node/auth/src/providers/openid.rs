@@ -13,7 +13,7 @@ use crate::name;
 /// A valid ID token.
 pub(super) struct IdToken {
     pub(super) verified: Verified,
-    /// The id of ours for which it was issued.
+    /// Which of our client ids the token was issued for.
     pub(super) client_id: String,
 }
 
@@ -73,7 +73,8 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken
     Ok(IdToken { verified, client_id })
 }
 
-/// Returns the id of ours that is among the token's audiences. A token for several must have been issued to us.
+/// Returns the client id of ours that is among the token's audiences. If the token has several audiences and an `azp`, that must be ours
+/// too.
 pub(super) fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
     let own = |id: &Value| ours.iter().find(|own| id == *own).cloned();
     match &claims["aud"] {

@@ -1,4 +1,4 @@
-//! The pauses that a provider has asked for with status 429. Discord bans an address that goes on asking.
+//! Tracks the backoff that a provider has demanded with status 429. Discord bans an address that ignores it.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -10,10 +10,10 @@ use ureq::http::HeaderMap;
 
 const PAUSE_MAX_S: f64 = 3_600.0;
 
-/// The most tokens with a pause of their own. Beyond it a pause holds for all.
+/// How many players' tokens may have a backoff of their own. Beyond that, a new backoff applies to all requests to the provider.
 const TOKENS_MAX: usize = 10_000;
 
-/// The end of each pause, by the digest of its token. That of all requests has none.
+/// When each 429 backoff ends, by the digest of the player's token that it applies to. The key `None` applies to all requests.
 #[derive(Default)]
 pub(super) struct Pauses(Mutex<HashMap<Option<Vec<u8>>, Instant>>);
 
@@ -25,7 +25,8 @@ impl Pauses {
         (*end > now).then(|| *end - now)
     }
 
-    /// Takes an answer with status 429. A limit that Discord sets for one token holds for that alone, or one player could stop all.
+    /// Starts the backoff that a 429 response demands. A limit that Discord sets for one token applies only to that token, or one player
+    /// could block everyone.
     pub(super) fn begin(&self, token: Option<&str>, headers: &HeaderMap, body: &Value, now: Instant) {
         let header = |name: &str| Some(headers.get(name)?.to_str().ok()?.trim());
         let asked_s = header("retry-after").and_then(|text| text.parse().ok());

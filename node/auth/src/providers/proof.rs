@@ -1,4 +1,4 @@
-//! A player's proof for a provider, and the two results of checking it.
+//! Defines the proof of identity that a player presents for a sign-in provider, and the success and failure results of checking it.
 
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
@@ -25,7 +25,7 @@ impl Proof {
     }
 }
 
-/// Some engines write an absent text as an empty one.
+/// Trims an optional field, and treats an empty one as absent. Some game engines send an absent string as an empty one.
 pub(super) fn given(text: Option<&str>) -> Option<&str> {
     text.map(str::trim).filter(|text| !text.is_empty())
 }
@@ -38,13 +38,13 @@ pub(crate) struct Verified {
     /// The id under which the account may still be stored: Apple's `transfer_sub`, after an app has changed its team.
     pub(crate) former_subject: Option<String>,
     pub(crate) name: Option<String>,
-    /// Goes to the client, and is not stored.
+    /// The provider's access token. It is passed to the client, and not stored.
     pub(crate) access_token: Option<String>,
-    /// Is stored, so that it can be revoked.
+    /// The provider's refresh token. It is stored so that it can be revoked later.
     pub(crate) refresh_token: Option<ProviderToken>,
 }
 
-/// Why a proof is not accepted. A `reason` is a word for programs.
+/// Why a sign-in proof is not accepted. Each `reason` is a machine-readable word.
 #[derive(Debug)]
 pub(crate) enum Failure {
     BadRequest(&'static str),

@@ -1,7 +1,7 @@
 //! Revokes Apple's tokens of players who have unlinked it or were erased.
 //!
-//! Every node that has the key looks for due tokens. Taking one also sets the time of its next attempt, so one node has it at a time, and
-//! a node that dies meanwhile loses nothing.
+//! Every node that has the key looks for due tokens. Claiming one also sets the time of its next attempt, so only one node works on it at a
+//! time, and a node that dies meanwhile loses nothing.
 
 use std::time::Duration;
 
@@ -13,15 +13,16 @@ use super::{Providers, apple};
 
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// The wait after a first attempt, which is far longer than an attempt. It grows up to the longest.
+/// The delay before the first retry of a revocation, far longer than an attempt takes. It grows up to `RETRY_AFTER_MS_MAX`.
 const RETRY_AFTER_MS: u64 = 30_000;
 const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
-/// About 30 days of attempts. Then the token is deleted, because it must not outlive its player for good.
+/// How many times revoking a token is attempted, which takes about 30 days. Then the token is deleted, because it must not outlive its
+/// player for ever.
 const ATTEMPTS_MAX: u64 = 720;
 
 impl Providers {
-    /// Revokes due tokens from time to time. Returns only if no provider can.
+    /// Periodically revokes the provider tokens that are due. Returns only if no provider supports revocation.
     pub(crate) async fn keep_revoking(&self, store: &Store) {
         while !self.revoking().is_empty() {
             // A timeout is the usual way on.
@@ -38,12 +39,12 @@ impl Providers {
         }
     }
 
-    /// Has this node look for due tokens now.
+    /// Wakes this node's task that revokes due provider tokens.
     pub(crate) fn revoke_soon(&self) {
         self.revocation_due.notify_one();
     }
 
-    /// Makes one attempt, if a token is due.
+    /// Attempts to revoke one provider token, if one is due.
     pub(super) async fn revoke_next(
         &self,
         store: &Store,

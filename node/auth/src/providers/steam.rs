@@ -7,7 +7,7 @@ use rookery_config::SteamRefusal;
 use super::proof::{Failure, Proof, Verified};
 use super::web::{Answer, Web, quote};
 
-/// A ticket has at most 2,560 bytes (`GetTicketForWebApiResponse_t`).
+/// The maximum length of a Steam ticket in hexadecimal digits. A ticket has at most 2,560 bytes (`GetTicketForWebApiResponse_t`).
 const TICKET_DIGITS_MAX: usize = 2 * 2_560;
 
 pub(super) fn verify(web: Web<'_>, proof: &Proof) -> Result<Verified, Failure> {

@@ -29,7 +29,7 @@ pub(super) fn verify(service: &Service, proof: &Proof) -> Result<Verified, Failu
     check(init_data, bot_token, max_age, jsonwebtoken::get_current_timestamp())
 }
 
-/// Returns whom the data stands for at the Unix time `now_s`.
+/// Verifies Telegram's `initData` at the Unix time `now_s`, and returns the user that it identifies.
 pub(crate) fn check(init_data: &str, bot_token: &str, max_age: Duration, now_s: u64) -> Result<Verified, Failure> {
     let mut fields = read(init_data)?;
     let hash = fields.remove("hash").and_then(|hash| <[u8; 32]>::from_hex(hash).ok());
@@ -71,7 +71,8 @@ pub(crate) fn signing_key(bot_token: &str) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref())
 }
 
-/// Decodes the query string. It refuses whatever would let the signed text be split into other fields than Telegram's.
+/// Decodes the `initData` query string. It rejects any input that would let the signed text be split into other fields than those Telegram
+/// signed.
 fn read(init_data: &str) -> Result<Fields, Failure> {
     if init_data.len() > TOKEN_LEN_MAX {
         return Err(malformed("`token` is too long for initData"));

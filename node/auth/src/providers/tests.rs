@@ -1,4 +1,4 @@
-//! The account calls with providers, against mocks on loopback.
+//! Tests of the account routes with sign-in providers, against mock providers on loopback.
 
 mod mock;
 mod particulars;
@@ -17,7 +17,7 @@ use self::mock::{BOT, Fault, Flaw, Mock, SECRET};
 use super::*;
 use crate::{Accounts, AuthOptions, Policy, TokenKeys};
 
-/// One node's accounts, with a provider of each kind.
+/// The account service of one node, configured with a sign-in provider of each kind.
 struct Node {
     mock: Arc<Mock>,
     accounts: Arc<Accounts>,
@@ -31,7 +31,7 @@ struct Setup {
     policy: Policy,
     intervals: RefreshIntervals,
     answer_within: Duration,
-    /// Further keys below `[providers]`.
+    /// Extra configuration keys for the `[providers]` section.
     keys: &'static str,
 }
 
@@ -103,7 +103,8 @@ impl Node {
         }
     }
 
-    /// Makes an account call as the player who has these tokens, if any. The answer gets its `status`.
+    /// Calls `/v1/auth/{call}` as the player who has these tokens, if any. Returns the response body with the HTTP status added as
+    /// `status`.
     async fn call(&self, call: &str, tokens: &Value, body: Value) -> Value {
         let mut request = Request::post(format!("/v1/auth/{call}"));
         if let Some(token) = tokens["access_token"].as_str() {
@@ -178,7 +179,7 @@ fn listed(answer: &Value) -> Vec<String> {
     shown
 }
 
-/// Runs each case for each of these providers.
+/// Generates a module of tests for each provider: the common cases, plus the cases listed for that provider.
 macro_rules! for_providers {
     ($($provider:ident: $cases:tt)*) => { $(for_providers!(@one $provider $cases);)* };
     (@one $provider:ident [$($case:ident)*]) => {

@@ -1,5 +1,5 @@
-//! Makes the requests to a provider. They block, end at a deadline, read a bounded answer and follow no redirect. None is made while
-//! the provider has asked for a pause.
+//! Makes the HTTP requests to a sign-in provider. They block, have a deadline, read a bounded response and follow no redirect. None is made
+//! during a backoff that the provider has demanded.
 
 use std::sync::OnceLock;
 use std::time::Instant;
@@ -14,7 +14,7 @@ use super::super::external::source;
 use super::pauses::Pauses;
 use super::proof::{Failure, Proof, given};
 
-/// The longest answers are key sets and discovery documents, of a few KiB.
+/// The size limit of a provider's response. The longest real ones are key sets and discovery documents, of a few KiB.
 const ANSWER_BYTES_MAX: u64 = 256 * 1024;
 
 /// The most characters of a provider's explanation that are passed on.
@@ -25,14 +25,14 @@ pub(super) struct Service {
     pub(super) name: String,
     pub(super) kind: ProviderKind,
     pub(super) config: Provider,
-    /// Where requests go. None for a provider that is never asked.
+    /// The base URL of the provider's API. `None` for a provider that needs no requests.
     base: Option<Url>,
-    /// Made on first use, because it reads the system's certificates.
+    /// The HTTP client. It is created on first use, because that reads the system's certificates.
     agent: OnceLock<Agent>,
     pauses: Pauses,
 }
 
-/// A provider that may be asked until a deadline.
+/// A handle for making requests to one provider, with a deadline.
 #[derive(Clone, Copy)]
 pub(super) struct Web<'a> {
     pub(super) service: &'a Service,
@@ -43,14 +43,14 @@ pub(super) struct Web<'a> {
 pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) body: Vec<u8>,
-    /// Null if the body is not JSON.
+    /// The response's body as JSON. Null if it is not JSON.
     pub(super) json: Value,
-    /// The path that was asked for. The query is left out, because it may have a proof.
+    /// The requested path. The query is left out, because it may contain a player's proof.
     path: String,
 }
 
 impl Service {
-    /// Returns none for settings that the configuration's rules refuse.
+    /// Prepares a provider from its configuration. `None` for settings that the configuration's validation rejects.
     pub(super) fn new(name: &str, config: &Provider) -> Option<Self> {
         let kind = config.kind?;
         let base = match config.platform_key() {
@@ -133,7 +133,7 @@ impl Web<'_> {
         self.send(&url, None, || request.send_form(form.iter().copied()))
     }
 
-    /// `token` is the player's, if the request is made with one.
+    /// Sends a request to the provider, unless a 429 backoff is in force. `token` is the player's token, if the request uses one.
     fn send(
         self,
         url: &Url,

@@ -1,9 +1,9 @@
-//! The chain of a sign-in's refresh tokens. Pure.
+//! Derives each of a sign-in's refresh tokens from the previous one. No IO.
 //!
-//! A successor is computed and not random, so that a client that lost the answer can ask again and gets the same one. It is its
-//! predecessor under a keyed permutation, which serves as a signature from which the signed token can be recovered. So a token proves by
-//! itself that it descends from the one whose hash the store has, also if the store has lost the steps between them. Nobody without the
-//! key can go along the chain in either direction, and an earlier token descends from no later one.
+//! A successor is computed and not random, so that a client that lost the answer can ask again and gets the same one. It is its predecessor
+//! under a keyed permutation, which serves as a signature from which the signed token can be recovered. So a token proves by itself that it
+//! descends from the one whose hash is in the database, even if the database has lost the rotations between them. Nobody without the key
+//! can go along the chain in either direction, and an earlier token descends from no later one.
 //!
 //! A token's secret has exactly 32 bytes, which leaves no room for a separate signature. The permutation is a Feistel network
 //! of four rounds over HMAC-SHA256 (Luby and Rackoff).
@@ -17,13 +17,14 @@ use crate::key::{TokenKeys, derive};
 
 const ROUNDS: u8 = 4;
 
-/// The most lost rotations that a token survives. Clients refresh once an hour, and at each start.
+/// How many rotations the database may lose before a refresh token stops being accepted. Clients refresh once an hour, and at each start.
 const STEPS_MAX: usize = 256;
 
-/// The most lost rotations that a token survives while the cluster's secret is being replaced, when each step may have either key.
+/// How many rotations the database may lose before a refresh token stops being accepted, while the cluster's secret is being replaced. Each
+/// step may then use either key.
 const MIXED_STEPS_MAX: usize = 6;
 
-/// A secret as the two halves of the network.
+/// A refresh token's secret, split into the two halves of the Feistel network.
 type Halves = [u128; 2];
 
 /// The keys of refresh tokens. The first one signs.
@@ -43,13 +44,14 @@ impl Chain {
         forward(&self.0[0], token)
     }
 
-    /// The successor with this hash, whichever version and secret the node had that issued it.
+    /// Finds the successor of `token` that has this hash. It tries every key and both derivations, since the issuing node may have had
+    /// another secret or version.
     pub(crate) fn find_successor(&self, token: &RefreshToken, hash: &str) -> Option<RefreshToken> {
         let mut all = self.0.iter().flat_map(|key| [forward(key, token), plain(key, token)]);
         all.find(|successor| successor.hash() == hash)
     }
 
-    /// Whether a token comes after the one with this hash.
+    /// Whether `token` is a later link in the chain than the refresh token with this hash.
     pub(crate) fn descends_from(&self, token: &RefreshToken, hash: &str) -> bool {
         let Some(start) = halves(token) else { return false };
         let search = |keys: &[hmac::Key], steps| {
@@ -66,7 +68,8 @@ impl Chain {
     }
 }
 
-/// The successor that releases up to 0.3.0 have stored. It proves no descent.
+/// The successor of a refresh token as releases up to 0.3.0 derived and stored it: a plain HMAC. Its predecessor cannot be recovered from
+/// it.
 fn plain(key: &hmac::Key, token: &RefreshToken) -> RefreshToken {
     with_secret(token, hmac::sign(key, token.to_text().as_bytes()).as_ref())
 }
@@ -84,7 +87,7 @@ fn back(key: &hmac::Key, token: &RefreshToken, later: Halves) -> Halves {
     (0..ROUNDS).rfold(later, |[left, right], no| [right ^ mask(key, token, no, left), left])
 }
 
-/// The round function. Its input is shorter than any that [`plain`] signs, so the two can share a key.
+/// The round function of the Feistel network. Its input is shorter than any that [`plain`] signs, so the two can share a key.
 fn mask(key: &hmac::Key, token: &RefreshToken, round: u8, half: u128) -> u128 {
     let tag = hmac::sign(key, &[token.family.as_bytes(), &[round], &half.to_be_bytes()].concat());
     u128::from_be_bytes(*tag.as_ref().first_chunk().expect("SHA-256 is 32 bytes"))

@@ -1,5 +1,5 @@
-//! Connections to one endpoint. The host is resolved here and each address is checked just before it is connected to, so a name
-//! cannot change its meaning in between.
+//! Opens the connections to one endpoint. The host is resolved here and each address is checked just before it is connected to, which
+//! prevents DNS rebinding.
 //!
 //! hyper's client keeps the connections. It is given a placeholder for the host, so its errors and log lines do not have the real one.
 
@@ -26,10 +26,10 @@ use url::{Host, Position, Url};
 use super::EndpointError::{self, Unreachable};
 use super::address::is_public;
 
-/// How long an unused connection is kept. Node.js closes its side after 5 s, and a request that crosses the closing fails.
+/// How long an idle connection is kept. Node.js servers close theirs after 5 s, and a request that races with the close fails.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
-/// The largest head of an answer.
+/// The size limit for the status line and headers of a response.
 const HEAD_BYTES_MAX: usize = 32 << 10;
 
 pub(super) type Client = hyper_util::client::legacy::Client<Connector, Full<Bytes>>;
@@ -74,7 +74,7 @@ pub(super) fn client(base: &Url, rules: &rookery_config::Endpoint, tls: Option<A
     Some(client)
 }
 
-/// The path and query of a URL, under the placeholder.
+/// Builds the URI for hyper's client: the URL's path and query, with a placeholder for the host.
 pub(super) fn uri(url: &Url) -> Option<Uri> {
     format!("http://endpoint{}", &url[Position::BeforePath..]).parse().ok()
 }
@@ -97,7 +97,7 @@ pub(super) fn trusting(roots: RootCertStore) -> Arc<ClientConfig> {
     Arc::new(config.with_no_client_auth())
 }
 
-/// Describes a failure of the client in our own words.
+/// Translates an error of hyper's client into an `EndpointError`.
 pub(super) fn cause(error: &hyper_util::client::legacy::Error) -> EndpointError {
     let source = error.source();
     if let Some(ours) = source.and_then(|source| source.downcast_ref::<EndpointError>()) {

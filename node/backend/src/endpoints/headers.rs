@@ -13,7 +13,8 @@ use super::{EndpointError, forbidden};
 
 const COUNT_MAX: usize = 64;
 
-/// Beginnings of the names of headers by which a server or a proxy chooses another host, path or method, or believes in another sender.
+/// Prefixes of the header names that modules may not send. They could make a server or proxy choose another host, path or method, or assume
+/// another sender.
 const ROUTING: [&str; 11] = [
     "destination",
     "forwarded",
@@ -28,7 +29,7 @@ const ROUTING: [&str; 11] = [
     "x-rewrite",
 ];
 
-/// Headers of answers that have a URL or a credential.
+/// The response headers that are hidden from modules, because they carry a URL or a credential.
 const HIDDEN: [&str; 6] = [
     "alt-svc",
     "content-location",
@@ -72,7 +73,7 @@ pub(super) fn of_module(wanted: BTreeMap<String, String>, operator: &HeaderMap) 
     Ok(headers)
 }
 
-/// Adds the headers of every request. The operator's replace all others of their names.
+/// Adds the headers that every request has: `Host`, a default `User-Agent`, and the operator's, which replace any others of the same name.
 pub(super) fn complete(headers: &mut HeaderMap, operator: &HeaderMap, base: &Url) {
     let host = &base[Position::BeforeHost..Position::AfterPort];
     headers.extend(host.parse::<HeaderValue>().ok().map(|host| (HOST, host)));
@@ -91,7 +92,7 @@ pub(super) fn for_module(answer: &HeaderMap) -> BTreeMap<&str, String> {
     joined.collect()
 }
 
-/// The wait that an answer asks for, in seconds or until a date.
+/// Parses a response's `Retry-After` header, in seconds or as a date, into the time to wait.
 pub(super) fn retry_after(answer: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let text = answer.get(RETRY_AFTER)?.to_str().ok()?.trim();
     match text.parse() {

@@ -11,12 +11,12 @@ use url::Url;
 
 const BYTES_MAX: usize = 8 << 10;
 
-/// No honest path is encoded more often than this.
+/// How many layers of percent-encoding are decoded when a path is checked. No legitimate path has more.
 const DECODINGS_MAX: usize = 4;
 
 const LEAVES: &str = "the path could leave the base URL; it may not have `..`, `//`, `\\`, `#` or control characters";
 
-/// Returns the URL of a path, which may have a query.
+/// Appends a module's path, which may have a query, to an endpoint's base URL. Fails if the path could escape the base.
 pub(super) fn below(base: &Url, wanted: &str) -> Result<Url, &'static str> {
     if wanted.len() > BYTES_MAX {
         return Err("the path is longer than 8 KiB");
@@ -44,7 +44,7 @@ pub(super) fn below(base: &Url, wanted: &str) -> Result<Url, &'static str> {
     Ok(url)
 }
 
-/// Whether no reading of the path has a segment of dots.
+/// Whether the path stays below the base URL however a server decodes it: no decoding of it may contain a segment of dots.
 fn stays(path: &str) -> bool {
     let is_dots = |segment: &str| {
         let name = segment.split([';', '?', '#']).next().unwrap_or_default();

@@ -9,7 +9,7 @@ use super::*;
 
 const SECRET: &str = "whsec_c2VjcmV0LXNlY3JldC1zZWNyZXQtMTIzNDU=";
 
-/// The number of its connection, and the text of each request.
+/// The requests that the mock server received: for each, the number of its connection and its text.
 type Heard = Arc<Mutex<Vec<(usize, String)>>>;
 
 /// Starts a server that answers by the last segment of the path.
@@ -74,7 +74,7 @@ async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, number: usize, h
     }
 }
 
-/// Has the endpoint `studio` with these further keys, and `other` on the same server.
+/// Returns two endpoints on the same server: `studio`, with these extra configuration keys, and `other`.
 fn endpoints(origin: &str, keys: &str) -> Endpoints {
     let text = format!(
         "[endpoints.other]\nurl = '{origin}'\nprivate = true\n\

@@ -1,9 +1,9 @@
-//! Makes answers final. Every call that has had its turn ends in [`CallKey::answer`], which puts a receipt under its key before the caller
-//! hears anything definite. `rookery_rules::answers` says which receipt. Refusals and failures get one too, so no earlier attempt
-//! commits after the caller has heard them.
+//! Makes the answers of function calls final. Every call that has run ends in [`CallKey::answer`], which stores a receipt under the call's
+//! idempotency key before the caller gets a definite answer. `rookery_rules::answers` decides which receipt. Refusals and failures get one
+//! too, so that no earlier attempt can commit after the caller has been told of them.
 //!
-//! Invariant: an error that does not pass here is temporary, or depends on the request alone. Clients take no temporary error as the
-//! answer to a call that may have an earlier attempt.
+//! Invariant: an error that does not pass through here is temporary, or depends on the request alone. Clients never treat a temporary error
+//! as the final answer to a call that may have an earlier attempt.
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
@@ -20,13 +20,15 @@ use super::call::PLAYERS_KEYS_FOR_MS;
 use super::{Call, CallError, Caller, busy, of_mods};
 use crate::Backend;
 
-/// No module or function has a longer name.
+/// The maximum length of a module's or function's name, in bytes.
 const NAME_BYTES_MAX: usize = 256;
 
-/// How often one commit frees its key. More is needed only while other attempts of the call keep failing.
+/// How many times one commit may remove an earlier attempt's receipt from its idempotency key and try again. More would be needed only
+/// while other attempts of the call keep failing.
 const REOPENED_MAX: usize = 3;
 
-/// A player at the default limit of receipts gets room for another one in about three seconds.
+/// The retry delay for a player who has reached the limit of stored call receipts. At the default limit, room for another one frees up in
+/// about three seconds.
 const RECEIPT_RETRY_MS: u64 = 4_000;
 
 /// The bytes that a receipt takes in the database beside its answer.
@@ -35,20 +37,20 @@ const RECEIPT_BYTES: u64 = 256;
 /// The answer of a function.
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(super) enum Outcome {
-    /// It is under the call's key.
+    /// The answer is already stored under the call's idempotency key.
     Kept(Receipt),
-    /// Nothing was committed.
+    /// Nothing was committed, so the answer is not stored yet.
     Unkept(Receipt),
 }
 
-/// The key of a call.
+/// A function call's idempotency key, under which its final answer (the receipt) is stored.
 pub(super) struct CallKey<'a> {
     backend: &'a Backend,
     call: &'a Call,
     module: &'a str,
     asker: Asker,
     key: CommitKey,
-    /// The caller has chosen it. Otherwise it is drawn, and the call has no other attempt.
+    /// Whether the caller chose the idempotency key. Otherwise the node generated it, and the call has no other attempt.
     is_chosen: bool,
 }
 
@@ -86,7 +88,7 @@ impl<'a> CallKey<'a> {
         })
     }
 
-    /// Takes the key that another node has made for this call.
+    /// Replaces the idempotency key with the one that another node has made for this call.
     pub(super) fn with_key(self, key: CommitKey) -> Self {
         Self { key, ..self }
     }
@@ -99,7 +101,7 @@ impl<'a> CallKey<'a> {
         &self.key
     }
 
-    /// Makes a commit count once under this key, and against the receipts of a player who calls.
+    /// Adds this idempotency key to a commit. For a player's call it also applies that player's limit of stored receipts.
     pub(super) fn add_to(&self, commit: &mut Commit) {
         let config = &self.backend.context.config().backend;
         commit.keys.insert(0, self.key.clone());
@@ -111,7 +113,7 @@ impl<'a> CallKey<'a> {
         });
     }
 
-    /// Returns what the caller hears. If an earlier attempt has an answer, it is that one.
+    /// Returns the call's final answer for the caller. If an earlier attempt has an answer, that one is returned.
     pub(super) async fn answer(&self, outcome: Result<Outcome, CallError>) -> Result<Bytes, CallError> {
         let (ending, own) = match outcome {
             Ok(Outcome::Kept(receipt)) => return self.repeat(receipt).await,
@@ -131,7 +133,7 @@ impl<'a> CallKey<'a> {
         }
     }
 
-    /// Returns the answer that is under the key.
+    /// Returns the answer from `first`, the receipt that is already stored under the call's idempotency key.
     async fn repeat(&self, first: Receipt) -> Result<Bytes, CallError> {
         let store = self.backend.context.store();
         if let Some(closed) = Failed::closed(&first)
@@ -142,12 +144,13 @@ impl<'a> CallKey<'a> {
         answer_of(first)
     }
 
-    /// The namespace and the key.
+    /// The module's namespace and the idempotency key, which together identify the call's receipt.
     fn name(&self) -> (&str, &str) {
         (self.backend.context.config().namespace(self.module), &self.key.key)
     }
 
-    /// None for an error that says nothing about other attempts, or that all of them get.
+    /// Converts an error into the final result to store for the call. `None` for an error that says nothing about other attempts, or that
+    /// all of them would get.
     fn ending_of(&self, error: &CallError) -> Option<Ending> {
         let (code, kind) = match error {
             CallError::Unavailable(_) | CallError::Invalid(_) => return None,
@@ -164,7 +167,7 @@ impl<'a> CallKey<'a> {
         }))
     }
 
-    /// Puts a receipt under the key. Returns the other one, if that was there first.
+    /// Stores a receipt under the call's idempotency key. If a different receipt was there first, returns that one.
     async fn keep(&self, receipt: Receipt) -> Result<Option<Receipt>, CallError> {
         let mut commit = Commit::new(
             self.name().0,
@@ -191,7 +194,8 @@ impl<'a> CallKey<'a> {
         })
     }
 
-    /// Applies a commit that has this key, unless `tried` is its outcome already. A receipt that this attempt may overrule is removed.
+    /// Applies a commit that has this idempotency key, unless `tried` already is its outcome. If the key holds an earlier receipt that this
+    /// attempt may overrule, that is removed and the commit is retried.
     pub(super) async fn commit(&self, commit: &Commit, mut tried: Option<Committed>) -> Result<Committed, CallError> {
         let context = &self.backend.context;
         for _ in 0..=REOPENED_MAX {
@@ -215,7 +219,7 @@ impl<'a> CallKey<'a> {
         Err(overtaken())
     }
 
-    /// The answer that an earlier attempt has got, and that holds for this one.
+    /// Looks up the stored answer of an earlier attempt of this call, if that answer also applies to this attempt.
     pub(super) async fn first_answer(&self) -> Result<Option<Receipt>, CallError> {
         if !self.is_chosen || self.call.is_fresh {
             return Ok(None);
@@ -228,8 +232,8 @@ impl<'a> CallKey<'a> {
 
 #[boxed]
 impl Backend {
-    /// Applies an operator's commit, which has the key of a `once`. A refusal is final for this `request`, and leaves that key free for
-    /// modules and for a corrected request.
+    /// Applies an operator's commit, which has an idempotency key like a module's `once`. A refusal is final for this `request`, and leaves
+    /// that key free for modules and for a corrected request.
     ///
     /// # Errors
     /// As [`Backend::commit`].

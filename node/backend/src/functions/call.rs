@@ -15,7 +15,7 @@ use rookery_runtime::wasm::Failure;
 use rookery_store::{CommitKey, Rejection, StoreError};
 use serde::{Deserialize, Serialize};
 
-/// How long the key of a player's call is kept. Players choose how many there are.
+/// The longest that the idempotency key of a player's call is kept. It is capped because players control how many keys there are.
 pub(super) const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
 
 /// The lines that a function has logged.
@@ -29,9 +29,9 @@ pub struct Call {
     pub function: String,
     pub caller: Caller,
     pub data: Option<JsonText>,
-    /// A repeat with this key, by this caller and of this function, gets the first answer. At most 256 bytes.
+    /// An idempotency key of at most 256 bytes. A repeated call of this function by this caller with the same key gets the first answer.
     pub key: Option<String>,
-    /// The key was never sent before, so a call that writes nothing needs no receipt.
+    /// Whether the idempotency key has never been sent before. If so, a call that writes nothing needs no stored receipt.
     pub is_fresh: bool,
 }
 
@@ -39,22 +39,22 @@ pub struct Call {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Caller {
     Player(Player),
-    /// The operator may act for a player.
+    /// An operator calls, optionally on behalf of a player.
     Operator(Option<Player>),
     Job {
         attempt: u32,
         due_ms: u64,
-        /// The player with whom the job is erased. The function is not told.
+        /// The player whose erasure also deletes the job. This is not passed to the function.
         player: Option<PlayerId>,
     },
-    /// `name` is the hook's in the configuration.
+    /// An inbound HTTP hook calls. `name` is the hook's name in the configuration.
     Hook {
         name: String,
         headers: BTreeMap<String, String>,
         body: String,
     },
     Gate(Option<Player>),
-    /// Anybody, by a public read. The call changes nothing.
+    /// An anonymous caller, through a public read. The call changes nothing.
     Read,
 }
 
@@ -80,7 +80,8 @@ pub enum CallError {
     /// The function has thrown, exceeded a budget, or made a commit that is malformed.
     #[error("{0}{frames}", frames = .0.frames())]
     Failed(Failure),
-    /// A repeat may succeed. The commit may have happened, so the repeat needs the call's key. The code must be a temporary one.
+    /// A temporary failure, whose code must be a temporary one too. A retry may succeed. The commit may have happened, so the retry needs
+    /// the call's idempotency key.
     #[error("{0}")]
     Unavailable(Refusal),
 }
@@ -104,7 +105,7 @@ impl Caller {
         }
     }
 
-    /// The player behind whose other calls this one waits. A line of chat must not wait for a slow purchase.
+    /// The player in whose queue this call waits, if any. Calls of gates skip the queue: a chat line must not wait for a slow purchase.
     pub(super) fn takes_turns(&self) -> Option<PlayerId> {
         self.player()
             .filter(|_| !matches!(self, Self::Gate(_)))
@@ -134,17 +135,17 @@ impl Caller {
 }
 
 impl Call {
-    /// The name of the gate, if the node calls one.
+    /// The gate's name, if this is the node's call of a gate: a game function that can refuse a sign-in, a join or the like.
     pub(super) fn gate(&self) -> Option<&str> {
         matches!(self.caller, Caller::Gate(_)).then_some(&self.function)
     }
 
-    /// Whether the call may change nothing.
+    /// Whether the call is forbidden to change anything.
     pub(super) fn is_read_only(&self) -> bool {
         matches!(self.caller, Caller::Read)
     }
 
-    /// The key under which the call counts once.
+    /// The idempotency key for the call's commit, if the caller gave one.
     pub(super) fn key(&self, module: &str, config: &Config) -> Result<Option<CommitKey>, CallError> {
         let Some(key) = &self.key else { return Ok(None) };
         let (function, mut keep_ms) = (&self.function, config.backend.keys_for.as_millis() as u64);
@@ -181,7 +182,7 @@ impl Call {
         kinds.any(|kind| declared.has(*kind, &self.function))
     }
 
-    /// The call as the guest gets it.
+    /// Serializes the call into the JSON that the guest receives.
     pub(super) fn json(&self, declared: &Declared) -> Result<String, CallError> {
         #[derive(Serialize)]
         struct Guests<'a> {
@@ -233,7 +234,8 @@ impl Call {
         json.map_err(|error| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, format!("data: {error}"))))
     }
 
-    /// Writes the function's lines, and its failure, to the node's log. Only a declared function has run, so its name is plain.
+    /// Writes the function's log lines, and its failure, to the node's log. Only a declared function can have run, so its name is safe to
+    /// log.
     pub(super) fn write_log(&self, log: &Log, error: Option<&CallError>) {
         let (module, function) = (self.module_name(), self.function.as_str());
         let player = self.caller.player().map(|player| tracing::field::display(player.id));
@@ -262,7 +264,7 @@ impl Call {
 }
 
 impl CallError {
-    /// A failure that the host has found in what the guest has asked.
+    /// The failure of a function that has made an invalid request to the host.
     pub(super) fn bad_output(message: impl std::fmt::Display) -> Self {
         Self::failed(TrapKind::BadOutput, message)
     }
@@ -276,7 +278,8 @@ impl CallError {
         })
     }
 
-    /// A condition that does not hold is an answer to the caller. A malformed commit is the author's fault.
+    /// Converts a rejected commit into a call error. A failed condition becomes a refusal for the caller. A malformed commit is a failure
+    /// of the function.
     pub(super) fn of_commit(rejection: &Rejection) -> Self {
         match rejection.is_authors_fault() {
             true => Self::bad_output(format_args!("its commit was refused, {rejection}")),

@@ -1,4 +1,4 @@
-//! The state that all function calls on a node share: their places, turns, modules and the right to lock rows.
+//! Holds the state that all function calls on a node share: concurrency limits, queues, loaded modules, and the permit to lock rows.
 
 use std::sync::Arc;
 
@@ -14,14 +14,15 @@ use super::turns::Turns;
 /// The calls that may wait or run on a node; further ones are answered `unavailable`.
 pub(super) const CALLS_MAX: usize = 16_384;
 
-/// The calls of gates that may wait or run on a node, beside those.
+/// How many calls of gates may wait or run on a node, in addition to `CALLS_MAX` other calls.
 pub(super) const GATE_CALLS_MAX: usize = 16_384;
 
-/// The right to lock, which calls get in their order. It holds the end of the rest.
+/// The node's single permit to lock database rows, which calls get in arrival order. It holds the end of the cooldown that follows each
+/// use.
 #[derive(Default)]
 pub(super) struct Locker(pub(super) Mutex<Option<Instant>>);
 
-/// The calls of a node.
+/// The state that all function calls on a node share.
 pub(crate) struct Calls {
     pub(super) places: Semaphore,
     pub(super) gate_places: Semaphore,

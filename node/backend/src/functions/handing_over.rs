@@ -1,7 +1,7 @@
-//! Lets a node near the database finish a call that has met a conflict on a far one. From afar its reads would keep getting stale, and
-//! its locks would be held across the whole distance.
+//! Hands a function call that has had a conflict to a node with low latency to the database (a near node). On a far node its reads would
+//! keep going stale, and its locks would be held for whole long round trips.
 //!
-//! The call keeps its key, its random numbers and its answers from outside, so this is just another run of it.
+//! The call keeps its idempotency key, its random seed and the answers to its external requests, so this is just another run of it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,13 +36,15 @@ enum Finished {
     Answered(Outcome, Log),
     Refused(String, Log),
     Unavailable(Refusal),
-    /// It has failed. The far node runs it again with these answers from outside, and so has the failure with its stack.
+    /// The function failed on the node that took the call over. The original node reruns it with these answers to its external requests, to
+    /// get the failure with its stack trace.
     Failed(BTreeMap<String, String>),
 }
 
 #[boxed]
 impl Backend {
-    /// Runs an operation for a far node: a call, or one of the store. None if it cannot be read.
+    /// Runs an operation for a node that is far from the database: a function call or a store operation. `None` if the request cannot be
+    /// decoded.
     pub async fn serve_relayed(&self, operation: &str, arguments: &[u8]) -> Option<Bytes> {
         if operation != OPERATION {
             return self.context.store().serve_relayed(operation, arguments).await;
@@ -78,7 +80,7 @@ impl Backend {
         }))
     }
 
-    /// None if this node must go on by itself.
+    /// Hands a call to a node near the database, and returns its outcome. `None` if this node must continue the call itself.
     pub(super) async fn hand_over(
         &self,
         call: &Call,

@@ -1,4 +1,4 @@
-//! The current version of each module whose functions are called, with its declarations and its share of the node.
+//! Caches the current version of each module whose functions are called, with its declarations and its concurrency limits on this node.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,13 +14,14 @@ use rookery_runtime::wasm::Module;
 
 use super::{Call, CallError};
 
-/// The runs of one module's functions, or of one of its gates, that may hold an instance at the same time; further ones wait.
+/// How many runs of one module's functions, or of one of its gates, may hold a guest instance concurrently. Further ones wait.
 const RUNS_MAX: usize = 256;
 
-/// Of those, the runs for one player. Only gates come near it: a player's functions take turns.
+/// How many of a module's concurrent runs may be for one player. Only gates come near this, since a player's function calls run one at a
+/// time.
 const RUNS_OF_PLAYER_MAX: usize = 32;
 
-/// How long a module counts as slow after a run that took long.
+/// How long after a slow run a module's functions keep being sent to blocking threads.
 const SLOW_FOR_MS: u64 = 5_000;
 
 /// A module whose functions can be called.
@@ -31,17 +32,20 @@ pub(crate) struct Loaded {
     shares: Arc<Shares>,
 }
 
-/// The shares of one module.
+/// The concurrency limits of one module, kept separately for its functions, its public reads and each gate.
 #[derive(Default)]
 struct Shares {
     functions: Arc<Share>,
-    /// A slow public read must not send the players' calls to threads.
+    /// The concurrency limits for public reads. They are separate so that a slow public read does not move players' calls to blocking
+    /// threads.
     reads: Arc<Share>,
-    /// By the gates' names, which the node chooses. A sign-in waits neither for functions nor for the gate of chat.
+    /// The concurrency limits of each gate, by the gate's name, which the node chooses. So a sign-in waits neither for functions nor for
+    /// the chat gate.
     gates: Mutex<HashMap<String, Arc<Share>>>,
 }
 
-/// The share of the node that one module's functions get, or one gate. So functions that never return hold up neither other modules nor matches.
+/// The instances and threads that one module's functions, or one gate, may use on this node. So functions that never return delay neither
+/// other modules nor matches.
 pub(super) struct Share {
     pub(super) instances: Places,
     pub(super) threads: Places,
@@ -50,7 +54,7 @@ pub(super) struct Share {
 
 type Known = (Digest, Arc<Declared>, Arc<Shares>);
 
-/// By the modules' names, whose number is bounded by `limits.modules` and the modders' quotas.
+/// The loaded modules by name. Their number is bounded by `limits.modules` and the modders' quotas.
 #[derive(Default)]
 pub(super) struct LoadedModules(Mutex<HashMap<String, Known>>);
 
@@ -80,7 +84,8 @@ impl LoadedModules {
         Ok(self.loaded(published.row.name, module.map_err(error_of)?))
     }
 
-    /// All versions of a module have the same shares. The declarations of the last one that was called are kept.
+    /// Pairs a module version with its declarations and concurrency limits. All versions of a module share the limits. The declarations are
+    /// cached for the version that was called last.
     fn loaded(&self, name: String, module: Module) -> Loaded {
         let digest = module.digest();
         let declared = || Arc::new(Declared::of(module.manifest()));
@@ -102,7 +107,7 @@ impl LoadedModules {
 }
 
 impl Loaded {
-    /// The share in which a call runs.
+    /// The concurrency limits that apply to this call: those of its gate, of public reads, or of the module's functions.
     pub(super) fn share(&self, call: &Call) -> Arc<Share> {
         match call.gate() {
             Some(gate) => Arc::clone(self.shares.gates.lock().entry(gate.to_owned()).or_default()),
@@ -113,7 +118,7 @@ impl Loaded {
 }
 
 impl Share {
-    /// Whether the module's runs belong on threads.
+    /// Whether the module has been slow recently, so that its functions should run on blocking threads.
     pub(super) fn is_slow(&self, now_ms: u64) -> bool {
         now_ms < self.slow_until_ms.load(Ordering::Relaxed)
     }

@@ -1,8 +1,8 @@
-//! Lets a function finish whose reads others keep changing. After a few conflicts the database locks the rows of its last run, and the
-//! next run reads and commits under these locks, whatever other nodes, matches and operators do.
+//! Falls back to row locks for a function call that keeps having conflicts. After a few conflicts the database locks the rows of the call's
+//! last run. The next run reads and commits under these locks, whatever other nodes, matches and operators do.
 //!
-//! Others wait for the rows meanwhile. So one call of a node holds locks at a time, briefly, never while it waits for the outside, and for
-//! a quarter of the time at most. A call that waits for its turn goes on trying without locks.
+//! Others wait for the rows meanwhile. So only one call per node holds locks at a time, briefly, never during an external request, and for
+//! at most a quarter of the time. A call that is waiting for the permit to lock keeps retrying without locks.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,29 +20,29 @@ use super::run::{Runs, Verdict};
 use super::{CallError, Log};
 use crate::Backend;
 
-/// The conflicts after which a call locks its rows.
+/// After how many conflicts a call locks its rows.
 const CONFLICTS_MAX: u32 = 3;
 
-/// How long a run keeps the locks: twice a function's default CPU time, and a third of what others wait for a row.
+/// The longest that a run may hold row locks: twice a function's default CPU time, and a third of how long others wait for a row.
 const LOCKED_FOR_MAX: Duration = Duration::from_millis(500);
 
-/// After a run under locks, the node takes none for so many times as long.
+/// The cooldown after a run under row locks, as a multiple of that run's duration. The node takes no locks during it.
 const REST_FACTOR: u32 = 3;
 
 type Right<'a> = MutexGuard<'a, Option<Instant>>;
 
-/// The conflicts of one call.
+/// Tracks one function call's commit conflicts, and the row locks that it takes after too many.
 pub(super) struct Conflicts<'a> {
     backend: &'a Backend,
     count: u32,
-    /// The last commit that was stale.
+    /// The call's last commit that failed because its reads were stale.
     last: Option<Box<Commit>>,
-    /// The call's place in the queue for the right.
+    /// The call's place in the queue for the node's permit to lock rows.
     queued: Option<BoxFuture<'a, Right<'a>>>,
     locked: Option<(CommitLocks, Used<'a>)>,
 }
 
-/// The right while it is used. Dropping it begins the rest.
+/// The node's permit to lock rows, while a call is using it. Dropping it starts the cooldown.
 struct Used<'a> {
     right: Right<'a>,
     since: Instant,
@@ -65,17 +65,18 @@ impl<'a> Conflicts<'a> {
         }
     }
 
-    /// This commit was stale.
+    /// Records a commit that failed because its reads were stale.
     pub(super) fn note(&mut self, stale: Box<Commit>) {
         (self.count, self.last) = (self.count + 1, Some(stale));
     }
 
-    /// Leaves the queue, because the call is about to wait for others that may stand in it.
+    /// Leaves the queue for the permit to lock rows, because this call is about to wait for other calls that may be in that queue.
     pub(super) fn give_way(&mut self) {
         self.queued = None;
     }
 
-    /// Runs the function once, under locks if it is time for them. They stay for [`Conflicts::commit`] if there is something to commit.
+    /// Runs the function once, under row locks if the call has had enough conflicts. If there is something to commit, the locks are kept
+    /// for [`Conflicts::commit`].
     pub(super) async fn run(&mut self, runs: &mut Runs<'_>, log: &mut Log) -> Result<Verdict, CallError> {
         self.lock().await;
         let signal = Arc::clone(&runs.goes_outside);
@@ -100,7 +101,8 @@ impl<'a> Conflicts<'a> {
         }
     }
 
-    /// Applies a commit under the locks. None without locks, or if the outcome is unknown: a repeat with its key finds out.
+    /// Applies a commit under the held row locks. `None` if no locks are held, or if the outcome is unknown; a retry with the commit's
+    /// idempotency key then finds out.
     pub(super) async fn commit(&mut self, commit: &Commit) -> Option<Committed> {
         let (locks, _used) = self.locked.take()?;
         let committed = locks.commit(commit).await.ok()?;

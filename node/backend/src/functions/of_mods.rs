@@ -1,4 +1,5 @@
-//! The calls of mods' functions. They take no place, thread or lock from the game's calls, and the modder pays for them, not the player.
+//! Runs the calls of mods' functions. They use none of the slots, threads or locks of the game's own calls, and are charged to the modder's
+//! quotas, not the player's.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::call::{Call, CallError, Log, busy};
 
-/// The runs of all mods on a node that hold an instance.
+/// How many runs of mods' functions may hold a guest instance at once on a node.
 const INSTANCES_MAX: usize = 32;
 
 /// How long a call waits for its modder's quota.
@@ -34,7 +35,7 @@ impl Default for ModShare {
 }
 
 impl ModShare {
-    /// Waits until a run may begin.
+    /// Waits until both the modder's and the node's concurrency limits allow another run of a mod's function, and returns the permits.
     pub(super) async fn begin<'a>(&'a self, of: &'a Mod) -> Result<[SemaphorePermit<'a>; 2], CallError> {
         let stopping = |_| busy("the node is stopping");
         let own = of.modder().runs.acquire().await.map_err(stopping)?;
@@ -68,7 +69,7 @@ pub(super) fn limited(reached: &Reached) -> CallError {
     CallError::Unavailable(reached.refusal(ErrorCode::RateLimited).with("retry_ms", 1_000))
 }
 
-/// Applies the table and the quotas to the commit of a run.
+/// Checks the commit of a mod's function against what mods may access and against the modder's quotas.
 pub(super) async fn admit(of: &Mod, commit: &Commit) -> Result<(), CallError> {
     pace(of, &[Quota::Operations]).await?;
     of.admit_commit(commit).await.map_err(|denied| match denied {
@@ -77,7 +78,7 @@ pub(super) async fn admit(of: &Mod, commit: &Commit) -> Result<(), CallError> {
     })
 }
 
-/// Gives the modder the lines of a call, and its failure.
+/// Writes a call's log lines, and its failure, to the modder's log.
 pub(super) fn write_log(of: &Mod, call: &Call, log: &Log, error: Option<&CallError>) {
     // Only a declared function has lines or fails, so its name is plain.
     for (level, line) in log {

@@ -1,7 +1,7 @@
-//! The calls of the gates for a new account. Their commits are written in the transaction that opens the account, so they count once,
-//! and only if it opens.
+//! Calls the game's gates for a new account. Their commits are written in the transaction that creates the account, so they apply once, and
+//! only if the account is created.
 //!
-//! All gates read the state from before that transaction. If something that one of them has read has changed, all run again.
+//! All gates read the state from before that transaction. If anything that one of them has read has changed, all of them run again.
 
 use std::collections::BTreeSet;
 
@@ -18,14 +18,15 @@ use super::turns::Turn;
 use super::{CALL_WITHIN, COMMIT_WITHIN, Call, CallError, Log, busy, late, name_of};
 use crate::Backend;
 
-/// The gate that has kept an account from opening.
+/// Tells which gate prevented an account from being created, and why.
 pub(crate) struct Stopped {
-    /// Its place among the calls.
+    /// The gate's index among the calls that were made for the account.
     pub(crate) gate: usize,
     pub(crate) answer: Result<Bytes, CallError>,
 }
 
-/// The outcome of the opening; none if the gates have nothing to commit, so that the account is still to be opened.
+/// The outcome of creating an account through the gates. `None` if the gates had nothing to commit, so that the caller still has to create
+/// the account.
 type Opened = Result<Option<AccountOutcome>, Stopped>;
 
 impl Backend {
@@ -118,8 +119,8 @@ impl Backend {
         }
     }
 
-    /// Moves what the gates have read into a commit of its own, which comes first. Otherwise one gate's write would make the next one's read
-    /// stale in every run. None if there are no commits.
+    /// Moves the read sets of all gates into a separate commit, which is applied first. Otherwise one gate's write would make the next
+    /// gate's read stale in every run. `None` if there are no commits.
     fn check_of(&self, commits: &mut [(usize, Commit)]) -> Option<Commit> {
         let seen = commits.iter_mut().flat_map(|(_, commit)| commit.seen.drain(..));
         Some(Commit {
@@ -131,7 +132,7 @@ impl Backend {
         })
     }
 
-    /// Opens the account, and repeats that for some seconds while its outcome is unknown.
+    /// Creates the account together with the gates' commits, retrying for some seconds while the outcome is unknown.
     async fn open_with(&self, account: &NewAccount, commits: &[Commit]) -> Result<GatedOpening, CallError> {
         let (store, until) = (self.context.store(), Instant::now() + COMMIT_WITHIN);
         let ask = || store.open_gated_account(account, commits);

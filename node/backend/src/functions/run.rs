@@ -1,10 +1,10 @@
-//! The runs of one call: the guest is called, and its requests are answered until it returns or refuses.
+//! Executes the runs of one function call: calls the guest, and answers its requests until it returns or refuses.
 //!
-//! To wake a thread costs more than most functions do, so they run in the caller's task. One that takes long there is cut after 10 ms and
-//! runs again on a thread that may block.
+//! Waking a thread costs more than most functions do, so they run in the caller's task. One that takes long there is aborted after 10 ms,
+//! and run again on a blocking thread.
 //!
-//! Invariant: a request with an effect outside of the commit (`http`, `create_match`, `reset_code`) is made once in a call. A later run that
-//! asks the same gets the same answer. All runs draw the same random numbers.
+//! Invariant: a request with an effect outside the commit (`http`, `create_match`, `reset_code`) is made once per call. A later run that
+//! makes the same request gets the same answer. All runs get the same random numbers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -30,25 +30,25 @@ use super::{Call, CallError, Caller, Log, busy, of_mods};
 use crate::Backend;
 use crate::requests::Fault;
 
-/// The requests of one run, and the bytes of their answers.
+/// How many requests one run of a function may make.
 const REQUESTS_MAX: usize = 1_000;
 const ANSWERS_BYTES_MAX: usize = 16 << 20;
 
-/// The requests of one run that are under way at the same time.
+/// How many requests of one run may be in flight at once.
 const REQUESTS_AT_ONCE: usize = 8;
 
-/// A run that uses more CPU time sends its module's runs to threads for a while. So many answers at once go there in any case.
+/// If a run uses more CPU time than this, its module's functions run on blocking threads for a while.
 const BRIEF_CPU_MAX: Duration = Duration::from_millis(2);
 const BRIEF_INPUTS_MAX: usize = 4;
 
-/// The lines that are kept of one call.
+/// How many log lines of one call are kept.
 const LOG_LINES_MAX: usize = 100;
 
-/// The end of a run.
+/// The result of one run of a function.
 pub(super) enum Verdict {
-    /// It has the answer as its receipt, and no key but that of `once`.
+    /// The commit to apply. Its receipt holds the function's answer. It has no idempotency key yet, except one from `once`.
     Commit(Box<Commit>),
-    /// An earlier call with this key has got this answer.
+    /// An earlier call with the same idempotency key has already got this answer.
     Repeat(Receipt),
 }
 
@@ -57,32 +57,32 @@ pub(super) struct Runs<'a> {
     call: &'a Call,
     loaded: &'a Loaded,
     share: Arc<Share>,
-    /// Set for the function of a mod.
+    /// The mod that the function belongs to. `None` for the game's own functions.
     pub(super) of: Option<Mod>,
     key: &'a CallKey<'a>,
-    /// The store was not asked for the key yet.
+    /// Whether this call may still turn out to be a repeat: the database has not been asked about its idempotency key yet.
     may_be_repeat: bool,
     json: Arc<str>,
     pub(super) seed: u64,
-    /// The answers from outside, by the id of their request.
+    /// The answers to the call's external requests, such as `http`, by request id. Later runs reuse them.
     pub(super) outside: BTreeMap<String, String>,
-    /// Wakes those who wait when a run makes a request to the outside.
+    /// Notified when a run makes an external request, such as `http`.
     pub(super) goes_outside: Arc<Notify>,
 }
 
-/// The number and the JSON of a request.
+/// A request made by the guest: its number and its JSON.
 type Asked = (u32, String);
 
-/// One call of the guest.
+/// The input for one call into the guest.
 enum Input {
     Call(Arc<str>),
     Answer(u32, String),
 }
 
-/// How far the guest has got.
+/// The guest's state after it has handled its inputs: waiting for answers, or finished.
 enum Progress {
     Asks(Vec<Asked>),
-    /// Its request `return` or `refuse`.
+    /// The guest has finished. Holds the JSON of its `return` or `refuse` request.
     Over(String),
 }
 
@@ -177,7 +177,8 @@ impl<'a> Runs<'a> {
         }
     }
 
-    /// Gives the guest these inputs, until it is over: in this task while its module's runs are brief, and else on a thread.
+    /// Feeds these inputs to the guest, stopping early if it finishes. It runs in this task while the module's runs are fast, and otherwise
+    /// on a blocking thread.
     async fn step(
         &self,
         mut run: Box<Run>,
@@ -289,12 +290,12 @@ struct Spent {
     seen: Vec<Seen>,
     requests: usize,
     bytes: usize,
-    /// How often each request to the outside was made.
+    /// How many times this run has made each external request, by the request's JSON.
     acts: HashMap<String, u32>,
 }
 
 impl Spent {
-    /// The id of a request to the outside. It is the same in every run, and in every repeat of the call.
+    /// The id of an external request, such as `http`. It is the same in every run, and in every retry of the call.
     fn id_of(&mut self, key: &CommitKey, json: &str) -> String {
         let count = self.acts.entry(json.to_owned()).or_default();
         *count += 1;
@@ -302,7 +303,7 @@ impl Spent {
     }
 }
 
-/// Gives the guest its inputs, until it is over or has all.
+/// Feeds the inputs to the guest, until it has finished or consumed them all.
 fn go_on(run: &mut Run, inputs: Vec<Input>, log: &mut Log) -> Result<Progress, CallError> {
     let mut asked: Vec<Asked> = Vec::new();
     for input in inputs {

@@ -1,5 +1,5 @@
-//! Queues in which calls wait for each other, one for each name. A call enters all its queues at one moment, so any two calls stand in
-//! the same order in all queues that they share, and none waits for ever.
+//! Named FIFO queues in which function calls wait for each other. A call enters all its queues atomically, so any two calls have the same
+//! order in all queues that they share, and there is no deadlock.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -7,11 +7,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The queues that anybody stands in.
+/// The non-empty queues of function calls, by name.
 #[derive(Debug, Default)]
 pub(super) struct Turns(Mutex<HashMap<String, VecDeque<Arc<Notify>>>>);
 
-/// A place in some queues. It is given up when this is dropped.
+/// A call's place in one or more queues. Dropping it leaves them.
 #[derive(Debug)]
 pub(super) struct Turn {
     turns: Arc<Turns>,
@@ -20,7 +20,7 @@ pub(super) struct Turn {
 }
 
 impl Turns {
-    /// Enters the queues of these names, which all differ.
+    /// Enters the queues with these names, which must be distinct.
     pub(super) fn enter(self: &Arc<Self>, names: impl IntoIterator<Item = String>) -> Turn {
         let (names, moved): (Vec<String>, _) = (names.into_iter().collect(), Arc::default());
         let mut queues = self.0.lock();
@@ -33,12 +33,12 @@ impl Turns {
 }
 
 impl Turn {
-    /// The number of its queues.
+    /// How many queues this call is in.
     pub(super) fn len(&self) -> usize {
         self.names.len()
     }
 
-    /// Waits until it is the first in all its queues.
+    /// Waits until this call is first in all its queues.
     pub(super) async fn wait(&mut self) {
         while !self.is_first() {
             self.moved.notified().await;

@@ -1,4 +1,5 @@
-//! The gate `enter`, which decides where a player enters a world and with which data. The module of the world's entry zone has it.
+//! Calls the gate `enter`, a game function that decides where a player enters a world and with which data. It belongs to the module of the
+//! world's entry zone.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,13 +32,14 @@ struct Asked<'a> {
 pub struct Entrance {
     /// The zone that the gate has named.
     pub zone: Option<String>,
-    /// What the zone's `join` gets.
+    /// The data that is passed to the zone's `join` handler.
     pub data: WirePayload,
 }
 
 #[boxed]
 impl Backend {
-    /// Asks the gate of this module about a client that wants this `zone` of the world, or any. `exists` says which zones it may name.
+    /// Asks the gate of this module about a client that wants to enter this `zone` of the world, or any zone. `exists` tells which zones
+    /// the gate may choose.
     ///
     /// # Errors
     /// `match.refused` with the gate's `reason`, or `unavailable`.

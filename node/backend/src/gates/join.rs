@@ -1,5 +1,5 @@
-//! The gate `join`, which is asked before a client gets a new seat. It is that of the version which the match runs, since that version's
-//! `join` relies on its answer.
+//! Calls the gate `join`, a game function that is asked before a client gets a new seat. The gate comes from the module version that the
+//! match runs, since that version's `join` handler relies on its answer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Backend {
     /// Asks whether a session's player may take a new seat.
     ///
     /// # Errors
-    /// The gate has no answer: `unavailable`, or the refusal of the player's share.
+    /// The gate gave no answer: `unavailable`, or the error for a player who has exceeded their quota.
     pub async fn gate_join(
         self: &Arc<Self>,
         session: &Session,
@@ -94,7 +94,7 @@ impl Backend {
     }
 }
 
-/// The client's data as the gate gets it. The owner has checked that it fits the codec.
+/// Converts the client's join data to the JSON that the gate gets. The match's owner has already checked that it fits the codec.
 pub(super) fn as_json(data: WirePayload, codec: PayloadCodec) -> Option<JsonText> {
     let bytes = Payload::from(data).into_bytes(codec).ok()?;
     match codec {
@@ -104,7 +104,7 @@ pub(super) fn as_json(data: WirePayload, codec: PayloadCodec) -> Option<JsonText
     }
 }
 
-/// The gate's data as the match gets it.
+/// Converts the data that the gate has returned to the payload that the match gets.
 pub(super) fn as_payload(data: Option<&JsonText>, codec: PayloadCodec) -> Result<WirePayload, &'static str> {
     let Some(text) = data.map(|data| Bytes::copy_from_slice(data.as_str().as_bytes())) else {
         return Ok(WirePayload::Absent);

@@ -1,7 +1,7 @@
-//! Verifies that the sender of a request has a hook's secret, and finds the id under which its message counts once.
+//! Verifies that the sender of a request has a hook's secret, and finds the id by which its message is deduplicated.
 //!
-//! Secrets are compared in constant time. Where a request is signed, its id comes from what the signature covers: anybody who has seen
-//! the request could change the rest.
+//! Secrets are compared in constant time. For a signed request the id comes from the signed part, since anybody who has seen the request
+//! could change the rest.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -21,7 +21,7 @@ use crate::signing;
 /// How far the time in a signature may be from ours, as Standard Webhooks and Stripe recommend.
 const TOLERANCE_S: u64 = 300;
 
-/// A sender has several signatures while it changes its secret. Each costs a pass over the body.
+/// How many signatures of one request are checked. A sender sends several while it rotates its secret, and each costs a pass over the body.
 const SIGNATURES_MAX: usize = 4;
 
 const WRONG: &str = "the signature or token is missing or wrong";
@@ -31,13 +31,13 @@ const STALE: &str = "the signature's time is more than 5 minutes from the node's
 pub(super) struct Verifier {
     check: HookCheck,
     key: hmac::Key,
-    /// In lower case.
+    /// The name of the header that carries the signature or token, in lower case.
     pub(super) header: String,
     id_field: Option<String>,
 }
 
 impl Verifier {
-    /// None if the hook has no usable secret.
+    /// Builds the verifier for a hook. `None` if the hook has no usable secret.
     pub(super) fn new(hook: &Hook) -> Option<Self> {
         let secret = hook.secret.as_ref()?;
         let plain = || hmac::Key::new(hmac::HMAC_SHA256, secret.expose().as_bytes());
@@ -104,7 +104,7 @@ impl Verifier {
         }
     }
 
-    /// A digest of the id of a verified message. None if a sender with a token has given it none.
+    /// A digest of a verified message's id, for deduplication. `None` if a sender that authenticates by token has sent no id.
     pub(super) fn message_id(&self, headers: &HeaderMap, body: &[u8]) -> Result<Option<String>, String> {
         let of = |id: &[u8]| STANDARD.encode(digest(&SHA256, id));
         if let Some(field) = &self.id_field {
@@ -119,8 +119,8 @@ impl Verifier {
     }
 }
 
-/// The text or the digits at a path of a JSON body. Only the objects on the path are decoded, and their texts as bytes: half an emoji or
-/// a number out of range elsewhere does not matter.
+/// Extracts the string or integer at a path of a JSON body. Only the objects on the path are decoded, with strings as bytes, so a lone
+/// surrogate or an out-of-range number elsewhere does no harm.
 fn id_in(body: &[u8], path: &str) -> Option<Bytes> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let mut value: &RawValue = serde_json::from_slice(body).ok()?;
@@ -141,7 +141,8 @@ fn id_in(body: &[u8], path: &str) -> Option<Bytes> {
     (!id.is_empty()).then_some(id)
 }
 
-/// Tokens are compared by the tags of their keys, because ring compares tags in constant time.
+/// Turns a token into an HMAC key. Tokens are compared through the tags that their keys produce, because ring compares tags in constant
+/// time.
 fn token_key(token: &str) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, digest(&SHA256, token.as_bytes()).as_ref())
 }
@@ -209,7 +210,7 @@ mod tests {
         );
     }
 
-    /// The signatures are from `openssl dgst -sha256 -hmac`.
+    /// The expected signatures in this test were made with `openssl dgst -sha256 -hmac`.
     #[test]
     fn signatures_and_tokens_are_verified_as_services_spell_them() {
         let (hex, base64, timed) = (

@@ -19,10 +19,10 @@ use crate::{Backend, Call, CallError, Caller};
 
 const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
 
-/// An endpoint that asks for a longer wait gets this one.
+/// The cap on the retry delay that an endpoint can ask for with `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(6 * 3_600);
 
-/// How long a mod's job waits for its modder's quota. Other modders' jobs need its place.
+/// How long a mod's job waits for its modder's quota. It is short because other modders' jobs need the slot.
 const PACED_WITHIN: Duration = Duration::from_millis(100);
 
 pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
@@ -64,7 +64,8 @@ pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
     }
 }
 
-/// Whether the server has made a webhook. The id of `match.ended` has hyphens, and that of a commit's webhook has none.
+/// Whether the server itself raised this webhook, rather than a module's commit. The server's `match.ended` job has hyphens in its id, and
+/// a commit's webhook has none.
 fn is_of_server(job: &JobRow, event: &str) -> bool {
     job.module.is_empty() || event == MATCH_ENDED && job.id.contains('-')
 }

@@ -1,8 +1,9 @@
-//! Keeps jobs from multiplying without end. Only jobs that jobs make are limited: all others have a cause outside, with its own limits.
+//! Keeps jobs from multiplying without end. Only jobs enqueued by other jobs are limited: all others have an outside cause with its own
+//! limits.
 //!
-//! A job may always make one function's job, which takes its place. For more, the lanes that it adds to must have room; otherwise the
-//! attempt commits nothing and is repeated later. A lane is counted at most once a second, so the limit is passed by what other
-//! nodes add meanwhile.
+//! A job may always enqueue one function job, which replaces it. For more, the queues (lanes) that it adds to must have room; otherwise the
+//! attempt commits nothing and is retried later. A queue is counted at most once a second, so what other nodes add meanwhile can exceed the
+//! limit.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::CallError;
 const COUNT_FOR_MS: u64 = 1_000;
 const FORGET_AFTER_MS: u64 = 60_000;
 
-/// The jobs of the lanes that were counted lately, with those that this node has admitted since.
+/// Caches the length of each recently counted job queue, plus the jobs that this node has admitted since.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog(Mutex<BTreeMap<String, Count>>);
 
@@ -26,7 +27,7 @@ struct Count {
     until_ms: u64,
 }
 
-/// How many jobs a job's commit adds to each lane that needs room for them.
+/// How many jobs a job's commit adds to each queue, counting only those that the backlog limit applies to.
 fn growth(commit: &Commit) -> BTreeMap<String, u64> {
     let targets = commit.ops.iter().filter_map(|op| match op {
         Op::Enqueue(job) => Some(&job.target),
@@ -48,7 +49,7 @@ fn growth(commit: &Commit) -> BTreeMap<String, u64> {
 }
 
 impl Backlog {
-    /// Checks that the jobs of a job's commit have room.
+    /// Checks that the queues have room for the new jobs that a job's commit enqueues.
     pub(crate) async fn admit(&self, context: &NodeContext, commit: &Commit) -> Result<(), CallError> {
         let (growth, counts) = (growth(commit), &self.0);
         let (waiting_max, now_ms) = (context.config().jobs.waiting_max, context.now_ms());

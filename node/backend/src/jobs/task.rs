@@ -20,10 +20,11 @@ use super::attempt::attempt;
 use super::{Next, Outcome, POLL_MS, Rules, Runner};
 use crate::Backend;
 
-/// The pause after a turn that got nothing: another node is claiming the same jobs, and may stall while it holds their locks.
+/// The pause after an attempt to claim jobs that got none. Another node is claiming the same jobs, and may stall while it holds their
+/// locks.
 const OUTRUN_PAUSE: Duration = Duration::from_millis(20);
 
-/// How long lanes that were read are used again, while this node only reports jobs that are done.
+/// How long the list of job queues is cached, as long as this node only reports finished jobs.
 const LANES_FOR_MS: u64 = 1_000;
 
 /// How often failed jobs are counted, and old ones deleted.
@@ -35,7 +36,7 @@ struct Driver {
     member: Arc<LocalMember>,
     runner: Runner,
     attempts: JoinSet<(JobRow, Outcome)>,
-    /// When the lanes were read, unless this node knows of a change since.
+    /// The cached list of job queues (lanes), and when it was read. `None` if this node knows of a change since.
     lanes: Option<(u64, Vec<JobLane>)>,
 }
 
@@ -56,7 +57,7 @@ pub fn start(backend: &Arc<Backend>, member: &Arc<LocalMember>) {
     context.spawn(keep_up(Arc::clone(context)));
 }
 
-/// The endpoints that hear of ended matches, for the store.
+/// The endpoints that get a webhook when a match ends, in the form that the store needs.
 pub fn end_listeners(config: &Config) -> Vec<EndListener> {
     let endpoints = config.endpoints.by_name.iter();
     let listening = endpoints.filter(|(_, endpoint)| endpoint.events.contains(&EndpointEvent::MatchEnded));
@@ -104,7 +105,8 @@ impl Driver {
         }
     }
 
-    /// Takes one turn if there is anything to do, and returns how long to wait for the next.
+    /// Makes one round trip to the database to report, renew and claim jobs, if there is anything to do. Returns how long to wait before
+    /// the next.
     async fn step(&mut self) -> Result<Option<Duration>, StoreError> {
         let context = Arc::clone(&self.backend.context);
         let lanes = self.lanes().await;
@@ -136,7 +138,7 @@ impl Driver {
         Ok(is_outrun.then_some(OUTRUN_PAUSE))
     }
 
-    /// The lanes that this node may claim from. A node that is leaving only finishes what it has begun.
+    /// The job queues that this node may claim from. A node that is leaving only finishes the jobs that it has begun.
     async fn lanes(&mut self) -> Result<Vec<JobLane>, StoreError> {
         let context = &self.backend.context;
         let known = self
@@ -228,7 +230,7 @@ impl Driver {
     }
 }
 
-/// Returns when a job may be due before the next look.
+/// Waits until the change poll shows a job that is due within `POLL_MS`.
 async fn until_job_is_near(store: &Store) {
     let is_near = |change_poll: &Polled| (1..=change_poll.now_ms + POLL_MS).contains(&change_poll.mark);
     store

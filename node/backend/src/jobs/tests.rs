@@ -1,4 +1,5 @@
-//! Runners on a model of the store's queue, with outages, lost answers, killed nodes and an endpoint that never answers.
+//! Simulates job runners on a model of the database's job queue, with outages, lost answers, killed nodes and an endpoint that never
+//! answers.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +47,7 @@ fn lane(job: &JobRow) -> String {
     job.target.lane(&job.module)
 }
 
-/// The rows, each with its claim.
+/// A model of the database's job queue: each job's row and its current claim, if any.
 #[derive(Default)]
 struct Queue(BTreeMap<String, (JobRow, Option<u64>)>);
 
@@ -88,7 +89,7 @@ impl Queue {
 
 struct Node {
     runner: Runner,
-    /// Each attempt, with its end.
+    /// The job attempts running on this node, each with the time at which it ends.
     attempts: Vec<(JobRow, u64)>,
     wake_at_ms: u64,
 }

@@ -16,7 +16,7 @@ use crate::requests::Fault;
 /// How long one request goes on removing.
 const REMOVE_FOR: Duration = Duration::from_secs(2);
 
-/// The pause between two steps, in which commits let go of their scores, and other processes get their turn on a SQLite file.
+/// The pause between two steps of a removal. It lets running commits release their scores, and other processes access a SQLite file.
 const STEP_PAUSE: Duration = Duration::from_millis(10);
 
 /// A board in a list.
@@ -26,7 +26,7 @@ pub struct BoardSummary {
     pub board: String,
     #[serde(flatten)]
     pub definition: Definition,
-    /// In all periods and buckets.
+    /// The number of scores in all periods and buckets.
     pub scores: u64,
     /// The modules whose current version declares the board.
     pub modules: Vec<String>,
@@ -36,9 +36,9 @@ pub struct BoardSummary {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Removed {
     pub removed: u64,
-    /// Scores are left: repeat the request.
+    /// Whether scores are left. If so, repeat the request.
     pub more: bool,
-    /// The stored versions, as `name@digest`, for whose sake a deleted board stays, empty.
+    /// The stored module versions, as `name@digest`, that still declare the deleted board. It stays, empty, while there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub declared_by: Vec<String>,
 }
@@ -88,8 +88,8 @@ impl Leaderboards {
         Ok(removed)
     }
 
-    /// Removes the scores of a board, and then the board. It stays, empty, while a stored version declares it: a match of that version
-    /// may still submit a score, and would lose its whole commit.
+    /// Removes a board's scores, and then the board. The empty board stays while any stored module version declares it, since a match of
+    /// that version may still submit a score and would lose its whole commit.
     pub async fn delete(&self, namespace: &str, name: &str) -> Result<Removed, Fault> {
         let (store, board) = (self.context.store(), self.find(namespace, name).await?);
         let mut removed = self.removing(|| store.clear_board(&board)).await?;

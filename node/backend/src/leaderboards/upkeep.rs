@@ -1,5 +1,5 @@
-//! The two tasks that every node runs for leaderboards: one folds changes of scores into the counts behind ranks and follows the ends of
-//! bans, and one deletes old periods. Nodes that run them at the same time only share the work, so no leader is needed.
+//! Runs the two background tasks for leaderboards. One merges score changes into the counts from which ranks are computed, and restores
+//! scores when bans end. The other deletes old periods. Every node runs both; concurrent runs just share the work, so no leader is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,19 @@ use rookery_base::metrics::ScoreRemoval;
 use rookery_cluster::context::NodeContext;
 use rookery_store::StoreError;
 
-/// The pause before each pass over the changes. Reads add up those that wait, so it is short.
+/// The pause before each pass that merges score changes into the rank counts. It is short because reads must add up the changes not yet
+/// merged.
 const FOLD_AFTER: Duration = Duration::from_millis(250);
 
-/// The further pause after a pass with few changes, which cost reads less than a pass costs the database.
+/// After a pass that merged fewer score changes than this, the task also pauses for `FOLD_FEW_AFTER`. So few changes cost reads less than a
+/// pass costs the database.
 const FEW_MOVES: u64 = 50;
 const FOLD_FEW_AFTER: Duration = Duration::from_secs(1);
 
-/// How often a node looks for changes and bans that another one has left behind.
+/// How often a node checks for score changes and bans that another node has left unprocessed.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
 
-/// When a node first looks for old periods, how often after that, and its pause between two batches.
+/// How long after its start a node first looks for old leaderboard periods to delete.
 const SWEEP_FIRST: Duration = Duration::from_secs(60);
 const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 const SWEEP_PAUSE: Duration = Duration::from_millis(100);
@@ -50,8 +52,8 @@ pub(super) async fn fold(context: Arc<NodeContext>) {
     }
 }
 
-/// Makes one pass over the changes, and settles bans that are due. Returns how long the next pass can wait, which is not at all after
-/// any work, and the number of changes.
+/// Merges pending score changes into the rank counts, and applies the bans and ban ends that are due. Returns how long the next pass can
+/// wait (zero after any work), and the number of changes.
 async fn fold_once(context: &NodeContext) -> Result<(Duration, u64), StoreError> {
     let work = context.store().board_work().await?;
     let (mut next, mut moves) = (work.has_moves.then(Vec::new), 0);

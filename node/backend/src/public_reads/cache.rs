@@ -1,7 +1,7 @@
-//! The answers of one public read, by the module's version and the query.
+//! An LRU cache for the answers of one public read, by module version and query.
 //!
-//! Invariant: whatever queries strangers invent, it takes at most its size. The answer that was asked for least recently goes first, so
-//! they push out each other's before those that many want.
+//! Invariant: it never exceeds its size, whatever queries clients invent. One-off queries evict each other before they evict popular
+//! answers.
 #![deny(clippy::disallowed_methods)]
 
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use bytes::Bytes;
 use moka::policy::EvictionPolicy;
 use rookery_protocol::Digest;
 
-/// What an entry takes beside its query and its answer.
+/// The memory overhead of a cache entry, besides its query and its answer.
 const ENTRY_BYTES: usize = 256;
 
-/// A version of the module, and the function's data.
+/// The cache key of a public read's answer: the module's version and the function's input.
 pub(super) type Key = (Digest, Arc<str>);
 
 /// The JSON that a function has returned, and when.

@@ -1,5 +1,5 @@
-//! Gathers reads of one kind from many calls into one statement. Nothing waits for a batch to fill: a statement begins as soon as it has
-//! a place, with whatever has come meanwhile. The players who have asked pay for it in equal parts.
+//! Batches reads of one kind from many calls into one statement. It never waits for a batch to fill: a statement starts as soon as a slot
+//! is free, with the reads that have arrived by then. Its cost is split equally among the quotas of the players who asked.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -9,19 +9,20 @@ use rookery_cluster::context::NodeContext;
 use rookery_store::{Store, StoreError};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// The most reads in one statement. How large their values are is not known before.
+/// The most reads in one batched statement. The size of their values is not known in advance.
 const READS_MAX: usize = 64;
 
-/// The statements that are under way at the same time.
+/// How many batched statements may run concurrently.
 const STATEMENTS_MAX: usize = 2;
 
 type Reply<V> = oneshot::Sender<Result<V, StoreError>>;
 
-/// The queue is bounded by the requests that runs and matches may have under way.
+/// Batches reads of keys `K` from many callers into shared statements. The channel needs no bound, because the requests that functions and
+/// matches may have in flight are limited.
 pub(crate) struct Gather<K, V>(mpsc::UnboundedSender<(K, (Reply<V>, Payer))>);
 
 impl<K: Send + 'static, V: Send + 'static> Gather<K, V> {
-    /// `read` returns one value for each key, in their order.
+    /// Starts the batching task. `read` performs one batch, and must return one value for each key, in the same order.
     pub(crate) fn start<F>(context: &Arc<NodeContext>, read: impl Fn(Store, Vec<K>) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<Vec<V>, StoreError>> + Send + 'static,

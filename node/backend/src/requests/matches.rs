@@ -1,4 +1,4 @@
-//! The request `create_match` of a function.
+//! Handles a function's `create_match` request.
 
 use bytes::Bytes;
 use rookery_config::Quota;
@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::Backend;
 
-/// The operations that a modder is charged for the row of a match, from its creation to its deletion.
+/// How many operations a modder's quota is charged for creating a match. This covers the match's database row until its deletion.
 const CREATING_OPERATIONS: u64 = 10;
 
 #[derive(Deserialize)]

@@ -1,4 +1,4 @@
-//! The request `reset_code` of a function.
+//! Handles a function's `reset_code` request, which issues a password reset code.
 
 use rookery_auth::reset_code::{self, CodeAuthor};
 use rookery_store::{Rejection, op};

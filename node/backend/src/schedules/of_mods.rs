@@ -1,4 +1,4 @@
-//! Follows the schedules of the mods that have players on this node. Those of any other mod pause, and cost nothing.
+//! Runs the schedules of the mods that have players on this node. The schedules of other mods are paused, and cost nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use rookery_store::StoreError;
 
 use super::{Due, declarations, due};
 
-/// A mod's schedule gets at most one job in this time.
+/// How often mods' schedules are checked. Each gets at most one job per check.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// Runs until the node stops.
+/// Enqueues the due jobs of mods' schedules, until the node stops.
 #[boxed]
 pub async fn follow_mods(matches: Arc<Matches>, context: Arc<NodeContext>) {
     loop {

@@ -1,4 +1,4 @@
-//! Follows the schedules of the modules' current versions, and enqueues their jobs. Without schedules it only asks for new publications.
+//! Enqueues the jobs for the schedules of the modules' current versions. Without any schedules it only polls for newly published modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Sto
 
 use super::{Due, due};
 
-/// How often the pulse is asked for new publications and steps. A new schedule counts from its publication all the same.
+/// How often the change poll is checked for newly published modules and for schedules' progress. A new schedule still counts from the time
+/// of its publication.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the modules are read even if nothing seems new: two publications in one millisecond look like one.
@@ -29,13 +30,13 @@ pub struct Declaration {
     digest: Digest,
 }
 
-/// The current versions, as they were when they were read.
+/// A cached snapshot of the modules' current versions and the schedules that they declare.
 struct Published {
     newest: (u64, u64),
     read_at: Instant,
     heads: Vec<ModuleRow>,
     declarations: Vec<Declaration>,
-    /// Whether the store's rows are known to be those of the declarations.
+    /// Whether the schedule rows in the database are known to match `declarations`.
     is_declared: bool,
 }
 
@@ -63,7 +64,7 @@ pub fn declarations(heads: &[ModuleRow]) -> Vec<Declaration> {
     all
 }
 
-/// Follows the schedules until the node stops.
+/// Starts the task that enqueues the schedules' jobs until the node stops.
 pub fn start(context: &Arc<NodeContext>) {
     let node = Arc::clone(context);
     context.spawn(async move {
@@ -89,7 +90,7 @@ pub fn start(context: &Arc<NodeContext>) {
     });
 }
 
-/// Takes a step of each schedule that is due, and returns how long to wait for the next look if nothing changes.
+/// Advances each schedule that is due, and returns how long to wait before the next check if nothing changes.
 async fn look(context: &NodeContext, published: &mut Option<Published>) -> Result<Duration, StoreError> {
     let store = context.store();
     let newest = store.newest_publication().await?;
@@ -158,7 +159,8 @@ impl Published {
         })
     }
 
-    /// Makes the store's rows those of the declarations. If a module has changed meanwhile the store refuses, and the next look sees it.
+    /// Updates the schedule rows in the database to match the declarations. If a module has changed meanwhile, the store refuses, and the
+    /// next check picks that up.
     async fn declare(&mut self, store: &Store) -> Result<(), StoreError> {
         let rows = store.list_schedules().await?;
         for head in &self.heads {

@@ -7,7 +7,7 @@ use super::*;
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// The days before Berlin's clocks go forward and back in 2027.
+/// The day before Berlin's clocks go forward in 2027. `AUTUMN` is the day before they go back.
 const SPRING: &str = "2027-03-27T00:00:00Z";
 const AUTUMN: &str = "2027-10-30T00:00:00Z";
 
@@ -35,7 +35,7 @@ fn a_time_of_day_comes_once_a_day_also_when_the_clocks_change() {
     assert_eq!(of(AUTUMN), autumn.map(ms));
 }
 
-/// In Nuuk Saturday 23:00 becomes Sunday 00:00.
+/// When daylight saving time begins in Nuuk, clocks jump from Saturday 23:00 to Sunday 00:00.
 #[test]
 fn a_skipped_time_is_due_when_the_gap_ends_also_on_the_next_day() {
     let due = ["2027-03-28T01:00:00Z", "2027-04-04T00:30:00Z"].map(ms);
@@ -71,7 +71,7 @@ fn a_wrong_declaration_is_refused_with_its_cause() {
     );
 }
 
-/// A cluster looks at a schedule at random moments, with gaps of up to 30 hours, and its clock sometimes steps back.
+/// A cluster polls a schedule at random times, with gaps of up to 30 hours, and its clock sometimes steps back.
 #[test]
 fn each_due_time_gets_one_job_or_is_skipped_as_missed_says() {
     for seed in 0..150 {

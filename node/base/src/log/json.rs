@@ -15,10 +15,10 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// The message of an event is recorded as a field, too. This is its name.
+/// The name of the field in which `tracing` records an event's message.
 const MESSAGE: &str = "message";
 
-/// One JSON object for each line.
+/// The formatter that writes each log event as one JSON object on a line.
 pub(super) struct JsonLines;
 
 impl<S> FormatEvent<S, JsonFields> for JsonLines

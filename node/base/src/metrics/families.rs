@@ -8,21 +8,21 @@ use prometheus::{
 
 use super::modules::{Prune, pruning};
 
-/// For calls of match logic: from one microsecond, an empty tick, to 100 ms, ten times the default budget.
+/// Histogram buckets for calls of match logic: from one microsecond (an empty tick) to 100 ms (ten times the default budget).
 pub(super) const CALL_SECONDS: &[f64] = &[
     1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2, 2.5e-2, 0.1,
 ];
-/// For late ticks: from one millisecond, which is on time, to a second.
+/// Histogram buckets for how late ticks are: from one millisecond, which is on time, to a second.
 pub(super) const LATE_SECONDS: &[f64] = &[
     1e-3, 2e-3, 3e-3, 5e-3, 7.5e-3, 1e-2, 1.5e-2, 2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0,
 ];
-/// For the pauses of `listen.gather`: each up to its default, and then up to its limit.
+/// Histogram buckets for the pauses of `listen.gather`: one per millisecond up to its default, and then coarser up to its limit.
 pub(super) const GATHER_SECONDS: &[f64] = &[1e-3, 2e-3, 3e-3, 4e-3, 1e-2, 2e-2, 5e-2];
-/// For round trips and statements: from 100 µs on loopback to the timeout of a statement.
+/// Histogram buckets for round trips and statements: from 100 µs on loopback to the timeout of a statement.
 pub(super) const TRIP_SECONDS: &[f64] = &[
     1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2, 2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0,
 ];
-/// For what players wait for: pauses of a match, and tickets.
+/// Histogram buckets for what players wait for: pauses of a match, and matchmaking tickets.
 pub(super) const WAIT_SECONDS: &[f64] = &[
     0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0,
 ];
@@ -76,7 +76,7 @@ impl Families {
         self.add(IntCounter::new(name, help), "counter")
     }
 
-    /// A counter with fractions.
+    /// Registers a floating-point counter, for seconds.
     pub(super) fn seconds(&mut self, name: &str, help: &str) -> Counter {
         self.add(Counter::new(name, help), "counter")
     }
@@ -144,7 +144,7 @@ impl Families {
         family
     }
 
-    /// A family with one label whose counters are looked up once, for what is counted on every message.
+    /// Registers a counter family with one label, and returns a counter for each value, so that hot paths need no look-up.
     pub(super) fn counter_of_each<const N: usize>(
         &mut self,
         name: &str,

@@ -53,7 +53,7 @@ labels! {
     }
 }
 labels! {
-    /// The part of a player's share that refused them.
+    /// The per-player limit that refused a player.
     pub ShareLimit {
         Sessions = "sessions",
         Inputs = "inputs",
@@ -67,7 +67,7 @@ labels! {
     }
 }
 labels! {
-    /// What was held back because its player exceeded their share.
+    /// What was delayed because its player exceeded their quota.
     pub SharePause { Request = "request", Socket = "socket", }
 }
 labels! {
@@ -107,7 +107,7 @@ labels! {
     pub MoveReason { Drain = "drain", Rebalance = "rebalance", Operator = "operator", }
 }
 labels! {
-    /// What came of an upgrade of a match: at once (`done`, `refused`), or after it failed under the new version.
+    /// The outcome of a match's upgrade: immediate (`done`, `refused`), or after the match failed under the new version.
     pub UpgradeOutcome { Done = "done", Refused = "refused", Returned = "returned", Stuck = "stuck", }
 }
 labels! {

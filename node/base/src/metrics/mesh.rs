@@ -12,7 +12,7 @@ use super::{Metrics, as_gauge, raise_to, set_states};
 /// The totals that the mesh counted since it started.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct MeshFigures {
-    /// How many members are in each state. Missing states have none.
+    /// How many cluster members are in each state. A state that is missing from the map has no members.
     pub members: BTreeMap<&'static str, u64>,
     pub keys: u64,
     pub gossip_lives: u64,
@@ -29,14 +29,14 @@ pub struct MeshFigures {
     pub deaths: u64,
     pub self_late: u64,
     pub gossip_ticks: u64,
-    /// Ticks that were more than 20 ms late.
+    /// The number of gossip ticks that ran more than 20 ms late.
     pub gossip_ticks_late: u64,
     pub probes_direct: u64,
     pub probes_indirect: u64,
     pub nacks_missed: u64,
     pub local_health: u64,
     pub isolated: bool,
-    /// Deleted keys that gossip still keeps.
+    /// The number of deleted keys that gossip still keeps as tombstones.
     pub keys_deleted: u64,
     pub gossip_refused: u64,
     pub groups_in_gossip: u64,
@@ -44,7 +44,7 @@ pub struct MeshFigures {
     pub groups_refused: u64,
     pub group_watches: u64,
     pub group_unanswered: u64,
-    /// The directory of groups.
+    /// Statistics of this node's part of the distributed directory of groups.
     pub directory: DirectoryStats,
     pub seed_failures: u64,
     pub dns_failures: u64,

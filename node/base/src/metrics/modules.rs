@@ -1,4 +1,4 @@
-//! The label `module`: all mods share one value, and the series of a module go when it is removed.
+//! Manages the metrics' `module` label. All mods share one label value, and a module's series are deleted when the module is removed.
 
 use std::collections::HashMap;
 
@@ -9,17 +9,17 @@ use super::Metrics;
 
 const LABEL: &str = "module";
 
-/// No module can have this name.
+/// The value of the `module` label that all mods share. No real module can have this name.
 const MODS: &str = "(mod)";
 
-/// Removes the series of one family whose module is not kept.
+/// A function that deletes series from one metric family. Its argument is a predicate that selects the modules whose series are kept.
 pub(super) type Prune = Box<dyn Fn(&dyn Fn(&str) -> bool) + Send + Sync>;
 
 pub(super) fn label(module: &str) -> &str {
     if is_mod(module) { MODS } else { module }
 }
 
-/// None for a family without the label.
+/// Returns a function that deletes the series of removed modules from `family`. `None` if the family has no `module` label.
 pub(super) fn pruning<B: MetricVecBuilder + 'static>(family: &MetricVec<B>) -> Option<Prune> {
     let has_label = family
         .desc()
@@ -42,7 +42,7 @@ pub(super) fn pruning<B: MetricVecBuilder + 'static>(family: &MetricVec<B>) -> O
 }
 
 impl Metrics {
-    /// Removes the series of the game's other modules.
+    /// Deletes the metric series of the game's modules for which `is_kept` returns false.
     pub fn retain_modules(&self, is_kept: &dyn Fn(&str) -> bool) {
         self.of_modules.iter().for_each(|prune| prune(is_kept));
     }

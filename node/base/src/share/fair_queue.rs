@@ -1,29 +1,30 @@
-//! Decides who gets the next of a few places, such as connections to the database.
+//! Decides which waiter gets the next permit (place) for a scarce resource, such as a database connection.
 //!
-//! Waiters go by their time of arrival plus their player's lag, which grows with what the player has used of late. So light users are
-//! served in order, before heavy ones, and nobody waits for ever. Leases go before all.
+//! Waiters are ordered by their arrival time plus their player's lag, a penalty that grows with the player's recent usage. So light users
+//! are served in order, before heavy ones, and nobody starves. Work on the node's lease goes first.
 //!
-//! Invariants: no bound of [`Sizes`] is exceeded, and no place stays free that a waiter may have.
+//! Invariants: no limit in [`Sizes`] is exceeded, and no permit stays free if a waiter may have it.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::PlayerId;
 
-/// How many places there are, and who may hold how many. Each bound is at most the one before it.
+/// The number of permits (places) in a fair queue, and how many each kind of user may hold. Each limit is at most the one before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
     pub all: usize,
-    /// For everything but leases.
+    /// The most permits that all work together may hold, not counting work on the node's lease.
     pub ordinary: usize,
-    /// For all players together.
+    /// The most permits that all players together may hold.
     pub players: usize,
-    /// For one player.
+    /// The most permits that one player may hold.
     pub each: usize,
 }
 
 impl Sizes {
-    /// Sizes for connections to the database. One is kept for leases, one for the node and for sign-ins, and a player gets half of the rest.
+    /// Returns the limits for a pool of `all` database connections. One is reserved for leases, and one for the node's own work and
+    /// sign-ins. A single player may hold half of the rest.
     pub fn of_connections(all: usize) -> Self {
         // Of two connections none can be spared: a component may take the other for long.
         let but_one = |count: usize| if count > 2 { count - 1 } else { count };
@@ -36,7 +37,7 @@ impl Sizes {
         }
     }
 
-    /// Sizes that keep no place for anybody.
+    /// Returns limits that reserve none of the `all` permits. One player may hold `each`.
     pub fn shared(all: usize, each: usize) -> Self {
         Self {
             all,
@@ -47,7 +48,7 @@ impl Sizes {
     }
 }
 
-/// Who asks for a place.
+/// Who is asking for a permit: lease work, the node's other work, or a player.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Contender {
     Lease,
@@ -55,7 +56,7 @@ pub(super) enum Contender {
     Player(PlayerId),
 }
 
-/// One request for a place.
+/// One request for a permit in the fair queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {
     at_ns: u64,
@@ -63,19 +64,19 @@ pub(super) struct Entry {
     contender: Contender,
 }
 
-/// The places, and those who wait for one.
+/// Tracks who holds the permits of a scarce resource and who waits for one, and picks the next waiter.
 #[derive(Debug)]
 pub(super) struct FairQueue {
     sizes: Sizes,
-    /// Only contenders who hold a place or wait.
+    /// The requests of each contender that holds a permit or waits for one. Idle contenders are removed.
     lines: BTreeMap<Contender, Line>,
-    /// The first waiter of each player who may hold another place, by its rank.
+    /// The first waiter of each player who is below the per-player limit, ordered by rank (arrival time plus the player's lag).
     ready: BTreeSet<(u64, Entry)>,
     held: usize,
     next: u64,
 }
 
-/// The requests of one contender.
+/// The waiting requests of one contender, such as a player, and the number of permits that it holds.
 #[derive(Debug, Default)]
 struct Line {
     held: usize,
@@ -94,7 +95,7 @@ impl FairQueue {
         }
     }
 
-    /// Adds a waiter that counts as having arrived at `at_ns`. `lag_ns` is its contender's from now on.
+    /// Adds a waiter with the arrival time `at_ns`, and sets its contender's lag (the penalty for recent usage) to `lag_ns`.
     pub(super) fn enter(&mut self, contender: Contender, at_ns: u64, lag_ns: u64) -> Entry {
         self.next += 1;
         let entry = Entry {
@@ -109,7 +110,7 @@ impl FairQueue {
         entry
     }
 
-    /// Gives back the place of an entry, or ends its wait.
+    /// Releases the entry's permit, or removes the entry from the queue if it is still waiting.
     pub(super) fn leave(&mut self, entry: Entry, lag_ns: u64) {
         self.change(entry.contender, |line| {
             line.lag_ns = lag_ns;
@@ -119,7 +120,7 @@ impl FairQueue {
         });
     }
 
-    /// Gives a place to the next waiter, if there is one for it. Call it after each change until it returns none.
+    /// Grants a permit to the next waiter, if one is available to it. Call this after each change until it returns `None`.
     pub(super) fn grant(&mut self) -> Option<Entry> {
         let entry = self.next_in_turn()?;
         self.change(entry.contender, |line| {
@@ -147,7 +148,7 @@ impl FairQueue {
         firsts.min().map(|(_, entry)| entry)
     }
 
-    /// Changes a line, and keeps `ready` and `held` true.
+    /// Applies `change` to a contender's `Line`, and keeps the `ready` set and the `held` count consistent with it.
     fn change(&mut self, contender: Contender, change: impl FnOnce(&mut Line)) {
         let (line, each) = (self.lines.entry(contender).or_default(), self.sizes.each);
         let is_player = matches!(contender, Contender::Player(_));
@@ -166,7 +167,7 @@ impl FairQueue {
 }
 
 impl Line {
-    /// The first waiter, with its rank.
+    /// Returns the first waiter and its rank: its arrival time plus the contender's lag.
     fn first(&self) -> Option<(u64, Entry)> {
         self.waiting.first().map(|entry| (entry.at_ns + self.lag_ns, *entry))
     }

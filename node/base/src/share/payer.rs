@@ -1,6 +1,6 @@
-//! On whose behalf a task works: the client's request that it serves, and the lane in which it waits.
+//! Tracks on whose behalf a task works: the client request that it serves, and its priority class (lane) in queues.
 //!
-//! Both are task-local. A task that is spawned has neither, and works for the node unless it is given a [`Payer`].
+//! Both are task-local. A newly spawned task has neither, and counts as the node's own work unless it is given a [`Payer`].
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -14,10 +14,12 @@ use super::fair_queue::Contender;
 use super::players::{PlayerShare, Shares};
 use super::usage::Backlog;
 
-/// A request that would be paused beyond this age is refused. It covers the pause after a function that has used its default budget.
+/// The longest that a request may be throttled, counted from its arrival. If it would wait longer, it is refused. The limit is long enough
+/// for the delay that follows a function call that used its whole default budget.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// The most that one piece of work counts. A function that an author has allowed seconds must not lock its player out.
+/// The most time that one piece of work is charged to a player. Otherwise a function that is allowed to run for seconds would lock its
+/// player out.
 const CHARGE_MAX: Duration = Duration::from_secs(1);
 
 tokio::task_local! {
@@ -25,14 +27,15 @@ tokio::task_local! {
     static LANE: Lane;
 }
 
-/// The kind of work, for its place in queues. Within two lanes the later variant counts.
+/// The priority class of a task's work in queues. If two lanes are nested, the variant that is declared later applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
-    /// Work of the payer.
+    /// Normal priority. The work is charged to the current request's player, if there is one.
     Ordinary,
-    /// A gate. It is the payer's work, and has a head start.
+    /// A call of a gate (a game's function that can refuse an action). It is charged to the request's player, and gets a head start in
+    /// queues.
     Gate,
-    /// Work for which many wait, whoever has asked first. No player pays for it.
+    /// Shared work that many requests wait for, whichever of them started it. No player is charged for it.
     Node,
     /// A change of who owns a match or leads the cluster. It is the node's work, and has a head start.
     Ownership,
@@ -40,15 +43,15 @@ pub enum Lane {
     Lease,
 }
 
-/// The client's request that work is done for. The default is nobody's: the node's own work.
+/// The client request that the current work is charged to. The default value has no request, and stands for the node's own work.
 #[derive(Clone, Default)]
 pub struct Payer(Option<Arc<Request>>);
 
-/// A request. It counts as under way for its player until it is dropped.
+/// A client's request. It counts as in flight for its player until it is dropped.
 struct Request {
-    /// Empty while the client is not known.
+    /// The quota of the player who made the request. Empty until the client is identified.
     share: OnceLock<Arc<PlayerShare>>,
-    /// Where the share is found, for a request that has begun without one.
+    /// The table in which the player's quota is looked up later, if the request began before its client was identified.
     shares: Option<Arc<Shares>>,
     arrived: Instant,
     progress: Mutex<Progress>,
@@ -57,13 +60,14 @@ struct Request {
 #[derive(Default)]
 struct Progress {
     has_begun: bool,
-    /// It has its player's turn, until its first work is paid for.
+    /// Whether the request holds the permit that makes a heavy player's requests start one at a time. It is released when the request's
+    /// first work is charged.
     has_turn: bool,
     refusal: Option<Refusal>,
     charged: Duration,
 }
 
-/// An entry in a [`Backlog`]. It counts for its player until this is dropped.
+/// An entry in a [`Backlog`]. It counts against its player's quota until it is dropped.
 pub struct Queued {
     payer: Payer,
     backlog: Backlog,
@@ -80,13 +84,14 @@ impl PlayerShare {
     /// Returns the payer for a request of this player.
     ///
     /// # Errors
-    /// `rate_limited`: too many are under way.
+    /// `rate_limited`: the player has too many requests in flight.
     pub fn request(self: &Arc<Self>) -> Result<Payer, Refusal> {
         self.add_request()?;
         Ok(Payer::new(Arc::clone(self).into(), None))
     }
 
-    /// Returns the payer for a part of a request that has begun on another node. That node pauses and refuses the player.
+    /// Returns the payer for part of a request that began on another node. It is not delayed or refused here, since that node throttles the
+    /// player.
     pub fn relayed(self: &Arc<Self>) -> Payer {
         self.add_relayed_request();
         let payer = Payer::new(Arc::clone(self).into(), None);
@@ -108,7 +113,7 @@ impl Payer {
         })))
     }
 
-    /// Returns the payer of what this task does now.
+    /// Returns the payer that this task's current work is charged to.
     pub fn current() -> Self {
         match lane() {
             Lane::Ordinary | Lane::Gate => PAYER.try_get().unwrap_or_default(),
@@ -121,7 +126,7 @@ impl Payer {
         PAYER.scope(self, work)
     }
 
-    /// Counts time that the request has used, in the database or in a function.
+    /// Charges the player for time that the request has used in the database or in a function.
     pub fn charge(&self, used: Duration) {
         if let Some((request, share)) = self.player() {
             share.charge(used.min(CHARGE_MAX));
@@ -130,7 +135,7 @@ impl Payer {
         }
     }
 
-    /// The time that was counted so far.
+    /// The total time charged to this request so far.
     pub fn charged(&self) -> Duration {
         self.player()
             .map_or(Duration::ZERO, |(request, _)| request.progress.lock().charged)
@@ -211,10 +216,11 @@ impl Drop for Request {
 }
 
 impl Backlog {
-    /// Counts an entry of the current payer in this queue, which has `len` of `len_max`. The caller enforces `len_max` itself.
+    /// Counts one entry in this queue against the current player's quota. `len` is the queue's length and `len_max` its capacity, which the
+    /// caller enforces itself.
     ///
     /// # Errors
-    /// `unavailable`: the player has too much there for a queue that is so full.
+    /// `unavailable`: the player already has too many entries, given how full the queue is.
     pub fn enter(self, len: usize, len_max: usize) -> Result<Queued, Refusal> {
         let payer = Payer::current();
         let Some((request, share)) = payer.player() else {
@@ -242,17 +248,17 @@ impl Drop for Queued {
     }
 }
 
-/// The lane in which this task waits.
+/// Returns the current task's priority class in queues.
 pub fn lane() -> Lane {
     LANE.try_get().unwrap_or(Lane::Ordinary)
 }
 
-/// Runs work in a lane, unless the task is in a later one.
+/// Runs `work` in the priority class `wanted`. If the task is already in a lane that `Lane` declares later, it stays there.
 pub fn in_lane<F: Future>(wanted: Lane, work: F) -> impl Future<Output = F::Output> {
     LANE.scope(lane().max(wanted), work)
 }
 
-/// Makes the current request one of this player, if its client was not known yet.
+/// Attributes the current request to `player`, if its client was not known yet.
 ///
 /// # Errors
 /// `rate_limited`.
@@ -271,11 +277,11 @@ pub fn identify(player: PlayerId) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Holds the current request back if it has not begun and its player is heavy. Call it before a timeout starts, and [`proceed`] when the
-/// work is about to be done.
+/// Delays the current request if it has not started yet and its player has recently used much time. Call this before a timeout starts, and
+/// call [`proceed`] just before the work is done.
 ///
 /// # Errors
-/// `rate_limited`: it would wait too long.
+/// `rate_limited`: the request would have to wait too long.
 pub async fn pace() -> Result<(), Refusal> {
     match Payer::current().player() {
         Some((request, share)) if !request.has_begun() && share.pause().is_some() => {
@@ -285,10 +291,11 @@ pub async fn pace() -> Result<(), Refusal> {
     }
 }
 
-/// Notes that the current request begins to use something. From then on it is neither paused nor refused for its player's time.
+/// Marks the current request as started, just before it first uses a resource. From then on the player's time budget can neither delay nor
+/// refuse it.
 ///
 /// # Errors
-/// `rate_limited`: other requests have used up the player's time while this one waited.
+/// `rate_limited`: other requests used up the player's time budget while this one waited.
 pub fn proceed() -> Result<(), Refusal> {
     let Some(request) = Payer::current().0.filter(|request| !request.has_begun()) else {
         return Ok(());
@@ -305,7 +312,7 @@ pub fn proceed() -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Calls [`pace`] and [`proceed`].
+/// Throttles the current request if necessary, and marks it as started: calls [`pace`], then [`proceed`].
 ///
 /// # Errors
 /// `rate_limited`.
@@ -314,12 +321,13 @@ pub async fn begin() -> Result<(), Refusal> {
     proceed()
 }
 
-/// Returns the refusal that the current request has got from its player's share, if any.
+/// Returns the error with which the player's quota refused the current request, if it did.
 pub fn refusal() -> Option<Refusal> {
     Payer::current().0?.progress.lock().refusal.clone()
 }
 
-/// Replaces `unavailable` by the cause, if that is the player's share. The store's errors do not carry it.
+/// Replaces an `unavailable` error with the quota's refusal, if the player's quota refused the current request. Database errors do not
+/// carry that cause.
 pub fn explain(given: Refusal) -> Refusal {
     match given.code == ErrorCode::Unavailable {
         true => refusal().unwrap_or(given),

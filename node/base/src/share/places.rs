@@ -1,4 +1,4 @@
-//! A semaphore that is fair between players, and the payment for time in the database. The rules are in `fair_queue` and `usage`.
+//! A semaphore that is fair between players and charges them for their time in the database. The rules are in `fair_queue` and `usage`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,13 +12,14 @@ use super::fair_queue::{Entry, FairQueue, Sizes};
 use super::payer::{Lane, Payer, lane};
 use super::usage::Floor;
 
-/// By how much gates and changes of ownership overtake others. It is bounded, so that a burst of them stops nobody.
+/// The head start in the queue for gate calls and ownership changes. It is bounded so that a burst of them cannot starve other work.
 const HEAD_START: Duration = Duration::from_millis(500);
 
-/// The most that one use of the database counts. Beyond it the player has probably waited for a lock or through an outage.
+/// The most time that is charged for one use of the database. A longer use probably waited for a lock or through an outage.
 const USE_MAX: Duration = Duration::from_millis(200);
 
-/// Some places for which requests wait. Whoever asks bounds the number of waiters and the time that they wait.
+/// A semaphore whose permits (places) are divided fairly between players. The caller must limit the number of waiters and how long they
+/// wait.
 pub struct Places(Arc<Shared>);
 
 struct Shared {
@@ -28,11 +29,11 @@ struct Shared {
 
 struct State {
     queue: FairQueue,
-    /// By the number of their entry.
+    /// The channel that wakes each waiter, keyed by the number of its queue entry.
     waiters: HashMap<u64, oneshot::Sender<()>>,
 }
 
-/// A place. It is free again when this is dropped.
+/// A permit of the fair semaphore `Places`. It is released on drop.
 pub struct Place {
     places: Arc<Shared>,
     entry: Entry,
@@ -40,7 +41,7 @@ pub struct Place {
     used_since: Option<Instant>,
 }
 
-/// Divides the time of statements among those for whom they are made.
+/// Divides the time of database statements among the players on whose behalf they run.
 pub struct SharedCost {
     created: Instant,
     floor: Mutex<Floor>,
@@ -56,7 +57,7 @@ impl Places {
         Self(Arc::new(Shared { state, cost }))
     }
 
-    /// Waits for a place for the current payer.
+    /// Waits for a permit on behalf of the current request's payer.
     pub async fn take(&self) -> Place {
         let (place, granted) = self.enter();
         if let Some(granted) = granted {
@@ -91,7 +92,7 @@ impl Places {
 }
 
 impl Place {
-    /// Makes the payer pay for the time from now until the place is free again.
+    /// Starts charging the payer for the time from now until the permit is released.
     pub fn start_charging(&mut self) {
         self.used_since = Some(Instant::now());
     }
@@ -114,7 +115,7 @@ impl Drop for Place {
 }
 
 impl SharedCost {
-    /// Charges each payer an equal part of a use of the database.
+    /// Charges each payer an equal part of the time that one use of the database took.
     pub fn divide<'a>(&self, took: Duration, payers: impl ExactSizeIterator<Item = &'a Payer>) {
         let now_ns = self.created.elapsed().as_nanos() as u64;
         let excess_ns = self.floor.lock().excess_ns(now_ns, took.as_nanos() as u64);

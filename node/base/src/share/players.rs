@@ -1,6 +1,6 @@
-//! The shares of this node's players, and the refusals that they give. The rules are in `usage`.
+//! Keeps the quota (share) of each player on this node, and builds the errors for exceeded quotas. The rules are in `usage`.
 //!
-//! A share outlives its player's sessions until its budgets have recovered, so to reconnect gains nothing.
+//! A share outlives its player's sessions until its budgets have refilled, so reconnecting does not reset it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,26 +16,28 @@ use tokio::time::Instant;
 use super::usage::{Backlog, Bucket, Company, LINES_OF_NODE, RequestClass, Rules, Usage};
 use crate::metrics::{Metrics, ShareLimit, SharePause};
 
-/// Shares that nobody uses are dropped when there are this many, or twice as many as were left the last time.
+/// The smallest table size at which unused player quotas are evicted. The next eviction is at this size or at twice the number that
+/// survived the last one, whichever is larger.
 const SWEEP_FROM: usize = 1_024;
 
 /// When a client with too many sessions should try again. All three clients wait that long.
 const SESSIONS_RETRY: Duration = Duration::from_secs(5);
 
-/// When a request should come again that found no room.
+/// The retry delay given to a request that is refused because a queue is full or its player has too many requests in flight.
 const ROOM_RETRY: Duration = Duration::from_millis(250);
 
-/// How long a socket is not read after a refusal, once its player ignores refusals.
+/// How long the node stops reading a socket after refusing a frame, if the player keeps sending despite rate-limit errors.
 const FLOOD_PAUSE: Duration = Duration::from_millis(100);
 
-/// The shares of all players on this node.
+/// The quotas of all players on this node.
 pub struct Shares {
     pub(super) common: Arc<Common>,
-    /// With the length at which it is swept next.
+    /// Each player's quota, and the map size at which unused entries are next evicted.
     players: Mutex<(HashMap<PlayerId, Arc<PlayerShare>>, usize)>,
 }
 
-/// What all shares have in common. Its locks may be taken while that of a player's usage is held, but not the other way round.
+/// State shared by all players' quotas. Lock order: its locks may be taken while a player's `usage` lock is held, but not the other way
+/// round.
 pub(super) struct Common {
     rules: Rules,
     metrics: Arc<Metrics>,
@@ -44,16 +46,16 @@ pub(super) struct Common {
     lines: Mutex<Bucket>,
 }
 
-/// The share of one player.
+/// One player's quota on this node, over all their sessions.
 pub struct PlayerShare {
     pub(super) player: PlayerId,
     common: Arc<Common>,
     usage: Mutex<Usage>,
-    /// The requests of a heavy player begin one at a time, each with this permit.
+    /// A single permit that makes the requests of a heavy user start one at a time.
     pub(super) turn: Semaphore,
 }
 
-/// One of a player's sessions. It counts until this is dropped.
+/// Counts one session against its player's session limit, until it is dropped.
 pub struct SessionPlace(Arc<PlayerShare>);
 
 impl Shares {
@@ -69,7 +71,7 @@ impl Shares {
         Arc::new(Self { common, players })
     }
 
-    /// Returns the share of a player.
+    /// Returns a player's quota, and creates it if necessary.
     pub fn of(&self, player: PlayerId) -> Arc<PlayerShare> {
         let (players, sweep_at) = &mut *self.players.lock();
         if players.len() >= *sweep_at {
@@ -98,14 +100,15 @@ impl Common {
         self.started.elapsed().as_nanos() as u64
     }
 
-    /// Notes that a light player, or a client that has not signed in, begins a request.
+    /// Records that a light user, or a client that has not signed in, has started a request. Heavy users are throttled only while such
+    /// clients are active.
     pub(super) fn note_company(&self, who: Option<PlayerId>) {
         self.company.lock().note(self.now_ns(), who);
     }
 }
 
 impl PlayerShare {
-    /// Counts a session, and its opening as a request.
+    /// Counts a new session against the player's session limit. Opening it also counts as one request for their rate limit.
     ///
     /// # Errors
     /// `rate_limited`.
@@ -119,10 +122,10 @@ impl PlayerShare {
         self.draw_request().map(|()| place)
     }
 
-    /// Returns how many requests of this class a connection may take, at least one.
+    /// Takes tokens from the player's rate limit for this class. Returns how many requests the connection may accept, at least one.
     ///
     /// # Errors
-    /// The milliseconds until it may take one.
+    /// The milliseconds until the next token is available.
     pub fn draw(&self, class: RequestClass) -> Result<u32, u64> {
         let drawn = self.usage.lock().draw(self.common.now_ns(), &self.common.rules, class);
         drawn.map_err(|wait_ns| {
@@ -135,7 +138,7 @@ impl PlayerShare {
         })
     }
 
-    /// Counts a frame that was refused for a rate. Returns for how long its socket is not to be read.
+    /// Counts a frame that was refused by a rate limit. If the player is flooding the node, returns how long to stop reading the socket.
     pub fn count_refused_frame(&self) -> Option<Duration> {
         let floods = self.usage.lock().floods(self.common.now_ns());
         floods.then(|| {
@@ -145,7 +148,7 @@ impl PlayerShare {
         })
     }
 
-    /// Counts a request that does not come over a session for the player's rate.
+    /// Counts a request that does not arrive over a session against the player's rate limit.
     pub(super) fn draw_request(&self) -> Result<(), Refusal> {
         self.draw(RequestClass::Control).map(drop).map_err(|retry_ms| {
             let message = "too many requests of this player";
@@ -207,13 +210,14 @@ impl PlayerShare {
         self.usage.lock().lag_ns(self.common.now_ns())
     }
 
-    /// Returns the pause before the player's next request if their requests take turns, and else none.
+    /// Returns the delay before the player's next request if the player is throttled, so that their requests start one at a time. `None`
+    /// otherwise.
     pub(super) fn pause(&self) -> Option<Duration> {
         let (now_ns, usage) = (self.common.now_ns(), self.usage.lock());
         (usage.is_heavy(now_ns) && self.has_company(now_ns)).then(|| Duration::from_nanos(usage.pause_ns(now_ns)))
     }
 
-    /// Notes that a request of the player begins.
+    /// Records that a request of this player has started. If the player is a light user, that keeps heavy users throttled.
     pub(super) fn note_beginning(&self) {
         if !self.usage.lock().is_heavy(self.common.now_ns()) {
             self.common.note_company(Some(self.player));
@@ -268,7 +272,7 @@ fn refusal(limit: ShareLimit, message: &str, retry: Duration) -> Refusal {
         .with("retry_ms", retry.as_nanos().div_ceil(1_000_000) as u64)
 }
 
-/// The key that lowers what a player may have of something.
+/// Returns the configuration key that controls this per-player limit.
 fn setting_of(limit: ShareLimit) -> &'static str {
     match limit {
         ShareLimit::Sessions => "limits.sessions_per_player",

@@ -1,4 +1,4 @@
-//! The drivers, in virtual time.
+//! Tests of the async code that enforces players' fair shares, in virtual time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ fn payer(shares: &Shares, player: u128) -> Payer {
     shares.of(PlayerId::from_u128(player)).request().unwrap()
 }
 
-/// Uses a place as the database does.
+/// Simulates a database statement: takes a connection slot as the database layer does, and holds it for `takes`.
 async fn statement(places: Arc<Places>, takes: Duration) -> Result<(), Refusal> {
     pace().await?;
     let mut place = places.take().await;
@@ -33,7 +33,7 @@ async fn statement(places: Arc<Places>, takes: Duration) -> Result<(), Refusal> 
     Ok(())
 }
 
-/// Eight connections whose shortest statement is known.
+/// Returns a pool of eight connection slots that has already measured one short statement, so its minimum statement time is known.
 async fn connections() -> Arc<Places> {
     let places = Arc::new(Places::new(Sizes::of_connections(8)));
     statement(Arc::clone(&places), MS).await.unwrap();

@@ -1,7 +1,7 @@
-//! The budgets of one player on a node: sessions, rates, requests under way, places in queues, and time.
+//! Tracks one player's budgets on a node: sessions, request rates, requests in flight, queue entries, and time.
 //!
-//! Time is that of statements and of functions. A player who has used it up is slowed down only while lighter players make requests, so
-//! nobody is held back for nobody's benefit.
+//! Time means time spent in database statements and functions. A player who has used it up is throttled only while lighter users make
+//! requests, since otherwise nobody would benefit.
 #![deny(clippy::disallowed_methods)]
 
 use rookery_config::{LimitsSection, Rate};
@@ -10,35 +10,37 @@ use rookery_protocol::PlayerId;
 const SECOND_NS: u64 = 1_000_000_000;
 const MILLISECOND_NS: u64 = 1_000_000;
 
-/// The inputs that a connection draws at once, so that it touches its player's share only now and then.
+/// How many input tokens a connection takes from its player's rate limit at once, so that it rarely has to touch the shared quota.
 const INPUTS_AT_ONCE: u64 = 16;
 
-/// A player may use the time of so many seconds at once. From half of it on their requests begin one at a time.
+/// The burst size of a player's time budget: they may use up this much time's worth of allowance at once. Above half of it, their requests
+/// start one at a time.
 const LAG_FREE_NS: u64 = 20 * SECOND_NS;
 
-/// The most that a player can fall behind, which bounds how long they are refused.
+/// The most time debt (lag) that a player can build up. It bounds how long their requests are refused.
 const LAG_MAX_NS: u64 = 50 * SECOND_NS;
 
-/// How long after a light player's request heavy ones are still slowed down.
+/// How long heavy users stay throttled after a light user's request.
 const COMPANY_FOR_NS: u64 = 2 * SECOND_NS;
 
-/// The refusals for a rate that a player gets without delay. To refuse a frame costs nearly as much as to serve it.
+/// How many rate-limit errors a player gets before the node slows down reading their socket. Refusing a frame costs nearly as much as
+/// serving it.
 const REFUSALS: Pace = Pace::new(200, 2_000);
 
-/// The lines of the log about one player, and about all together.
+/// The rate limit for log lines about one player. `LINES_OF_NODE` is the limit for all players together.
 const LINES_OF_PLAYER: Pace = Pace {
     each_ns: 60 * SECOND_NS,
     burst: 1,
 };
 pub(super) const LINES_OF_NODE: Pace = Pace::new(1, 20);
 
-/// A player may have one entry in a queue for every so many places that are free for players.
+/// A player may have one entry in a shared queue for every this many slots that are still free for players.
 const FREE_FOR_EACH_QUEUED: usize = 8;
 
-/// For how long the shortest statement is remembered, at least.
+/// The minimum time for which the shortest statement duration is remembered as the baseline round trip to the database.
 const FLOOR_FOR_NS: u64 = 10 * SECOND_NS;
 
-/// The rate that a request counts for.
+/// Which of a player's rate limits a request counts against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestClass {
     Inputs,
@@ -49,11 +51,11 @@ pub enum RequestClass {
 /// A bounded queue that all players of a node share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Backlog {
-    /// Grouped writes.
+    /// The queue of database writes that are committed in batches.
     Writes,
-    /// Calls of functions.
+    /// The queue of function calls.
     Calls,
-    /// Calls of gates.
+    /// The queue of calls to gates, the game's functions that can refuse a sign-in, a join or the like.
     Gates,
 }
 
@@ -62,7 +64,7 @@ pub enum Backlog {
 pub(super) struct Rules {
     pub(super) sessions: u32,
     pub(super) requests: u32,
-    /// By [`RequestClass`].
+    /// The rate limit of each request class, indexed by [`RequestClass`].
     rates: [Pace; 3],
     time_ns_per_second: u64,
 }
@@ -82,38 +84,38 @@ impl Rules {
     }
 }
 
-/// What one player uses.
+/// One player's current resource usage on this node.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     pub(super) sessions: u32,
     pub(super) requests: u32,
-    /// By [`Backlog`].
+    /// The player's number of entries in each shared queue, indexed by [`Backlog`].
     pub(super) queued: [u32; 3],
     rates: [Bucket; 3],
     refusals: Bucket,
     lines: Bucket,
-    /// When the player's allowance will have paid for the time that they have used.
+    /// When the player's time budget will have refilled completely.
     paid_at_ns: u64,
 }
 
 impl Usage {
-    /// Counts a session, unless there are too many. One that resumes may go up to twice the limit: its earlier socket may linger, or its
-    /// node has sent it here.
+    /// Counts a new session, or returns false if the player has too many. A resumed session may go up to twice the limit, because its old
+    /// socket may linger, or its previous node has sent it here.
     pub(super) fn open_session(&mut self, rules: &Rules, is_resumed: bool) -> bool {
         let fits = self.sessions < rules.sessions.saturating_mul(if is_resumed { 2 } else { 1 });
         self.sessions += u32::from(fits);
         fits
     }
 
-    /// Counts a request as under way, unless there are too many.
+    /// Counts a request as in flight, or returns false if the player has too many.
     pub(super) fn add_request(&mut self, rules: &Rules) -> bool {
         let fits = self.requests < rules.requests;
         self.requests += u32::from(fits);
         fits
     }
 
-    /// Counts an entry in a queue that has `len` of `len_max`, unless it is refused. The fuller the queue, the less one player may have
-    /// there, so the heaviest is refused first. The last eighth is for the node.
+    /// Counts an entry of this player in a queue of length `len` and capacity `len_max`, or returns false to refuse it. The fuller the
+    /// queue, the fewer entries one player may have, so the heaviest user is refused first. The last eighth is reserved for the node.
     pub(super) fn enqueue(&mut self, backlog: Backlog, len: usize, len_max: usize) -> bool {
         let (own, free) = (&mut self.queued[backlog as usize], len_max - len_max / 8);
         let fits = *own as usize * FREE_FOR_EACH_QUEUED < free.saturating_sub(len);
@@ -121,7 +123,8 @@ impl Usage {
         fits
     }
 
-    /// Returns how many requests a connection may take, or the nanoseconds until it may take one.
+    /// Takes tokens from the player's rate limit for `class`. Returns how many requests the connection may accept, or the nanoseconds until
+    /// the next token.
     pub(super) fn draw(&mut self, now_ns: u64, rules: &Rules, class: RequestClass) -> Result<u32, u64> {
         let most = if class == RequestClass::Inputs {
             INPUTS_AT_ONCE
@@ -131,24 +134,25 @@ impl Usage {
         self.rates[class as usize].take(now_ns, rules.rates[class as usize], most)
     }
 
-    /// Counts a refusal for a rate. Returns whether the player ignores them.
+    /// Counts a rate-limit error sent to the player. Returns true if there are so many that the player evidently ignores them.
     pub(super) fn floods(&mut self, now_ns: u64) -> bool {
         self.refusals.take(now_ns, REFUSALS, 1).is_err()
     }
 
-    /// Whether the log may name the player again. `of_node` has the lines about all players.
+    /// Whether the rate limits allow another log line about this player. `of_node` checks the limit for lines about all players.
     pub(super) fn may_log(&mut self, now_ns: u64, of_node: impl FnOnce() -> bool) -> bool {
         self.lines.0 <= now_ns && of_node() && self.lines.take(now_ns, LINES_OF_PLAYER, 1).is_ok()
     }
 
-    /// Counts time that the player has used. What they use without company makes them heavy, but leaves no debt.
+    /// Charges the player for time used. If no light user is active (`has_company` is false), the time can mark the player as heavy, but
+    /// builds up no debt that would delay them.
     pub(super) fn charge(&mut self, now_ns: u64, rules: &Rules, used_ns: u64, has_company: bool) {
         let before = self.lag_ns(now_ns);
         let lag = before + used_ns.saturating_mul(SECOND_NS) / rules.time_ns_per_second;
         self.paid_at_ns = now_ns + lag.min(if has_company { LAG_MAX_NS } else { LAG_FREE_NS });
     }
 
-    /// How long the allowance needs to pay for the time that the player has used.
+    /// Returns the player's lag: how long their time budget needs to refill completely.
     pub(super) fn lag_ns(&self, now_ns: u64) -> u64 {
         self.paid_at_ns.saturating_sub(now_ns)
     }
@@ -157,19 +161,19 @@ impl Usage {
         self.lag_ns(now_ns) > LAG_FREE_NS / 2
     }
 
-    /// How long the player's next request has to wait in company.
+    /// How long the player's next request must wait if light users are active.
     pub(super) fn pause_ns(&self, now_ns: u64) -> u64 {
         self.lag_ns(now_ns).saturating_sub(LAG_FREE_NS)
     }
 
-    /// Whether a new `Usage` would allow no more than this one, given that nothing is open or under way.
+    /// Whether all budgets have refilled, so that this value can be replaced by a new `Usage`. Assumes that no session or request is open.
     pub(super) fn is_rested(&self, now_ns: u64) -> bool {
         let buckets = self.rates.iter().chain([&self.refusals, &self.lines]);
         buckets.map(|bucket| bucket.0).chain([self.paid_at_ns]).max() <= Some(now_ns)
     }
 }
 
-/// A rate in the long run, and how many may come at once.
+/// A rate limit: the sustained rate and the burst size.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pace {
     each_ns: u64,
@@ -185,13 +189,13 @@ impl Pace {
     }
 }
 
-/// A leaky bucket, as the time at which it is empty.
+/// A leaky bucket, stored as the time at which it will be empty.
 #[derive(Debug, Default)]
 pub(super) struct Bucket(u64);
 
 impl Bucket {
-    /// Takes at least one and at most `most`, or returns the nanoseconds until there is one. It takes no more than an eighth of what is
-    /// left, because other connections need theirs.
+    /// Takes between one and `most` tokens, or returns the nanoseconds until one is available. Beyond the first, it takes no more than an
+    /// eighth of those left, because other connections need some too.
     pub(super) fn take(&mut self, now_ns: u64, pace: Pace, most: u64) -> Result<u32, u64> {
         let level = self.0.saturating_sub(now_ns);
         let room = pace.each_ns.saturating_mul(pace.burst.saturating_sub(1));
@@ -202,11 +206,12 @@ impl Bucket {
     }
 }
 
-/// When light players last began requests. A client that has not signed in is `None`.
+/// Records when light users last started requests, since heavy users are throttled only while those are active. A client that has not
+/// signed in is recorded as `None`.
 #[derive(Debug, Default)]
 pub(super) struct Company {
     last: Option<(Option<PlayerId>, u64)>,
-    /// The last time of anybody else than the player in `last`.
+    /// When a client other than the one in `last` most recently started a request.
     other_ns: Option<u64>,
 }
 
@@ -219,7 +224,7 @@ impl Company {
         }
     }
 
-    /// Whether a light player other than this one is active.
+    /// Whether a light user other than `player` has recently started a request.
     pub(super) fn is_with(&self, now_ns: u64, player: PlayerId) -> bool {
         let at_ns = match self.last {
             Some((who, at_ns)) if who != Some(player) => Some(at_ns),
@@ -229,7 +234,8 @@ impl Company {
     }
 }
 
-/// The shortest recent use of the database. That much of each use is the way there and back, which no player pays for.
+/// Tracks the shortest recent duration of a database use. That much of each use is taken to be the network round trip, and no player is
+/// charged for it.
 #[derive(Debug, Default)]
 pub(super) struct Floor {
     shortest_ns: [Option<u64>; 2],
@@ -237,7 +243,7 @@ pub(super) struct Floor {
 }
 
 impl Floor {
-    /// Notes a use, and returns by how much it is longer than the shortest.
+    /// Records the duration of a database use, and returns by how much it exceeds the shortest recent one.
     pub(super) fn excess_ns(&mut self, now_ns: u64, took_ns: u64) -> u64 {
         if now_ns >= self.since_ns + FLOOR_FOR_NS {
             (self.shortest_ns, self.since_ns) = ([None, self.shortest_ns[0]], now_ns);

@@ -34,7 +34,7 @@ fn refused(method: Method) -> Outcome {
     })
 }
 
-/// Lets the next order fail its validation. Returns its minute and its challenge.
+/// Runs the next certificate order and fails its validation. Returns the minute of the order and its challenge method.
 fn refuse(node: &Schedule, state: &mut State) -> (u64, Method) {
     let now_ms = order_ms(state, &node.subject).max(START);
     let Some(job @ Job::Order(method)) = node.begin(state, 0, now_ms) else {
@@ -144,7 +144,7 @@ fn a_clock_that_was_a_year_ahead_delays_nothing() {
     assert_eq!(node.begin(&mut state, 0, START), Some(job));
 }
 
-/// Three nodes, of which one has a further name, crash and restart under an authority that misbehaves for two days.
+/// Three nodes, one of them with an extra DNS name, crash and restart while the certificate authority misbehaves for two days.
 #[test]
 fn no_rate_limit_is_exceeded_and_all_get_a_certificate_when_the_trouble_ends() {
     for seed in 0..rookery_features::scaled(12, 400) {

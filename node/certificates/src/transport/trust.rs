@@ -26,8 +26,8 @@ pub(super) fn client_config(config: &AcmeSection) -> anyhow::Result<ClientConfig
         .with_no_client_auth())
 }
 
-/// Also accepts a server whose own certificate is in `tls.acme.ca`. `openssl req -x509` marks that as an authority's, which rustls refuses
-/// from a server.
+/// A server certificate verifier that also accepts a server whose own certificate is in `tls.acme.ca`. `openssl req -x509` marks such a
+/// certificate as a CA, and rustls rejects a CA certificate as a server's.
 #[derive(Debug)]
 struct Verifier {
     named: Vec<CertificateDer<'static>>,

@@ -1,5 +1,5 @@
-//! A session of `rookery call`: signs a guest in and connects. The client library brings the session back after a lost connection; what the
-//! node says is passed on as it came.
+//! Opens a session for `rookery call`: signs a guest in and connects. The client library reconnects after a lost connection. Frames from
+//! the node are passed on unchanged.
 
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::Call;
 
-/// What a socket is closed with that ended without a close frame.
+/// The WebSocket close code for a connection that ended without a close frame.
 const BROKEN: u16 = 1006;
 
 pub(super) enum Received {
@@ -17,9 +17,9 @@ pub(super) enum Received {
     Frame(String),
     /// A binary frame of synced state.
     State(Bytes),
-    /// The connection ended, or there was none. Another one is tried.
+    /// The connection closed or could not be made. The client will retry.
     Closed(String),
-    /// Nothing is tried any more.
+    /// The client has stopped trying to reconnect.
     Offline,
 }
 
@@ -66,7 +66,7 @@ pub(crate) enum BadUrl {
     Host(String),
 }
 
-/// The URL for the client library. One with TLS needs no port.
+/// Converts a URL that the user typed into the origin that the client library expects. A URL with TLS needs no port.
 fn origin(url: &str) -> Result<String, BadUrl> {
     match url.split_once("://") {
         Some(("wss" | "https", rest)) => match rest.split('/').next() {

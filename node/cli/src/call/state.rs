@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 pub(super) struct Channels(BTreeMap<u64, (String, Mirror)>);
 
 impl Channels {
-    /// Returns the line for a frame: the schema, or the whole state after it.
+    /// Decodes a binary state frame and returns the JSON line to print: the schema, or the whole state after the frame is applied.
     pub(super) fn hear(&mut self, bytes: &[u8]) -> anyhow::Result<Option<Value>> {
         let frame = Frame::read(bytes)?;
         if frame.kind == Some(Kind::Schema) {

@@ -80,7 +80,7 @@ fn request(text: &str) -> Option<Value> {
     }
 }
 
-/// The value at the beginning of a text, and the rest.
+/// Parses the value at the start of `text`, and returns it with the remaining text.
 fn value(text: &str) -> Option<(Value, &str)> {
     if text.starts_with(['"', '{', '[']) {
         let mut values = serde_json::Deserializer::from_str(text).into_iter();

@@ -10,7 +10,7 @@ use rookery_tools::operator::pretty;
 use super::Deploy;
 use crate::mods;
 
-/// An option that does not go with the class of the token.
+/// The error for an option that cannot be used with this class of token.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct NotForThisToken(pub(super) String);

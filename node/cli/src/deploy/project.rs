@@ -27,7 +27,7 @@ pub(super) struct Project {
     /// Ship this folder as the page, and build none.
     #[arg(long, alias = "page-dir", value_name = "FOLDER")]
     page: Option<PathBuf>,
-    /// Ship no page, also if the active release has one.
+    /// Ship no page, even if the active release has one.
     #[arg(long, conflicts_with = "page")]
     pub(super) no_page: bool,
     /// The file with the game's queues and worlds. Without it, the project's world.toml or rookery.toml.
@@ -36,7 +36,7 @@ pub(super) struct Project {
     /// Ship the page's source maps. They hold your files as you wrote them.
     #[arg(long)]
     sources: bool,
-    /// Ship a module also if it fails the check, which plays it with made-up inputs.
+    /// Ship a module even if it fails the check, which plays it with made-up inputs.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -44,7 +44,7 @@ pub(super) struct Project {
 }
 
 impl Project {
-    /// What the modules are made of, beginning with the project's own.
+    /// Returns the source path of each module to build, the project's own first.
     pub(super) fn modules(&self) -> anyhow::Result<Vec<&Path>> {
         let is_module = |path: &Path| path.is_file() || Script::at(path).is_some() || path.join("Cargo.toml").is_file();
         let has_other_parts = !self.modules.is_empty() || self.page.is_some();
@@ -58,7 +58,7 @@ impl Project {
         Ok(all)
     }
 
-    /// Builds everything. `key` is the file of the signing key, which must not be in the page.
+    /// Builds all parts of a game release. `key` is the signing key's file, which must not end up in the web page.
     pub(super) fn build(&self, modules: &[&Path], key: Option<&Path>, scratch: &Path) -> anyhow::Result<Bundle> {
         let (mut bundle, config) = (Bundle::default(), self.config()?);
         if let Some(file) = &config {
@@ -95,7 +95,7 @@ impl Project {
         Ok(bundle)
     }
 
-    /// Whether an option names a part that only a release has.
+    /// Whether `--page` or `--config` was given. Those parts exist only in a game release.
     pub(super) fn names_more_than_modules(&self) -> bool {
         self.page.is_some() || self.config.is_some()
     }

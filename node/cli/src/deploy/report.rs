@@ -1,4 +1,4 @@
-//! What `rookery deploy` prints for people.
+//! Formats the human-readable output of `rookery deploy`.
 
 use bytesize::ByteSize;
 use rookery_releases::wire::{Activated, Changes, Difference, ModuleChange, ReleaseView, ReleasesView};
@@ -9,7 +9,7 @@ use crate::matches::short;
 use crate::records::time;
 use crate::table::{or_dash, table};
 
-/// How many files a line names.
+/// The most file names that one line of the report lists.
 const FILES_MAX: usize = 3;
 
 pub(super) fn changes(changes: &Changes) -> Vec<String> {
@@ -49,7 +49,8 @@ fn difference(title: &str, difference: &Difference, names_max: usize) -> Vec<Str
     lines.collect()
 }
 
-/// Where players reach the game. A node that was told no name advertises its interface's address, which may be behind NAT.
+/// Returns the URL at which players reach the game. A node without a configured name advertises its interface's address, which may be
+/// behind NAT, so the host of the `ops` address may be used instead.
 pub(super) fn game_url(advertised: &str, ops: &str) -> Option<String> {
     let (mut url, given) = (Url::parse(advertised).ok()?, Url::parse(ops).ok());
     match (url.host()?, given) {

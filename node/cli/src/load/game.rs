@@ -15,13 +15,12 @@ use rookery_protocol::error::ErrorCode;
 use rookery_tools::operator::{self, OpsClient, OpsError};
 use rookery_tools::script::bots::BotScript;
 
-/// Fewer bots are not worth another process of Node.js, which takes some 100 MiB. It is low because some dozen bots that
-/// think hard fill a processor.
+/// The fewest bots for which another Node.js process (about 100 MiB) is started. It is low because a few dozen CPU-heavy bots fill a core.
 const BOTS_A_PROCESS_MIN: u32 = 16;
 
 /// Play a published module with your bots, and find how many players the nodes carry and what runs out first.
 ///
-/// The bots are new guests, and run in Node.js. With --players it is one steady run, which exits with 1 unless it holds.
+/// The bots are new guests, and run in Node.js. With --players it is one steady run, which exits with 1 unless the nodes carry that load.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery load game --bot client/bot.ts\n  rookery load game --bot client/bot.ts --players 500 --seconds 60 --json"
@@ -36,7 +35,7 @@ pub(super) struct Game {
     /// Play one steady run of so many players instead of searching.
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), conflicts_with_all = ["first", "most"])]
     players: Option<u32>,
-    /// The players that the search begins with.
+    /// The number of players that the search begins with.
     #[arg(long, value_name = "N", default_value = "20", value_parser = value_parser!(u32).range(1..))]
     first: u32,
     /// The most players that the search tries.
@@ -45,7 +44,7 @@ pub(super) struct Game {
     /// Seconds measured in a steady run and in each confirmation. A step of the search takes a third.
     #[arg(long, default_value = "30", value_parser = measured)]
     seconds: Duration,
-    /// Seconds before that, which do not count. They begin when all bots are online.
+    /// Seconds of warm-up before measuring, counted from when all bots are online.
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     warmup: Duration,
     /// How late ticks, and the bots' own timers, may be at the 99th percentile.
@@ -135,7 +134,7 @@ impl Game {
     }
 }
 
-/// Returns the cluster, and each node behind these listeners once.
+/// Returns the cluster's view, and a metrics scraper for each distinct node behind these operator listeners.
 fn watch(clients: &[OpsClient]) -> anyhow::Result<(ClusterView, Vec<Watched>)> {
     let (mut cluster, mut watched) = (None::<ClusterView>, Vec::<Watched>::new());
     for client in clients {
@@ -196,7 +195,7 @@ fn interruption() -> anyhow::Result<Arc<AtomicBool>> {
     Ok(flag)
 }
 
-/// A number of seconds, or a time with its unit.
+/// Parses a duration: a plain number of seconds, or a number with a unit.
 fn seconds(text: &str) -> Result<Duration, String> {
     let plain = text
         .parse()

@@ -1,4 +1,4 @@
-//! `rookery match create` and `rookery match signal`.
+//! The commands `rookery match create` and `rookery match signal`.
 
 use std::process::ExitCode;
 
@@ -9,13 +9,13 @@ use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-/// Create a match, also of a module that clients may not create, and print its id.
+/// Create a match and print its id. This works even for a module whose matches clients may not create.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match create duel --name final --params '{\"rounds\":5}'")]
 pub(super) struct Create {
     /// The module, as NAME or NAME@DIGEST.
     module: String,
-    /// What `start` gets: JSON, or base64 for a binary module.
+    /// The parameters for the match's `start`: JSON, or base64 for a binary module.
     #[arg(long, value_parser = read_data, allow_negative_numbers = true)]
     params: Option<Box<RawValue>>,
     /// A name by which players can join it.
@@ -46,14 +46,14 @@ impl Create {
     }
 }
 
-/// Give a match the signal `operator`, and wait for its call.
+/// Send a match the signal `operator`, and wait until its logic has handled it.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match signal village/square '{\"weather\":\"rain\"}'")]
 pub(super) struct Signal {
     /// The match's id or name.
     #[arg(value_name = "ID")]
     target: String,
-    /// JSON. Plain words are sent as a string.
+    /// The signal's data, as JSON. Plain words are sent as a string.
     #[arg(value_parser = read_data, allow_negative_numbers = true)]
     data: Box<RawValue>,
     #[command(flatten)]
@@ -73,7 +73,8 @@ impl Signal {
     }
 }
 
-/// Text that begins like JSON must be JSON: most likely a shell has taken its quotes.
+/// Parses a command-line argument as JSON, or else takes it as a plain string. Invalid text that starts like JSON is an error, since a
+/// shell has most likely removed its quotes.
 pub(crate) fn read_data(text: &str) -> Result<Box<RawValue>, String> {
     let trimmed = text.trim_start_matches('\u{feff}').trim();
     match serde_json::from_str(trimmed) {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::upgrade::read_time;
 use super::{OpsOptions, pretty, printable, say, segment, short, time};
 
-/// Put a match to sleep at once. Players who are connected wake it again, which tries its `save` and `load`.
+/// Put a match to sleep at once. Connected players wake it again, which tests its `save` and `load`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery match sleep village/square\n  rookery match sleep 01k7x0w3m5c2s8j4q6r9t1v0yz --skip 3d"
@@ -19,7 +19,7 @@ pub(super) struct Sleep {
     /// The match's id or name.
     #[arg(value_name = "ID")]
     target: String,
-    /// Let this time pass for the match, to try its timers and grace periods.
+    /// Advance the match's clock by this much, to test its timers and grace periods.
     #[arg(long, value_name = "TIME", value_parser = read_time)]
     skip: Option<Duration>,
     #[command(flatten)]

@@ -10,7 +10,7 @@ pub(super) fn fetch(client: &OpsClient, target: &str, query: &str) -> Result<Sta
     client.get(&format!("/v1/matches/{}/state{query}", segment(target)))
 }
 
-/// Rows and bytes by table.
+/// Formats the number of rows and bytes of each table in a match's synced state.
 pub(super) fn sizes(view: &StateView) -> String {
     let rows = view.tables.iter().map(|size| {
         let name = if size.name.is_empty() { "(root)" } else { &size.name };

@@ -16,8 +16,8 @@ use rookery_tools::operator::{OpsOptions, pretty, segment};
 
 pub(crate) use self::stages::upgrade_to_release;
 
-/// Have a match go on under another version of its module. That is tried on a copy first, and a match that keeps failing in the
-/// next minute returns to its old version.
+/// Upgrade a running match to another version of its module. The upgrade is tried on a copy first, and a match that keeps failing in the
+/// next minute is rolled back.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  rookery match upgrade village/square\n  rookery match upgrade --all --module arena"
@@ -26,7 +26,7 @@ pub(super) struct Upgrade {
     /// The match's id or name.
     #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
     target: Option<String>,
-    /// The version: its digest, the beginning of that, or the version in its manifest. The newest one when it is not given.
+    /// The version: its digest, a prefix of the digest, or the version in its manifest. By default the newest.
     #[arg(long, value_name = "DIGEST")]
     to: Option<String>,
     /// Upgrade all live matches, in stages of 1, 10, 100 and so on, and stop at failures. Those that sleep are upgraded when they wake.
@@ -38,10 +38,10 @@ pub(super) struct Upgrade {
     /// With --all: how long the matches are watched after each stage.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = read_time, conflicts_with = "target")]
     wait: Duration,
-    /// With --all: how many matches may refuse or fail before it stops.
+    /// With --all: how many matches may refuse the upgrade or fail before the command stops.
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "target")]
     max_failures: usize,
-    /// Neither try the version first, nor return to the old one.
+    /// Skip the trial on a copy, and do not roll back if the match fails.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -77,7 +77,7 @@ fn warn(target: &str, warning: &str) {
     eprintln!("warning: match {target}: {}", printable(warning));
 }
 
-/// The beginning of a digest, which `--to` takes too.
+/// Returns the first 12 characters of a digest. `--to` accepts this short form.
 pub(crate) fn short(digest: &Digest) -> String {
     digest.to_string()[..12].to_owned()
 }

@@ -1,4 +1,4 @@
-//! What `rookery mod` prints for people. Strangers have written its texts, so none of them may control the terminal.
+//! Formats the human-readable output of `rookery mod`. Its texts come from untrusted modders, so terminal control characters are replaced.
 
 use rookery_admin::ops::mods::view::{ModView, ModderDetail, ModderView, QuotaView};
 use rookery_config::Quota;
@@ -8,7 +8,7 @@ use rookery_tools::deploy::printable;
 use crate::records::time;
 use crate::table::{list, or_dash, table};
 
-/// A text of several lines, of which the later ones are indented.
+/// Formats a multi-line text with every line after the first indented.
 fn indented(text: &str) -> String {
     Vec::from_iter(text.lines().map(printable)).join("\n    ")
 }

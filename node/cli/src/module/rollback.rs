@@ -1,4 +1,4 @@
-//! `rookery module rollback`.
+//! The command `rookery module rollback`, which makes an earlier version of a module the current one.
 
 use std::process::ExitCode;
 
@@ -7,13 +7,13 @@ use rookery_admin::ops::view::{RollbackRequest, RolledBack};
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
-/// Make a module's name mean the version before its last publication again. New matches get that one; running ones keep theirs.
+/// Make the previously published version of a module the current one again. New matches use it; running ones keep their version.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module rollback duel\n  rookery match upgrade --all --module duel")]
 pub(super) struct Rollback {
     /// The module's name.
     name: String,
-    /// Another version than the one before: its digest, the beginning of that, or the version in its manifest.
+    /// Roll back to this version instead of the previous one: its digest, a prefix of the digest, or the version in its manifest.
     #[arg(long, value_name = "DIGEST")]
     to: Option<String>,
     #[command(flatten)]

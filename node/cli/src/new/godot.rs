@@ -1,4 +1,5 @@
-//! What `rookery new --client godot` lays over the template `realtime`, and the add-on. `build.rs` lists the files of both.
+//! Writes the files that `rookery new --client godot` adds to the template `realtime`, and the Godot add-on. `build.rs` lists the files of
+//! both.
 
 use std::path::Path;
 
@@ -9,10 +10,10 @@ use rookery_tools::script::{self, write};
 
 use super::project::NAME;
 
-/// By their paths in a game.
+/// The files that a Godot client adds to the template, as pairs of path in the game's project and text.
 const OVERLAY: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/godot_template.rs"));
 
-/// By their paths in [`ADD_ON_DIR`].
+/// The files of the Godot add-on, as pairs of path in [`ADD_ON_DIR`] and text.
 const ADD_ON: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/godot_add_on.rs"));
 
 /// Adds the Godot project to a new game.
@@ -30,7 +31,7 @@ pub(super) fn create(dir: &Path, name: &str) -> anyhow::Result<()> {
     keep_current(dir, module.manifest()).map(drop)
 }
 
-/// Gives the add-on to a game's Godot project that lacks it. One that is there may have been edited, and stays.
+/// Installs the add-on in a game's Godot project if it is missing. An existing add-on is left alone, because it may have been edited.
 pub(super) fn add_missing_add_on(root: &Path) -> anyhow::Result<()> {
     let dir = project_in(root).map(|project| project.join(ADD_ON_DIR));
     if let Some(dir) = dir.filter(|dir| dir.symlink_metadata().is_err()) {

@@ -1,4 +1,5 @@
-//! `rookery new --mod`: asks a server what its mods must fit, and writes the project that `rookery_tools::mod_project` makes of that.
+//! The command `rookery new --mod`. It fetches a server's requirements for mods, and writes the project that `rookery_tools::mod_project`
+//! generates from them.
 
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use rookery_tools::script::write;
 use super::sdk::Dependency;
 use super::{Template, check_empty, project};
 
-/// Writes a crate that has this dependency on the SDK, or without one a project in TypeScript.
+/// Writes a mod's project: a Rust crate that depends on `sdk`, or a TypeScript project if `sdk` is `None`.
 pub(super) fn create(dir: &Path, name: &str, sdk: Option<&Dependency>, ops: &OpsOptions) -> anyhow::Result<()> {
     check_empty(dir)?;
     let client = ops.client()?;
@@ -53,7 +54,7 @@ pub(super) fn create(dir: &Path, name: &str, sdk: Option<&Dependency>, ops: &Ops
     Ok(())
 }
 
-/// The address of a server behind a proxy may have the proxy's password.
+/// Removes the credentials from an HTTP address. The address of a server behind a proxy may contain the proxy's password.
 fn without_password(address: &str) -> String {
     match address.split_once("://") {
         Some((scheme @ ("http" | "https"), rest)) => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),

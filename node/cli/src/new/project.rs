@@ -1,5 +1,5 @@
-//! The projects of `rookery new --lang ts`: the games in `wasm-sdk/typescript/templates`, each with those common files there that it lacks.
-//! `cards` is a project of Vite, and takes none of them.
+//! Writes the projects of `rookery new --lang ts` from the games in `wasm-sdk/typescript/templates`. Each game also gets the common files
+//! of that folder that it has no version of. `cards` is a Vite project, and gets none of them.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::Template;
 
-/// The module's name in the templates.
+/// The placeholder for the module's name in the templates.
 pub(super) const NAME: &str = "template-game";
 
 const IGNORED: &str = "/.rookery\n/dist\n/node_modules\n/rookery-data\n/*.wasm\n";
@@ -67,7 +67,7 @@ const CARDS: Files = files!(
     "world.toml"
 );
 
-/// The files, and what the README says of the game.
+/// Returns a template's files, and the description of the game for its README.
 fn game(template: Template) -> (Files, &'static str) {
     match template {
         Template::TurnBased => (
@@ -129,7 +129,7 @@ pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Resu
     complete(dir, name)
 }
 
-/// Adds what every project has beside its sources.
+/// Adds the files that every project needs besides its sources, such as `package.json`.
 pub(super) fn complete(dir: &Path, name: &str) -> anyhow::Result<()> {
     if !dir.join("package.json").exists() {
         let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});

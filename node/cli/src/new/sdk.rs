@@ -10,7 +10,8 @@ pub(super) const DIR: &str = ".rookery/sdk";
 /// The sources by their paths in [`DIR`], as `build.rs` lists them.
 const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_sources.rs"));
 
-/// The manifests by their paths in [`DIR`]. The mock host needs the last three crates, which lie there as they do in the workspace.
+/// The SDK's Cargo manifests, by their paths in [`DIR`]. The last three crates are needed by the mock host, and have the same paths as in
+/// the workspace.
 const MANIFESTS: [(&str, &str); 5] = [
     ("Cargo.toml", source!("wasm-sdk/Cargo.toml")),
     ("derive/Cargo.toml", source!("wasm-sdk/derive/Cargo.toml")),
@@ -19,13 +20,13 @@ const MANIFESTS: [(&str, &str); 5] = [
     ("protocol/state/Cargo.toml", source!("protocol/state/Cargo.toml")),
 ];
 
-/// Versions and editions are defined in the workspace's manifest.
+/// The workspace's `Cargo.toml`, which defines the versions and editions that the SDK's crates inherit.
 const WORKSPACE: &str = source!("Cargo.toml");
 
 /// How a crate refers to the SDK.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Dependency {
-    /// The sources in the crate itself.
+    /// A copy of the SDK's sources inside the new crate.
     Own,
     /// A directory, as a path relative to the new crate or absolute.
     Path(PathBuf),
@@ -63,8 +64,8 @@ impl Dependency {
     }
 }
 
-/// A path as seen from a directory that is about to be created. If both are relative the result is relative, so that
-/// they may be moved together.
+/// Returns `path` as seen from `dir`, a directory that is about to be created. If both are relative the result is relative, so that they
+/// can be moved together.
 fn seen_from(dir: &Path, path: &Path) -> PathBuf {
     let goes_down = |path: &Path| {
         path.components()
@@ -90,7 +91,7 @@ pub(super) fn files() -> Vec<(&'static str, String)> {
         .collect()
 }
 
-/// A crate's manifest for this path in [`DIR`]. What it inherits from the workspace is written out.
+/// Rewrites the manifest of the SDK crate at `path` in [`DIR`], replacing what it inherits from the workspace with explicit values.
 fn manifest(path: &str, text: &str) -> String {
     let up = "../".repeat(path.matches('/').count());
     let mut sdk: toml::Table = text.parse().expect("the SDK's manifest is TOML");
@@ -110,7 +111,8 @@ fn manifest(path: &str, text: &str) -> String {
     head.to_owned() + &toml::to_string(&sdk).expect("a manifest is TOML again")
 }
 
-/// `up` leads from the crate to the root of the workspace.
+/// Replaces each entry of a manifest section that is inherited from the workspace with the workspace's value. `up` is the relative path
+/// from the crate to the workspace's root.
 fn inherit(section: &mut toml::Value, workspace: &toml::Table, up: &str) {
     let Some(section) = section.as_table_mut() else { return };
     for (key, value) in section.iter_mut() {

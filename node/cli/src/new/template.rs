@@ -34,8 +34,8 @@ const ZONE: Source = template!(
 /// The dependency on the SDK in the templates.
 const SDK_IN_TEMPLATE: &str = "{ path = \"../../../wasm-sdk\" }";
 
-/// What a crate needs outside of a workspace. It gets a workspace of its own, so that it does not become part of one in
-/// a parent directory. The profile is that of the templates' workspace.
+/// The part of `Cargo.toml` that a new crate needs outside our workspace. The crate gets a workspace of its own, so that it does not become
+/// part of one in a parent directory. The profile is that of the templates' workspace.
 const ROOT: &str = r#"
 # The crate is on its own, also inside of another one's directory.
 [workspace]

@@ -7,8 +7,8 @@ use rookery_platform::signals::{Signal, Signals};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-/// Further signals belong to the same stop for this many steps, which make a second. A process that stands still uses up only one
-/// step, so a signal that has waited for it meanwhile does not count as a late one.
+/// For how many timer steps (one second in all) further signals count as part of the same stop. A suspended process uses up only one step,
+/// so a signal that was pending meanwhile does not count as a late one.
 const SAME_STOP_STEPS: u32 = 10;
 const STEP: Duration = Duration::from_millis(100);
 
@@ -43,7 +43,7 @@ impl Orders {
         })
     }
 
-    /// Waits for the order that begins the stop.
+    /// Waits for the first signal, or for the parent process to exit, and returns which kind of stop that asks for.
     pub(super) async fn first(&mut self) -> Order {
         tokio::select! {
             signal = self.signals.next() => if signal == Signal::Terminate { Order::Stop } else { Order::StopAtOnce },
@@ -51,7 +51,8 @@ impl Orders {
         }
     }
 
-    /// Waits for a signal that is meant as a second one. The parent's end is none: it only cuts a drain short, by cancelling `end`.
+    /// Waits for a deliberate second signal, one that is not a duplicate of the first. The parent's exit does not count: it only cuts a
+    /// drain short, by cancelling `end`.
     pub(super) async fn second(&mut self, end: &CancellationToken) {
         let mut steps = 0;
         let mut step = std::pin::pin!(tokio::time::sleep(STEP));

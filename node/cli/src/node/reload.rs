@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
-/// Handles the signal while the process runs. `running` is the configuration with which the node was started, and
+/// Handles each SIGHUP for as long as the process runs. `running` is the configuration with which the node was started, and
 /// `sources` is where it came from.
 pub(super) async fn follow(mut hangups: Signals, sources: Sources, running: Config, reload: watch::Sender<u64>) {
     loop {

@@ -19,7 +19,7 @@ use crate::table::{or_dash, table};
 /// The most characters of a value in a table.
 const SHOWN_CHARS_MAX: usize = 80;
 
-/// A page of one player's list.
+/// The arguments of the commands that list one page of a player's data.
 #[derive(Debug, Args)]
 pub(super) struct Listed {
     #[command(flatten)]
@@ -29,7 +29,7 @@ pub(super) struct Listed {
     limit: u32,
 }
 
-/// One value of a player.
+/// The arguments that identify one stored value of a player.
 #[derive(Debug, Args)]
 pub(super) struct Named {
     #[command(flatten)]
@@ -72,7 +72,7 @@ pub(super) enum DataCommand {
     Put {
         #[command(flatten)]
         named: Named,
-        /// JSON.
+        /// The value to store, as JSON.
         #[arg(value_parser = json_text, allow_negative_numbers = true)]
         value: JsonText,
     },

@@ -10,16 +10,16 @@ use rookery_tools::console::say;
 
 use super::BadUrl;
 
-/// Choose the PostgreSQL server to which all nodes write, when two take writes or after a restore.
+/// Choose the PostgreSQL server to which all nodes write, when two accept writes or after a restore.
 ///
-/// Nodes leave every other server. What only the others have is lost, and `rookery status` names the span.
+/// Nodes stop using every other server. Writes that only those have are lost, and `rookery status` shows the affected time span.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery store choose --store postgres://rookery@db2.example.net/rookery")]
 pub(super) struct ChooseStore {
     /// The database, written like `store.url` with one host.
     #[arg(long, value_name = "URL")]
     store: String,
-    /// It was restored on purpose. Nodes that reach it start again from what it has, and write nothing back.
+    /// The database was restored on purpose. Nodes that reach it restart from its contents, and write nothing back.
     #[arg(long)]
     restored: bool,
 }

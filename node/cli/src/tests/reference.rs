@@ -17,7 +17,7 @@ The commands that ask a running node take these options.
 
 const TABLE: &str = "| argument | default | what it does |\n| --- | --- | --- |\n";
 
-/// Text for a cell of a table: one line, in which `|` and `<` are not Markdown.
+/// Formats text for a Markdown table cell: joins it into one line, and escapes `|` and `<`.
 fn cell(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let parts = line.split('`').enumerate();

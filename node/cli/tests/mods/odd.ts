@@ -1,4 +1,5 @@
-// A base with the kinds of state and inputs that no template has, and with names that need care in both languages.
+// A base game for the mod tests. It has the kinds of state and inputs that no template has, and names that need care in both TypeScript
+// and Rust.
 
 import { t } from "rookery";
 

@@ -1,10 +1,10 @@
-//! Decides whether a node may write to the primary that it has reached.
+//! Decides whether a node may write to the PostgreSQL primary that it has reached.
 //!
-//! Of two primaries the one counts that an operator has chosen last, and else the later timeline of one system. Timelines only rank
-//! primaries: they say nothing about a loss.
+//! Of two primaries, the one that an operator chose last wins. Otherwise the later timeline of the same database system wins. Timelines
+//! only rank primaries: they do not show whether writes were lost.
 //!
-//! Invariant: nodes that know of each other's primaries never write to two. No node returns to a primary that it has left, unless an
-//! operator has chosen that since.
+//! Invariant: nodes that know of each other's primaries never write to two different ones. No node returns to a primary that it has left,
+//! unless an operator has chosen that primary since.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,9 +17,9 @@ use rookery_store::outranks;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Write,
-    /// Another primary has replaced it.
+    /// Leave this primary, because another one has replaced it.
     Leave,
-    /// There is another primary, and neither outranks the other.
+    /// Stop writing, because there is another primary and neither outranks the other.
     Stop,
 }
 
@@ -28,12 +28,14 @@ pub(super) struct Choice {
     /// The primary to which this node wrote last, or one that outranks it.
     best: Option<Primary>,
     left: BTreeSet<i64>,
-    /// The other primaries of other nodes. One stays when its node falls silent: it may have writes that ours lacks.
+    /// The primaries that other nodes reach, where they differ from ours. An entry stays when its node stops responding, since that primary
+    /// may have writes that ours lacks.
     rivals: BTreeMap<NodeName, Primary>,
 }
 
 impl Choice {
-    /// `others` have answered their nodes between two answers of `own`, so all ran at the same time.
+    /// Decides whether this node may write to its primary `own`. The primaries in `others` must have answered their nodes between two
+    /// answers of `own`, which proves that all were running at the same time.
     pub(super) fn judge(&mut self, own: Primary, others: impl IntoIterator<Item = (NodeName, Primary)>) -> Verdict {
         self.rivals.extend(others);
         self.rivals
@@ -54,7 +56,7 @@ impl Choice {
         Verdict::Write
     }
 
-    /// The nodes that reach another primary.
+    /// The names of the nodes that reach a different primary, separated by commas.
     pub(super) fn rivals(&self) -> String {
         Vec::from_iter(self.rivals.keys().map(NodeName::as_str)).join(", ")
     }

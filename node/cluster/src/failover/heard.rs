@@ -1,4 +1,4 @@
-//! The last positions that this node has heard of the others. Gossip may have an older one, or none once a node has started again.
+//! Remembers the latest write position received from each other node. Gossip may have an older one, or none after a node has restarted.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::failover::Position;
 
-/// A standby that is further behind is seldom promoted.
+/// How long another node's write position is remembered. A standby that lags further behind than this is seldom promoted.
 const KEPT_FOR_MS: u64 = 10 * 60_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Heard {
-    /// Each with the time at which it was news.
+    /// The latest write position of each node process, with the time at which it was first received.
     positions: BTreeMap<NodeLife, (Position, u64)>,
 }
 
@@ -24,7 +24,7 @@ impl Heard {
         }
     }
 
-    /// The positions that say more than these.
+    /// Returns the remembered write positions that are ahead of those in `known`, or missing from it.
     pub(super) fn beyond(&self, known: &[(NodeLife, Position)]) -> Vec<(NodeLife, Position)> {
         let known = BTreeMap::from_iter(known.iter().map(|(life, position)| (life, commits(position))));
         let all = self.positions.iter();
@@ -32,7 +32,7 @@ impl Heard {
         Vec::from_iter(ahead.map(|(life, (position, _))| (life.clone(), position.clone())))
     }
 
-    /// Call it only while the database is known to have all of them.
+    /// Drops the write positions that are older than `KEPT_FOR_MS`. Call this only while the database is known to have all their commits.
     pub(super) fn forget_old(&mut self, now_ms: u64) {
         self.positions
             .retain(|_, (_, heard_ms)| now_ms < *heard_ms + KEPT_FOR_MS);

@@ -1,4 +1,5 @@
-//! Leads a node to another host of `store.url` when that has been promoted or chosen, although its own still takes writes.
+//! Switches a node to another host of `store.url` when that host has been promoted or chosen, even though the current host still accepts
+//! writes.
 
 use std::time::Duration;
 

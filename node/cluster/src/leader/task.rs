@@ -20,22 +20,22 @@ use crate::member::LocalMember;
 /// The name of the lease in the store.
 const LEASE: &str = "leader";
 
-/// The most that a candidate waits after another node's lease has ended.
+/// The longest random delay that a candidate adds after another node's lease has ended.
 const JITTER_MS_MAX: u64 = 500;
 
-/// How often the leader deletes records of matches that ended more than `matches.records_for` ago (more often if that
-/// is short, but never without a pause), and how many at once.
+/// How often the leader deletes records of matches that ended more than `matches.records_for` ago. If that setting is shorter, it is the
+/// interval instead, down to `SWEEP_SOONEST`.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 const SWEEP_SOONEST: Duration = Duration::from_secs(1);
 const SWEPT_AT_ONCE: u32 = 10_000;
 
-/// Images deleted in one statement. One may have some MiB.
+/// The most snapshots of guest memory that one statement deletes. Each may be several MiB.
 const IMAGES_SWEPT_AT_ONCE: u32 = 32;
 
 /// How long the effects of a match are kept after its end.
 const EFFECTS_FOR_MS: u64 = 10 * 60_000;
 
-/// How long the row of a node is kept that does not renew it, and that no live match names.
+/// How long a node's row is kept in the table of node leases after its last renewal, if no live match refers to it.
 const NODES_FOR_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Whether this node leads, and who does. Shared by everything that runs on the leader only.
@@ -129,7 +129,7 @@ impl Leader {
         }
     }
 
-    /// A renewal takes one statement, and acquiring four.
+    /// Acquires or renews the leader's lease. A renewal takes one statement, and an acquisition four.
     async fn acquire(&self) -> Result<LeaseRow, StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         let lasts_ms = self.context.config().timing().leader.lasts_ms;
@@ -216,7 +216,7 @@ impl Leader {
         self.member.is_ready() && deference.may_hold(boot_ms(), &self.member.nearer_to_store(), holder)
     }
 
-    /// Deletes what is not needed any more. If two nodes do it at once they only share the work.
+    /// Periodically deletes expired data from the database while this node leads. If two nodes do so at once, they only share the work.
     async fn sweep(self: Arc<Self>) {
         let records_for = self.context.config().matches.records_for;
         loop {
@@ -234,7 +234,8 @@ impl Leader {
         }
     }
 
-    /// Deletes old nodes and samples, and some effects and records of ended matches, keys of commits and lines of the ledger. Returns whether more are left.
+    /// Deletes one batch of expired data: old nodes and samples, effects and records of ended matches, idempotency keys of commits, and
+    /// lines of the counters' ledger. Returns whether more is left.
     async fn sweep_some(&self, records_for_ms: u64) -> Result<bool, StoreError> {
         let store = self.context.store();
         let nodes = store.sweep_nodes(NODES_FOR_MS).await?;

@@ -1,5 +1,5 @@
-//! Simulates candidates with diverging clocks that are paused, killed, or lose their store, against one table of
-//! leases.
+//! Simulates leader election against one table of leases. The candidates' clocks drift, and they are paused, killed or cut off from the
+//! database.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use super::*;
 
-/// The lease's row in the database, by the true time.
+/// The leader lease's row in the simulated database. Its expiry is in true time, not on any node's clock.
 #[derive(Debug, Default)]
 struct StoredLease {
     holder: Option<NodeLife>,
@@ -45,7 +45,7 @@ impl StoredLease {
     }
 }
 
-/// A node: its candidate, and its own clock, which is up to 4 % fast or slow.
+/// A simulated node: its candidacy for leader, and its own clock, which is up to 4 % fast or slow.
 struct Node {
     candidacy: Candidacy,
     offset_ms: u64,
@@ -60,7 +60,7 @@ impl Node {
     }
 }
 
-/// A message on its way to the store or back.
+/// A request in flight to the database, or an answer in flight back.
 enum InFlight {
     Asked { no: usize, generation: u64, effect: Effect },
     Answer { no: usize, generation: u64, input: Input },
@@ -85,7 +85,7 @@ fn fault() -> impl Strategy<Value = (u64, Fault)> {
     (0..120_000u64, which)
 }
 
-/// Numbered duties. Each is done by a conditional write that names the previous number.
+/// A numbered series of tasks for the leader. Each is done by a compare-and-swap that expects the previous task's number.
 #[derive(Default)]
 struct Duties {
     last: u64,
@@ -101,10 +101,10 @@ struct World {
     sent: u64,
     wakes: BTreeMap<u64, Vec<usize>>,
     duties: Duties,
-    /// Writes of duties on their way: when they arrive, and the previous number that they expect.
+    /// The leader's conditional writes in flight: when each arrives, and the previous number that it expects.
     writes: Vec<(u64, u64)>,
     leaderless_since_ms: Option<u64>,
-    /// One answer in ten takes seconds.
+    /// Whether the database is slow, so that one answer in ten takes seconds.
     is_slow: bool,
     seed: u64,
 }
@@ -140,7 +140,7 @@ impl World {
         }
     }
 
-    /// A small generator, so that a seed gives the same run everywhere.
+    /// Draws a pseudo-random number less than `below`. The generator is written out here, so that a seed gives the same run everywhere.
     fn draw(&mut self, below: u64) -> u64 {
         self.seed = self
             .seed

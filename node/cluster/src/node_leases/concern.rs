@@ -1,7 +1,8 @@
-//! Decides whether the roll needs watching. It does not while gossip shows exactly the nodes that the last reading did, all of them well.
+//! Decides whether the node leases need frequent polling. They do not while gossip shows exactly the nodes that the last read did, all of
+//! them healthy.
 //!
-//! Pure. A node that dies is suspected in gossip long before its lease ends. One that is heard and cannot renew its row shows only in the
-//! roll: whoever reads that says so in gossip, and the others begin to read too.
+//! Pure. A node that dies is suspected in gossip long before its lease ends. A node that is reachable but cannot renew its lease shows only
+//! in the table. The node that reads this announces it in gossip, and the others start polling too.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -12,14 +13,14 @@ use rookery_protocol::NodeLife;
 use crate::facts::LEASES_OVERDUE;
 use crate::member::may_answer;
 
-/// How closely a node has to watch the store, from the least to the most.
+/// How closely a node has to monitor the node leases, from the least to the most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Concern {
-    /// The nodes take turns to read the roll.
+    /// All is well, so the nodes take turns to read the node leases.
     None,
-    /// A node has just come. The roll is read every second.
+    /// A node has just joined. The node leases are read every second.
     Unknown,
-    /// Matches may lose their owner. The roll is read, and they are looked for, every second.
+    /// Matches may lose their owner. Every second, the node leases are read and such matches are searched for.
     Failing,
 }
 
@@ -28,15 +29,15 @@ pub(super) enum Concern {
 pub(super) struct Registered {
     pub(super) is_overdue: bool,
     pub(super) has_report: bool,
-    /// It has stopped, and no live match names it. Its row stays for days.
+    /// Whether the node has stopped and no live match refers to it. Its row in the node leases stays for days.
     pub(super) is_vacant: bool,
 }
 
-/// What gossip shows of one life.
+/// What gossip shows about one node process.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heard<'a> {
     pub(super) state: MemberState,
-    /// Its fact [`NODE_LEASES`](crate::facts::NODE_LEASES).
+    /// The value that the node publishes under the gossip key [`NODE_LEASES`](crate::facts::NODE_LEASES).
     pub(super) node_leases: Option<&'a str>,
 }
 

@@ -1,10 +1,10 @@
-//! Decides what a node makes of hearing no other node: whether it is the last one, or the one that is cut off.
+//! Decides whether a node that reaches no other node is the last one alive, or the one that is cut off.
 //!
-//! Pure. The rows of the others decide, since a node that is cut off from its peers usually still reaches the database. It steps back for a
-//! node that has renewed its row since and hears somebody, or is alone too and older.
+//! Pure. The other nodes' lease rows decide, since a node that is cut off from its peers usually still reaches the database. The node steps
+//! down in favour of one that has renewed its lease since, and that either reaches some peer or is alone too and older.
 //!
-//! Invariant: never all nodes step back. The last node to be left alone reads no row, written since, that says that its node hears somebody.
-//! So it steps back only for an older one, and only after the others have had time to read that it is alone.
+//! Invariant: the nodes never all step down. The last node to become isolated reads no newer row whose node reports reaching a peer. So it
+//! steps down only for an older node, and only after the others have had time to read that it is alone.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -12,38 +12,39 @@ use std::collections::BTreeMap;
 use rookery_config::Timing;
 use rookery_protocol::NodeLife;
 
-/// How long this node's row must have said that it is alone before it steps back for another one that is. Those read it every second.
+/// How long this node's lease row must have reported it as alone before it steps down for another node that is alone too. Isolated nodes
+/// read the leases every second.
 const SEEN_WITHIN_MS: u64 = 1_500;
 
-/// A node's standing in its cluster.
+/// Whether this node is connected to its cluster, is the last one left, or is cut off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// It hears another node.
+    /// This node reaches at least one other node.
     Connected,
-    /// It hears none, and the store has not shown yet whether others live.
+    /// This node reaches no other node, and the database has not shown yet whether any is alive.
     Undecided,
-    /// It hears none, and no other node is in a better position.
+    /// This node reaches no other node, but none is in a better position, so it carries on.
     Alone,
-    /// It hears none, and others go on without it.
+    /// This node reaches no other node, and others carry on without it.
     CutOff,
 }
 
-/// What the store shows of one life.
+/// What the table of node leases shows about one node process.
 #[derive(Debug, Clone)]
 pub(super) struct Sighting {
     pub(super) life: NodeLife,
     pub(super) stamp: u64,
-    /// For how long it has not renewed its row while the store was up.
+    /// How long the node has not renewed its lease, counting only time in which the database was up.
     pub(super) silent_ms: u64,
-    /// A node that has written no report yet counts as one that hears others.
+    /// Whether the node reports that it reaches other nodes. True if it has written no report yet.
     pub(super) hears: bool,
 }
 
-/// The state of one node since it last heard another.
+/// Tracks whether this node is cut off or the last one left, from the moment when it lost contact with all others.
 #[derive(Debug)]
 pub(super) struct Isolation {
     standing: Standing,
-    /// The first stamp that was read of each life.
+    /// The first renewal stamp that was read for each node process. A different stamp shows that it has renewed its lease since.
     first: BTreeMap<NodeLife, u64>,
     reported_since_ms: Option<u64>,
 }
@@ -63,7 +64,7 @@ impl Isolation {
         self.standing
     }
 
-    /// Takes the rows of all registered lives, this node's among them.
+    /// Updates this node's standing from a new read of the node leases. `rows` has all registered node processes, including this one.
     pub(super) fn read(&mut self, now_ms: u64, me: &NodeLife, timing: &Timing, rows: &[Sighting]) {
         if rows.iter().any(|row| row.life == *me && !row.hears) {
             self.reported_since_ms.get_or_insert(now_ms);
@@ -99,7 +100,8 @@ mod tests {
 
     use super::*;
 
-    /// When a node last hears another one and when it dies, and how far into their periods its renewals and readings fall.
+    /// The script for one simulated node: when it loses contact with the others, when it dies, and the phase of its lease renewals and
+    /// reads.
     #[derive(Debug, Clone, Copy)]
     struct Fate {
         alone_ms: u64,
@@ -109,7 +111,7 @@ mod tests {
 
     const NEVER: u64 = u64::MAX;
 
-    /// Runs a minute, and returns the standings at its end.
+    /// Simulates one minute, and returns each node's standing at the end.
     fn run(fates: &[Fate]) -> Vec<Standing> {
         let life = |index: usize| NodeLife {
             name: format!("n{index}").parse().unwrap(),

@@ -1,9 +1,10 @@
-//! Tells a node that has died from one whose region may be cut off. Pure.
+//! Distinguishes a node that has died from one whose region may be cut off. Pure.
 //!
-//! The nodes of a region that is cut off play on with their players, and write the ends afterwards. So a match that nobody else can continue
-//! is not marked as lost until a neighbour in its node's region has outlived that node, or the lease of a pair is over.
+//! The nodes of a region that is cut off keep running their matches, and store the matches' ends afterwards. So a match that no other node
+//! can continue is not marked as lost until another node of the same region has outlived its node, or the lease of an owner-backup pair has
+//! expired.
 //!
-//! Invariant: a reading that is out of date spares too many nodes, and never too few.
+//! Invariant: a stale read spares too many nodes, and never too few.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -11,7 +12,7 @@ use std::collections::BTreeMap;
 use rookery_config::Timing;
 use rookery_protocol::NodeLife;
 
-/// One life of a node, as its row in the database shows it.
+/// One node process, with its region and the time since its last renewal, as the table of node leases shows it.
 #[derive(Debug, Clone)]
 pub(super) struct Resident {
     pub(super) life: NodeLife,
@@ -19,11 +20,12 @@ pub(super) struct Resident {
     pub(super) silent_ms: u64,
 }
 
-/// The last reading of the roll, by region.
+/// The last read of the node leases, with each node's region.
 #[derive(Debug, Default)]
 pub(super) struct Regions {
     residents: Vec<Resident>,
-    /// When lives were last seen silent, if that is recent. The nodes of a region return one by one, and the first proves nothing yet.
+    /// When each node process was last seen not renewing its lease, if that was recently. The nodes of a cut-off region come back one by
+    /// one, so the first one's return does not prove that the others are dead.
     returning: BTreeMap<NodeLife, u64>,
 }
 
@@ -39,7 +41,8 @@ impl Regions {
         self.residents = residents;
     }
 
-    /// The lives that no neighbour has outlived. `steady_ms` is how long this node has had the store: it may be returning itself.
+    /// Returns the node processes that may only be cut off, because no other node of their region has outlived them. `steady_ms` is how
+    /// long this node has reached the database without a break, since it may just be reconnecting itself.
     pub(super) fn spared(&self, steady_ms: u64, timing: &Timing) -> Vec<NodeLife> {
         if self.residents.windows(2).all(|pair| pair[0].region == pair[1].region) {
             return Vec::new();
@@ -68,7 +71,8 @@ mod tests {
 
     use super::*;
 
-    /// Runs nodes that have a region, a phase of their renewals and a time of silence. Returns when the first one is not spared.
+    /// Simulates nodes that each have a region, a renewal phase and a period without renewals. Returns when the first node is no longer
+    /// treated as possibly cut off.
     fn given_up_ms(nodes: &[(&str, u64, Range<u64>)]) -> Option<u64> {
         let (mut regions, timing) = (Regions::default(), Timing::DEFAULT);
         let mut renewed_ms = vec![0; nodes.len()];

@@ -1,4 +1,5 @@
-//! Finds the nodes that are neither heard nor renew their rows, and the matches that wait for them. No match is decided on here.
+//! Finds the nodes that are unreachable and do not renew their leases, and the matches that wait for them. It makes no decisions about
+//! those matches.
 
 use rookery_boxed::boxed;
 use rookery_config::Timing;
@@ -9,32 +10,32 @@ use rookery_store::{NodeLeaseRow, PairCount, StoreError};
 use super::MARGIN_MS;
 use crate::member::LocalMember;
 
-/// The silent nodes of a cluster.
+/// The cluster's silent nodes (unreachable, and not renewing their leases), and the matches stranded on them.
 #[derive(Debug, Clone, Default)]
 pub struct Silent {
-    /// Those that live matches name.
+    /// The silent nodes that are the owner or backup of a live match.
     pub nodes: Vec<SilentNode>,
-    /// The matches of which no node is left.
+    /// Counts of the matches that have neither a live owner nor a live backup, for each pair of nodes.
     pub stranded: Vec<PairCount>,
 }
 
-/// A node that is not heard, and does not renew its row.
+/// A node that is unreachable and does not renew its lease.
 #[derive(Debug, Clone)]
 pub struct SilentNode {
     pub life: NodeLife,
     pub silent_ms: u64,
-    /// The stranded matches of which it is the owner or the backup.
+    /// The number of stranded matches (those with no live node left) of which this node is the owner or the backup.
     pub stranded: u64,
-    /// How long these still wait, unless their nodes are forgotten.
+    /// How long this node's stranded matches still have to wait, unless an operator runs `rookery node forget`.
     pub left_ms: u64,
 }
 
 #[boxed]
 impl LocalMember {
-    /// Reads which nodes are silent.
+    /// Reads which nodes are unreachable and no longer renew their leases.
     ///
     /// # Errors
-    /// The store's.
+    /// The database read failed.
     pub async fn silent(&self) -> Result<Silent, StoreError> {
         self.silent_among(&self.context.store().node_leases().await?).await
     }

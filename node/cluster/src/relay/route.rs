@@ -1,20 +1,21 @@
-//! Chooses the node to which a far node hands its operations on the database.
+//! Chooses the node through which a node with high latency to the database relays its database operations.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
-/// Up to this round trip a node is near: the zones of one region are a few milliseconds apart.
+/// The longest round trip to the database at which a node counts as near it. The zones of one region are a few milliseconds apart.
 pub(super) const NEAR: Duration = Duration::from_millis(8);
 
-/// Another node, with the round trip to it and its own to the database.
+/// A possible relay node, with this node's round trip to it and its own round trip to the database.
 pub(super) struct Candidate<N> {
     pub(super) node: N,
     pub(super) way: Duration,
     pub(super) distance: Duration,
 }
 
-/// Returns a node that is much nearer and hardly a detour, so that a single read loses little. `lot` spreads far nodes over equal ones.
+/// Chooses a relay node that is much nearer to the database than this one and is only a small detour, so that even a single read is hardly
+/// slower. `lot` is a random number that spreads nodes over equally good relays.
 pub(super) fn choose<N>(own: Duration, mut all: Vec<Candidate<N>>, lot: usize) -> Option<N> {
     all.retain(|other| !is_near(own) && other.distance * 4 <= own && other.way + other.distance <= own * 2 + NEAR);
     let nearest = all.iter().map(|other| other.distance).min()?;
@@ -22,7 +23,7 @@ pub(super) fn choose<N>(own: Duration, mut all: Vec<Candidate<N>>, lot: usize) -
     Some(all.swap_remove(lot % all.len()).node)
 }
 
-/// Whether a node at this distance from the database runs its own transactions, whatever the others offer.
+/// Whether a node with this round trip to the database is near enough to always run its own transactions.
 pub(super) fn is_near(own: Duration) -> bool {
     own <= NEAR
 }

@@ -1,10 +1,12 @@
 //! Decides whether the database is down for this node alone, so that players are better off on another.
 //!
-//! Nodes notice an outage and its end at different moments, and gossip is late. So a peer's word that it writes proves nothing, and this is
-//! a challenge and response instead. A node whose renewal has failed states a number as its question. A peer repeats the number once it has
-//! made a renewal that began after it saw the question. Two answers count, between which the node has gone on failing for a while.
+//! Nodes notice the start and end of an outage at different moments, and gossip is delayed. So a peer's claim that it can write proves
+//! nothing, and a challenge-response protocol is used instead. A node whose lease renewal has failed publishes a number as its question. A
+//! peer echoes the number once it has completed a renewal that began after it saw the question. Proof takes two such answers, between which
+//! the node must have kept failing for a while.
 //!
-//! Invariant: a node steps back only for a peer that has written since its own last renewal. So the node that wrote last never does.
+//! Invariant: a node steps down only for a peer that has written since the node's own last renewal. So the node that wrote last never steps
+//! down.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,12 +16,12 @@ mod tests;
 use rookery_config::Timing;
 use rookery_store::Renewals;
 
-/// The questions that fit into one fact.
+/// The most challenge numbers that a node echoes at once. They must fit into one gossip value.
 const ANSWERS_MAX: usize = 90;
 
 pub(super) type Question = u32;
 
-/// What another living node states.
+/// The write challenge and responses that another live node publishes in gossip.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Peer {
     pub(super) is_ready: bool,
@@ -27,7 +29,7 @@ pub(super) struct Peer {
     pub(super) answers: Vec<Question>,
 }
 
-/// What this node states.
+/// What this node should publish in gossip: its write challenge, its responses, and whether it alone cannot write.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Statement {
     pub(super) question: Option<Question>,
@@ -37,30 +39,31 @@ pub(super) struct Statement {
 
 #[derive(Debug)]
 pub(super) struct Comparison {
-    /// How long a node may lag behind the others when the database returns.
+    /// How much later than the other nodes a node may recover when the database returns.
     grace_ms: u64,
-    /// How long an answer counts, from when its question was asked.
+    /// How long a peer's response proves that it can write, counted from when the challenge was issued.
     holds_ms: u64,
     question: Question,
     spell: Option<Spell>,
-    /// The questions that the next renewal answers, and when they were seen.
+    /// When the peers' pending challenges were seen, and their numbers. They are answered after this node's next lease renewal.
     seen: Option<(u64, Vec<Question>)>,
     answers: Vec<Question>,
 }
 
-/// The time since the last confirmed renewal, while later ones fail.
+/// A period in which this node's lease renewals keep failing, starting after the last successful one.
 #[derive(Debug)]
 struct Spell {
     confirmed_ms: Option<u64>,
-    /// When the question was asked, until it is answered.
+    /// When the current challenge was issued. `None` once it is answered.
     asked_ms: Option<u64>,
-    /// When the first answer was seen.
+    /// When the first response to a challenge was seen in this period of failures.
     first_ms: Option<u64>,
     proven_until_ms: u64,
 }
 
 impl Comparison {
-    /// `question` is a random number, so that no answer to another node or life fits.
+    /// Creates the state. `question` is the initial challenge number. It must be random, so that no response meant for another node or an
+    /// earlier process matches it.
     pub(super) fn new(timing: &Timing, question: Question) -> Self {
         Self {
             grace_ms: timing.stopped_after_ms(),

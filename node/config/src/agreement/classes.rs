@@ -1,18 +1,18 @@
-//! The class of every key. A test fails for a key that has no line here.
+//! Classifies each configuration key by whether all nodes must have the same value. A test fails for a key that is not listed here.
 
 use self::Class::{MayDiffer, MustAgree};
 
-/// Whether the nodes of a cluster need the same value.
+/// Whether all nodes of a cluster need the same value for a configuration key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Class {
     /// The key must have one value on all nodes. Otherwise what is stored, paid, sent, let in or deleted depends on the node.
     MustAgree,
-    /// The key describes one node or limits its own load, or names a file whose content has a key of its own. Also a key by which
-    /// the mesh refuses a node that differs.
+    /// The key may differ between nodes. It describes one node, limits its own load, or names a file whose content has a key of its own.
+    /// This class also covers keys for which the mesh already refuses a node that differs.
     MayDiffer,
 }
 
-/// By their paths in the reference, in its order.
+/// The class of each configuration key, by its path and in the order of the reference.
 pub(super) const CLASSES: &[(&str, Class)] = &[
     ("node.name", MayDiffer),
     ("node.data_dir", MayDiffer),

@@ -1,6 +1,6 @@
-//! The defaults and rules of the provider kind `jwt`. It reads no key: the crate `auth` does.
+//! The defaults and checks of the sign-in provider kind `jwt`. It parses no key: the crate `auth` does.
 //!
-//! Invariant: a table that passes has one algorithm, a key of that algorithm's sort, and a claim that can name a game.
+//! Invariant: a provider that passes the checks has one algorithm, a key of the matching type, and a claim that can identify a game.
 
 use std::path::Path;
 
@@ -13,13 +13,15 @@ const ALGORITHMS: [&str; 12] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "HS256", "HS384", "HS512",
 ];
 
-/// The shortest shared secret, by RFC 7518 for HS256. Any player can guess at it offline, with one token.
+/// The minimum length of a shared secret, as RFC 7518 requires for HS256. Any player could brute-force a weak one offline, from a single
+/// token.
 const SHARED_LEN_MIN: usize = 32;
 
-/// Claims that say who has signed a token, when, or for which player. Tokens for a platform's other games have the same values there.
+/// Claims that cannot identify a game, because they describe a token's issuer, time or player. Tokens for a platform's other games have the
+/// same values in them.
 const NOT_OF_A_GAME: [&str; 6] = ["iss", "sub", "exp", "nbf", "iat", "jti"];
 
-/// What checks the signatures of a `jwt` provider.
+/// The key that verifies the tokens of a `jwt` provider.
 pub enum PlatformKey<'a> {
     Url(Url),
     File(&'a Path),
@@ -45,7 +47,7 @@ fn takes_secret(provider: &Provider) -> bool {
     provider.algorithm.as_ref().is_some_and(|name| name.starts_with("HS"))
 }
 
-/// Whether this is a key's text: PEM, JSON, or the base64 of PEM without its first and last line, as consoles often show it.
+/// Whether the text is itself a key: PEM, JSON, or the base64 of PEM without its first and last line, as consoles often show it.
 fn is_key_text(text: &str) -> bool {
     let is_base64 = |c: char| c.is_ascii_alphanumeric() || c.is_whitespace() || matches!(c, '+' | '/' | '=');
     // How the DER of the keys of RSA, P-256, P-384 and Ed25519 begins, and that of certificates.

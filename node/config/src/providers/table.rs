@@ -67,7 +67,7 @@ section! {
 }
 
 words! {
-    /// How a provider is asked.
+    /// The type of a sign-in provider, which determines how its credentials are verified.
     ProviderKind {
         OpenId = "openid",
         Google = "google",

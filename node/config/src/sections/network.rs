@@ -1,4 +1,4 @@
-//! Networks as people write them: `10.0.0.0/8`, or a single address.
+//! Parses IP networks as people write them: `10.0.0.0/8`, or a single address.
 
 use std::net::IpAddr;
 

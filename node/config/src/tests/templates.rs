@@ -1,9 +1,10 @@
-//! Settings as templates and environment files leave them, and files of keys that a node cannot use.
+//! Tests of settings in the form that deployment templates and environment files produce, and of key files that a node cannot use.
 
 use super::*;
 use crate::faults::variable;
 
-/// Loads these keys from the environment, beside a secret. Returns the configuration with its warnings, or the faults.
+/// Loads a configuration from these keys and a cluster secret, all given as environment variables. Returns it with its warnings, or the
+/// errors.
 fn of(keys: &[(&str, &str)]) -> Result<(Config, String), String> {
     let keys = [("cluster.secret", SECRET)].into_iter().chain(keys.iter().copied());
     let loaded = Config::load_with_warnings(Sources {

@@ -3,7 +3,7 @@
 use crate::error::class::{self, Class};
 use crate::error::{Outage, StoreError};
 
-/// The operation that times out if a pooler has too few sessions.
+/// The operation's name in the timeout error that occurs when a connection pooler has too few sessions.
 pub(super) const SECOND_CONNECTION: &str = "a second connection";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,8 @@ pub(super) fn advice(cause: &Outage) -> Advice {
     }
 }
 
-/// Advice for errors that the server or a pooler reports in its own words. PgBouncer uses one code for all refusals.
+/// Returns advice for an error code and message from the server or a pooler. The message matters because PgBouncer uses one code for all
+/// refusals.
 fn of_server(code: &str, message: &str) -> Advice {
     let says = |text: &str| message.contains(text);
     match code {
@@ -123,7 +124,7 @@ fn of_tls(error: &rustls::Error) -> Advice {
     })
 }
 
-/// The error of rustls, wherever sqlx stores it.
+/// Extracts the underlying rustls error from a sqlx error, if it has one.
 fn tls_error(error: &sqlx::Error) -> Option<&rustls::Error> {
     match error {
         sqlx::Error::Io(error) => error.get_ref()?.downcast_ref(),
@@ -132,7 +133,7 @@ fn tls_error(error: &sqlx::Error) -> Option<&rustls::Error> {
     }
 }
 
-/// Whether the server may accept another `sslmode`.
+/// Whether the error is about encryption, so that the server may accept another `sslmode`.
 pub(super) fn is_about_encryption(error: &sqlx::Error) -> bool {
     match error {
         sqlx::Error::Tls(_) => true,

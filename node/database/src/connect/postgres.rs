@@ -25,23 +25,24 @@ use crate::timing::while_progressing;
 use crate::turns::Turns;
 use crate::{StoreOptions, migrate};
 
-/// The first retries follow quickly, because most databases that do not answer are about to start.
+/// The initial delay between attempts to connect. It is short because most databases that do not answer are about to start.
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 const RETRY_EVERY_MAX: Duration = Duration::from_secs(2);
 
-/// How long the first attempt to connect and create the tables may go without an answer: one can be lost. The time doubles, for a slow database.
+/// The timeout of the first attempt to connect and create the tables, since an answer can be lost. It doubles for later attempts, to allow
+/// for a slow database.
 const FIRST_ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
 /// The timeout of each attempt to connect. Creating the tables may take all of the remaining time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// How often a node that waits for its database logs it.
+/// How often a node logs that it is still waiting for its database.
 const LOG_EVERY: Duration = Duration::from_secs(15);
 
-/// A node counts as using connections if it renewed its row within this time.
+/// When the cluster's connections are estimated, a node counts as running if it renewed its lease within this time.
 const NODE_ALIVE_MS: i64 = 30_000;
 
-/// At most one in this many connections may transfer a whole component.
+/// At most one in this many connections may be transferring a whole WebAssembly component at a time.
 const LARGE_SHARE: u32 = 4;
 
 pub const TOO_FEW_CONNECTIONS: &str = "the nodes may want more connections than the database gives";

@@ -16,7 +16,8 @@ use crate::pool::Sessions;
 use crate::pool::hosts::Hosts;
 use crate::sql::{Row, Sql};
 
-/// `most` is the lowest limit of the server, the database and the role. `free` is what is left of it without this connection.
+/// The query for a PostgreSQL server's facts and connection limits. `most` is the lowest limit of the server, the database and the role.
+/// `free` is what is left of it, not counting this connection.
 const SERVER: &str = "
     with limits (most, used) as (
         select current_setting('max_connections')::bigint - current_setting('superuser_reserved_connections')::bigint,
@@ -32,10 +33,10 @@ const SERVER: &str = "
 
 const NOW: &str = "select (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms";
 
-/// The clock is read so often, and the fastest answer counts.
+/// How many times the server's clock is read. The reading with the fastest answer is used.
 const READINGS: usize = 3;
 
-/// A database that is looked at.
+/// A read-only look at a database, for `rookery doctor`.
 pub struct Visit(Visited);
 
 enum Visited {
@@ -43,7 +44,7 @@ enum Visited {
     Postgres(Hosts, PgConnection),
 }
 
-/// What a PostgreSQL server says about itself.
+/// Information about a PostgreSQL server, for `rookery doctor`.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerFacts {
     pub is_writable: bool,
@@ -59,7 +60,7 @@ pub struct ServerFacts {
 
 #[boxed]
 impl Visit {
-    /// Makes one attempt to connect. Its errors are those of a node's start.
+    /// Makes one attempt to connect. It fails with the same errors as a starting node would.
     pub async fn open(url: &str, within: Duration) -> Result<Self, StoreError> {
         let (targets, needs_writes) = match Place::of(url)? {
             Place::Sqlite(path) => return Ok(Self(Visited::Sqlite(path))),
@@ -78,7 +79,7 @@ impl Visit {
         Err(StoreError::Unreachable { place, remedy, cause })
     }
 
-    /// The file of SQLite, or the host that has answered.
+    /// The path of the SQLite file, or the PostgreSQL host that answered.
     pub fn place(&self) -> String {
         match &self.0 {
             Visited::Sqlite(path) => path.display().to_string(),
@@ -86,7 +87,7 @@ impl Visit {
         }
     }
 
-    /// None for PostgreSQL.
+    /// The path of the SQLite file. `None` for PostgreSQL.
     pub fn file(&self) -> Option<&Path> {
         match &self.0 {
             Visited::Sqlite(path) => Some(path),
@@ -114,7 +115,7 @@ impl Visit {
         }
     }
 
-    /// None for SQLite.
+    /// Queries information about the PostgreSQL server. `None` for SQLite.
     pub async fn server(&mut self) -> Result<Option<ServerFacts>, StoreError> {
         let Visited::Postgres(_, connection) = &mut self.0 else {
             return Ok(None);
@@ -147,7 +148,7 @@ impl Visit {
         Ok(sessions == Sessions::Pooled)
     }
 
-    /// Says goodbye, so that the server logs no broken connection.
+    /// Closes the connection cleanly, so that the server does not log a broken connection.
     pub async fn close(self) {
         if let Visited::Postgres(_, connection) = self.0 {
             let _ = connection.close().await;
@@ -155,7 +156,8 @@ impl Visit {
     }
 }
 
-/// Even a reader would create SQLite's log beside the file. If there is none, no process has the file open, and it is read as it is.
+/// Runs a query on a SQLite file without creating its write-ahead log, which even a reader normally does. If there is no log, no process
+/// has the file open, and it is opened as immutable.
 async fn read_file(path: &Path, sql: &'static str) -> sqlx::Result<Vec<Row>> {
     let mut log = path.canonicalize()?.into_os_string();
     log.push("-wal");

@@ -1,4 +1,4 @@
-//! Reads, writes and sums up the rows of any table. Memory holds a few MiB of them, or a few copies of one row that is larger.
+//! Reads, writes and checksums the rows of any table. It keeps a few MiB of rows in memory, or a few copies of one row that is larger.
 
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
@@ -12,7 +12,7 @@ use crate::{StoreError, text};
 /// The size of the rows that are read ahead, and of those that one statement writes.
 const BUFFER_BYTES: usize = 4 << 20;
 const READ_AHEAD_MAX: usize = 1_024;
-/// The values of one statement. SQLite takes 32,766.
+/// The most values bound in one statement. SQLite's limit is 32,766.
 const VALUES_MAX: usize = 4_000;
 
 /// A value of either database. Null keeps its type, because PostgreSQL needs it.
@@ -36,7 +36,7 @@ impl Value {
     }
 }
 
-/// A sum over rows that does not depend on their order.
+/// A checksum of rows that does not depend on their order.
 #[derive(Debug, Default)]
 pub(super) struct Checksum {
     pub(super) rows: u64,
@@ -60,7 +60,7 @@ impl Checksum {
     }
 }
 
-/// Where the rows of a table are read.
+/// The connection through which a table's rows are read.
 pub(super) enum Reader<'a> {
     Within(&'a mut Transaction),
     /// A connection to a SQLite file whose writers are locked out.
@@ -68,7 +68,8 @@ pub(super) enum Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// sqlx reads a fixed number of SQLite's rows ahead, whatever their size. So each table gets a connection that suits its largest row.
+    /// Opens a reader for a table. sqlx prefetches a fixed number of SQLite rows whatever their size, so each table gets a connection whose
+    /// buffer suits its largest row.
     pub(super) async fn open(
         database: &Database,
         locked: &'a mut Transaction,
@@ -125,7 +126,7 @@ impl Rows<'_> {
     }
 }
 
-/// Rows on their way into a table.
+/// Buffers rows and inserts them into a table in batches.
 pub(super) struct Batch<'a> {
     transaction: &'a mut Transaction,
     table: &'a Table,
@@ -136,7 +137,7 @@ pub(super) struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    /// Removes the rows that a migration has put into the table: the source has its own.
+    /// Starts filling a table. It first deletes any rows that a migration inserted, since the source has its own.
     pub(super) async fn begin(transaction: &'a mut Transaction, table: &'a Table) -> Result<Self, StoreError> {
         execute(transaction, format!("delete from {}", table.quoted()), Vec::new()).await?;
         Ok(Self {
@@ -225,7 +226,7 @@ pub(super) async fn count(transaction: &mut Transaction, table: &Table) -> Resul
     Ok(count as u64)
 }
 
-/// Runs a statement for which SQLite has no need.
+/// Runs a statement on PostgreSQL, and does nothing on SQLite.
 pub(super) async fn on_postgres(transaction: &mut Transaction, sql: String) -> Result<(), StoreError> {
     if let RawConnection::Postgres(connection) = transaction.connection() {
         sqlx::raw_sql(AssertSqlSafe(sql)).execute(connection).await?;
@@ -233,7 +234,7 @@ pub(super) async fn on_postgres(transaction: &mut Transaction, sql: String) -> R
     Ok(())
 }
 
-/// Runs a statement whose text has nothing variable but names from the catalogue.
+/// Runs a dynamically built statement. The only variable parts of its text are names from the database's catalogue.
 async fn execute(transaction: &mut Transaction, sql: String, values: Vec<Value>) -> Result<(), StoreError> {
     match transaction.connection() {
         RawConnection::Sqlite(connection) => {
@@ -285,7 +286,8 @@ where
     table.columns.iter().enumerate().map(value).collect()
 }
 
-/// A column of the table `t`. Without the table SQLite would take the quoted name of a missing column for a text.
+/// Returns the column's name qualified with the table alias `t`. Without that, SQLite would treat the quoted name of a missing column as a
+/// string literal.
 fn qualified(column: &Column) -> String {
     format!("t.{}", column.quoted)
 }

@@ -13,7 +13,8 @@ pub const TABLES: Sql = Sql {
                order by 1",
 };
 
-/// The columns that can be written, in the same order in both databases. `sequence` numbers the new rows of such a column.
+/// The query for a table's writable columns, in the same order in both databases. `sequence` is the sequence that generates a column's
+/// values, if any.
 const COLUMNS: Sql = Sql {
     sqlite: "select name, lower(type) as type, null as sequence from pragma_table_info($1) order by name",
     postgres: "select attname::text as name, format_type(atttypid, atttypmod) as type,
@@ -51,14 +52,14 @@ pub(super) struct Column {
     pub(super) sequence: Option<String>,
 }
 
-/// How the values of a column travel.
+/// The type as which a column's values are read and written during a copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Truth values too, as 0 and 1.
+    /// Integers, and booleans as 0 and 1.
     Integer,
     Real,
     Blob,
-    /// Every other type.
+    /// Text, which is also used for every type that has no variant of its own.
     Text,
 }
 

@@ -1,4 +1,4 @@
-//! Sorts the errors of the two databases, and of the poolers and proxies in front of PostgreSQL.
+//! Classifies the errors of the two databases, and of the poolers and proxies in front of PostgreSQL.
 //!
 //! Invariant: only an error that is listed here as a refusal means that nothing was written. A proxy may send any other code in the place
 //! of the answer to a `commit`: those of Neon and Supabase report an outage as `XX000`.

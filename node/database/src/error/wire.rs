@@ -1,4 +1,4 @@
-//! A [`StoreError`] between two nodes. It keeps its text, and the answer to each question that callers ask of it.
+//! Serializes a [`StoreError`] for sending between nodes. Its message is preserved, and so are the results of the methods that classify it.
 
 use std::borrow::Cow;
 use std::error::Error;

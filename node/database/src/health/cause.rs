@@ -1,4 +1,4 @@
-//! Names why a node cannot write, and the way out.
+//! Diagnoses why a node cannot write to the database, and suggests a fix.
 
 use std::error::Error;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::fmt;
 use crate::StoreError;
 use crate::error::{NO_COMMITS, NO_WRITABLE_HOST};
 
-/// The most characters of the database's own words that are kept.
+/// The most characters of the database's error message that are kept.
 const SAID_LEN_MAX: usize = 200;
 
 /// Why a node cannot write.
@@ -23,7 +23,7 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// The label of `rookery_store_fault`.
+    /// The label value for this cause in the metric `rookery_store_fault`.
     pub fn label(self) -> &'static str {
         match self {
             Self::Unreachable => "unreachable",
@@ -61,7 +61,7 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// `otherwise` is the cause of an error without a telling code.
+    /// Diagnoses a database error. `otherwise` is the cause to report if the error's code does not identify one.
     pub(super) fn of(error: &StoreError, otherwise: Cause) -> Self {
         let said = match error.reported() {
             Some(reported) => reported.message().to_owned(),

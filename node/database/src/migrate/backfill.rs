@@ -10,18 +10,19 @@ use super::turn::Position;
 use super::work::{BatchSize, Change, Work};
 use crate::StoreError;
 
-/// Rows that the statement skips cost next to nothing, and the next ones may cost much more.
+/// The most rows in one batch of a backfill. The size is capped because rows that the statement skips cost almost nothing, while the next
+/// ones may cost much more.
 const BATCH_ROWS_MAX: u64 = 2_000;
 
-/// Makes PostgreSQL look the rows of a batch up by their keys, whatever it believes of the table.
+/// Planner settings that make PostgreSQL look up the rows of a batch by their keys, whatever its statistics on the table say.
 const BY_KEYS: &str = "set local enable_hashjoin = off; set local enable_mergejoin = off; set local jit = off;";
 
 /// A column of an index.
 struct Column {
     name: String,
-    /// Whether it is never null, and sorted as in the table.
+    /// Whether the column is `not null` and has the same collation in the index as in the table.
     is_usable: bool,
-    /// An expression that gives its value as SQL.
+    /// An SQL expression that renders the column's value as an SQL literal.
     as_literal: String,
 }
 
@@ -89,7 +90,7 @@ pub(super) async fn run(work: &mut Work<'_>, backfill: &Backfill<'_>) -> Result<
     }
 }
 
-/// Returns the columns by which the rows are taken. An index begins with them, and none can be null.
+/// Returns the columns by which the rows are ordered and split into batches. They are a prefix of some index, and none can be null.
 async fn key(work: &mut Work<'_>, backfill: &Backfill<'_>) -> Result<Vec<Column>, StoreError> {
     let table = literal(backfill.table);
     // The columns of all complete indexes in their order, with the primary key or the rowid as `is_key`.

@@ -71,7 +71,7 @@ impl Link {
         self.rows(sql).await?.iter().map(|row| row.get("text")).collect()
     }
 
-    /// Returns the value of an expression.
+    /// Evaluates an SQL expression as an integer. Null becomes 0.
     pub(super) async fn number(&mut self, expression: &str) -> Result<u64, StoreError> {
         let sql = format!("select cast(coalesce(({expression}), 0) as bigint) as number");
         let rows = self.rows(&sql).await?;
@@ -95,7 +95,7 @@ pub(super) fn refusal(why: String) -> StoreError {
     }
 }
 
-/// Whether another transaction was in the way: PostgreSQL's lock time-out or deadlock, or any kind of SQLite's `BUSY`.
+/// Whether the error is lock contention with another transaction: PostgreSQL's lock timeout or deadlock, or any kind of SQLite's `BUSY`.
 pub(super) fn is_contention(error: &StoreError) -> bool {
     matches!(error, StoreError::Collision { .. }) || has_code(error, &["55P03", "5", "261", "517", "773"])
 }

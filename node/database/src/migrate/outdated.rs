@@ -1,8 +1,8 @@
-//! Keeps a migration from beginning beside live nodes of a release before the previous one, which cannot share a cluster with this build.
+//! Blocks a migration while nodes more than one release old are running, since they cannot share a cluster with this build.
 //!
-//! A stopped cluster may skip releases. A node that stopped in order says so in its row. The row of one that crashed looks like that of a
-//! live node, whatever its age: the database may just have come back. So such rows are watched for the length of a lease, which has been
-//! the same in every release.
+//! A stopped cluster may skip releases. A node that shut down cleanly records that in its lease row. The row of one that crashed looks like
+//! that of a live node, whatever its age, since the database may just have come back. So such rows are watched for the length of a lease,
+//! which has been the same in every release.
 #![deny(clippy::disallowed_methods)]
 
 use rookery_config::Timing;
@@ -18,10 +18,10 @@ const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
 /// The most that a gap between two readings adds to the watched time. In a longer gap the database may have been down, so no node could renew.
 const GAP_MS_MAX: u64 = 1_000;
 
-/// The first schema has these columns.
+/// The query for the nodes that have not shut down cleanly. It uses only columns that the first schema already has.
 const OPEN_LIVES: Sql = Sql::both("select name, version, renewed_at from nodes where renewed_at > 0 order by name");
 
-/// The row of a node of a release before the previous one.
+/// The lease row of a node that is more than one release older than this build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct OutdatedNode {
     name: String,
@@ -29,7 +29,7 @@ pub(super) struct OutdatedNode {
     renewed_at_ms: u64,
 }
 
-/// Returns the outdated nodes that have not stopped in order.
+/// Returns the nodes that are more than one release old and have not shut down cleanly.
 pub(super) async fn read(transaction: &mut Transaction) -> Result<Vec<OutdatedNode>, StoreError> {
     let mut nodes = Vec::new();
     for row in transaction.rows(&OPEN_LIVES, args![]).await? {
@@ -61,7 +61,7 @@ pub(super) fn listed<'a>(nodes: impl IntoIterator<Item = &'a OutdatedNode>) -> S
 /// Tells from successive readings of [`read`] whether an outdated node runs.
 #[derive(Debug, Default)]
 pub(super) struct RenewalWatch {
-    /// The first reading that had nodes, and the time of the last.
+    /// The outdated nodes of the first reading that had any, and the time of the latest reading.
     first: Option<(Vec<OutdatedNode>, u64)>,
     watched_ms: u64,
 }

@@ -7,12 +7,12 @@ use crate::connect::{self, Schema};
 use crate::sql::Database;
 use crate::{StoreError, StoreOptions, deadline, timed};
 
-/// What [`apply`] has found.
+/// The database's schema version before and after [`apply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Applied {
     /// The number of migrations that the database had.
     pub from: usize,
-    /// The number that this build knows. The database has at least these.
+    /// The number of migrations that this build knows. The database now has at least that many.
     pub to: usize,
 }
 

@@ -14,7 +14,8 @@ use super::work::{Change, Shortcuts, Work};
 use crate::sql::{Database, Sql, args};
 use crate::{StoreError, deadline, timed};
 
-/// Describes the process that builds an index of a table, or has the same lock on it. An autovacuum has no user, and gives way.
+/// The query that describes the process which is building an index on a table, or holds the same lock on it. Autovacuum is left out: it has
+/// no user, and yields its lock.
 const BUILDER: Sql = Sql::both(
     "select case
          when p.phase is null then 'waiting for process ' || l.pid || ' of PostgreSQL, which works on ' || $1
@@ -30,7 +31,7 @@ const BUILDER: Sql = Sql::both(
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// When no process has been seen building for this long, the statement or its answer was lost.
+/// If no server process has been seen building the index for this long, the statement or its answer counts as lost.
 const LOST_AFTER: Duration = Duration::from_secs(30);
 
 pub(super) async fn create_index(work: &mut Work<'_>, sql: &str, index: &Index<'_>) -> Result<(), StoreError> {
@@ -96,7 +97,7 @@ async fn builder(database: &Database, table: &str) -> Result<Option<String>, Sto
     rows.first().map(|row| row.get("doing")).transpose()
 }
 
-/// Reports the progress of a build. Returns only if there is none.
+/// Keeps reporting the progress of an index build. Returns an error once no build has been seen for `LOST_AFTER`.
 async fn watch(database: &Database, table: &str, status: &Status) -> StoreError {
     let mut seen = Instant::now();
     while seen.elapsed() < LOST_AFTER {

@@ -1,7 +1,7 @@
-//! Applies migrations to a database that is in use: waits for its turn, runs the steps, and tries again after a failure.
+//! Applies migrations to a database that is in use: waits until no other process is migrating, runs the steps, and retries after a failure.
 //!
-//! There is no limit to how long that takes. Only a database that is away, or a step that fails again and again, ends it early.
-//! Live nodes that are too old keep it from beginning.
+//! There is no limit to how long that takes. Only an unreachable database, or a step that keeps failing, ends it early. It does not begin
+//! while nodes that are too old are running.
 
 use std::time::Duration;
 
@@ -18,20 +18,20 @@ use super::{BUILD, MIGRATIONS, Migration, backfill, postgres, sqlite};
 use crate::StoreError;
 use crate::sql::Database;
 
-/// The pause before a process asks for the turn again.
+/// How long to wait before trying again to become the process that migrates.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// A step that fails so often in the same place will not succeed.
+/// How often a migration step may fail at the same position before the migration is given up.
 const ATTEMPTS_MAX: u32 = 3;
 
-/// How a database is migrated.
+/// Runs the pending migrations on a database that is in use.
 pub struct Runner<'a> {
     pub migrations: &'a [Migration],
     pub build: u64,
     pub status: &'a Status,
-    /// How long the database may be away.
+    /// How long the database may be unreachable before the migration fails.
     pub reach_within: Duration,
-    /// How long the process whose turn it is may be silent before this one takes over.
+    /// How long the process that is currently migrating may show no sign of life before this one takes over.
     pub silence: Duration,
     pub shortcuts: Shortcuts,
 }
@@ -50,7 +50,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Returns when no migration is pending, whichever process has applied them. The database must have the first one.
+    /// Returns when no migration is pending, whichever process has applied them. The database must already have the first migration.
     pub async fn run(&self, database: &Database) -> Result<(), StoreError> {
         let mut claimant = Claimant::default();
         let ended = tokio::select! {
@@ -186,7 +186,7 @@ async fn run_step(work: &mut Work<'_>, Step { sql, kind }: &Step<'_>) -> Result<
     }
 }
 
-/// Returns the error if it was the last attempt.
+/// Counts a failed attempt at this position of a migration. Returns the error if no attempts are left.
 fn count_failure(failed: &mut (Position, u32), position: Position, error: StoreError) -> Result<(), StoreError> {
     let attempts = if failed.0 == position { failed.1 + 1 } else { 1 };
     *failed = (position, attempts);

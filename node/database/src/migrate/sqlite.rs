@@ -17,7 +17,8 @@ use super::step::Index;
 use super::work::{BatchSize, Change, Shortcuts, Work};
 use crate::StoreError;
 
-/// The marks of a position within `create index`: the shadow and its triggers exist, and the table has the index.
+/// The progress marker within a `create index` step which says that the shadow table and its triggers exist. `BUILT` says that the real
+/// table has the index.
 const FILLING: &str = "filling";
 const BUILT: &str = "built";
 
@@ -80,7 +81,7 @@ pub(super) async fn drop_index(work: &mut Work<'_>, sql: &str, name: &str) -> Re
     work.finish(Change::of(sql)).await
 }
 
-/// Whether a statement that goes through the whole table holds nobody up.
+/// Whether a statement that scans the whole table can be run directly, because the table is empty or no node is using the database.
 async fn is_harmless(work: &mut Work<'_>, table: &str) -> Result<bool, StoreError> {
     Ok(work.shortcuts == Shortcuts::Take && !(work.has_company().await? && has_rows(work, table).await?))
 }
@@ -89,7 +90,7 @@ async fn has_rows(work: &mut Work<'_>, table: &str) -> Result<bool, StoreError> 
     work.link.finds(&format!("select 1 from {table}")).await
 }
 
-/// Runs a statement on an empty table of the same definition in memory, to see what it makes of the schema.
+/// Runs a statement on an empty in-memory copy of the table, to see how it changes the schema.
 async fn rehearse(work: &mut Work<'_>, table: &str, sql: &str) -> Result<Link, StoreError> {
     let create = definition(&mut work.link, table).await?;
     let mut rehearsal = Link::Sqlite(SqliteConnection::connect("sqlite::memory:").await?);
@@ -146,7 +147,8 @@ async fn build(work: &mut Work<'_>, sql: &str, index: &Index<'_>) -> Result<(), 
         .map(drop)
 }
 
-/// Removes the shadow, if there is one. Dropping it at once would hold the lock while all its pages are read.
+/// Removes the shadow table of an index build in batches, if there is one. Dropping it at once would hold the write lock while all its
+/// pages are read.
 async fn discard_shadow(work: &mut Work<'_>) -> Result<(), StoreError> {
     let key = "select '\"' || name || '\"' as text from pragma_table_info('migrating_rows') where pk > 0 order by pk";
     let key = work.link.texts(key).await?.join(", ");

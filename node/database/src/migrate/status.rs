@@ -20,7 +20,7 @@ struct Words {
 }
 
 impl Status {
-    /// Says what is being done or waited for. None before a migration has begun.
+    /// Describes what the migration is doing or waiting for. `None` before a migration has begun.
     pub fn doing(&self) -> Option<String> {
         let words = self.0.lock();
         let parts = [&words.migration, &words.activity, &words.progress].map(String::as_str);
@@ -28,7 +28,7 @@ impl Status {
         (!parts.is_empty()).then(|| parts.join(": "))
     }
 
-    /// Notes the migration whose next step begins. Most steps are too brief for a line in the log.
+    /// Records which migration the next step belongs to. It logs nothing, because most steps are too brief for that.
     pub(super) fn begin_step(&self, number: usize, newest: usize) {
         *self.0.lock() = Words {
             migration: format!("migration {number} of {newest}"),

@@ -1,6 +1,6 @@
-//! Derives from the plain SQL of a migration the steps in which it can run beside working nodes. Each statement is one step.
+//! Splits the plain SQL of a migration into steps that can run while nodes use the database. Each statement is one step.
 //!
-//! Nothing is run here. A statement is refused unless it is known to hold others up only for a moment, whatever the size of its table.
+//! Nothing is run here. A statement is refused unless it is known to block others only briefly, whatever the size of its table.
 #![deny(clippy::disallowed_methods)]
 
 use super::tokens::{Token, statements};
@@ -14,7 +14,7 @@ pub(super) struct Step<'a> {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Kind<'a> {
-    /// Takes a moment once it has locked these tables.
+    /// A statement that finishes quickly once it has locked these tables.
     Brief {
         tables: Vec<&'a str>,
     },
@@ -35,20 +35,21 @@ pub(super) struct Index<'a> {
     pub(super) head: &'a str,
     pub(super) name: &'a str,
     pub(super) table: &'a str,
-    /// All that follows the table's name.
+    /// The part of the `create index` statement that follows the table's name.
     pub(super) definition: &'a str,
     /// The columns and expressions, without the parentheses around them.
     pub(super) keys: &'a str,
     pub(super) condition: Option<&'a str>,
 }
 
-/// An `update`, `delete` or `insert … select` that treats each row of one table by itself, or each group of its rows.
+/// An `update`, `delete` or `insert … select` that handles each row of one table, or each group of its rows, independently. So it can run
+/// in batches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Backfill<'a> {
-    /// The table whose rows are taken in batches, and what the statement calls it.
+    /// The table whose rows are processed in batches.
     pub(super) table: &'a str,
     pub(super) alias: &'a str,
-    /// The table that is changed, and the columns that an `update` sets.
+    /// The table that the statement changes.
     pub(super) target: &'a str,
     pub(super) assigned: Vec<&'a str>,
     /// The columns of `group by`.
@@ -72,7 +73,7 @@ impl Backfill<'_> {
     }
 }
 
-/// A statement that would hold running nodes up for as long as its table is large.
+/// The error for a migration statement that would block running nodes for a time that grows with the size of its table.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{statement}` cannot run beside working nodes: {advice}")]
 pub(super) struct NotGentle {
@@ -80,7 +81,7 @@ pub(super) struct NotGentle {
     advice: &'static str,
 }
 
-/// What to write instead.
+/// Advice to a migration's author on what to write instead of a refused statement.
 type Advice = &'static str;
 
 const UNKNOWN: Advice = "it is of no kind that is known to be brief. Write one that CONTRIBUTING.md lists under \"A migration\", \
@@ -112,7 +113,7 @@ pub(super) fn steps(script: &str) -> Result<Vec<Step<'_>>, NotGentle> {
 struct Statement<'a> {
     script: &'a str,
     tokens: Vec<Token<'a>>,
-    /// The tokens outside of parentheses. Positions are indexes of these.
+    /// The statement's tokens outside of parentheses. The parser's positions are indexes into this list.
     top: Vec<Token<'a>>,
 }
 
@@ -241,7 +242,7 @@ impl<'a> Statement<'a> {
         }
     }
 
-    /// `at` is the position of the table whose rows are taken in batches.
+    /// Parses the statement as a backfill that can run in batches. `at` is the position of the table whose rows are batched.
     fn backfill(&self, at: usize, target: &'a str) -> Result<Kind<'a>, Advice> {
         let len = self.top.len();
         let conflict = (at..len).find(|at| self.has(*at, "on conflict")).unwrap_or(len);
@@ -293,7 +294,7 @@ impl<'a> Statement<'a> {
         items.map(column).collect()
     }
 
-    /// Whether a function looks across the rows or groups of the statement itself, and not across those of a subquery.
+    /// Whether the statement itself, as opposed to a subquery, uses an aggregate or window function that spans its rows or groups.
     fn has_aggregate(&self, is_grouped: bool) -> bool {
         let aggregates = "count sum total avg min max bool_and bool_or string_agg array_agg json_agg jsonb_agg group_concat \
                           json_group_array json_group_object";
@@ -321,12 +322,12 @@ impl<'a> Statement<'a> {
         self.top.get(at).is_some_and(|token| token.is_any(words))
     }
 
-    /// Whether these words follow each other from a position on.
+    /// Whether the words of `phrase` appear in sequence, starting at the position `at`.
     fn has(&self, at: usize, phrase: &str) -> bool {
         phrase.split(' ').zip(at..).all(|(word, at)| self.is(at, word))
     }
 
-    /// The position after an optional phrase.
+    /// Returns the position after `phrase` if it starts at `at`, or else `at`.
     fn skip(&self, at: usize, phrase: &str) -> usize {
         match self.has(at, phrase) {
             true => at + phrase.split(' ').count(),

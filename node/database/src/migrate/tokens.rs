@@ -3,13 +3,13 @@
 //! It knows no more grammar than quotes, comments, parentheses and the bodies of triggers and functions.
 #![deny(clippy::disallowed_methods)]
 
-/// A word, a number, a quoted text or a sign.
+/// An SQL token: a word, a number, a quoted text or a punctuation mark.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Token<'a> {
     pub(super) text: &'a str,
     /// The offset of its first byte in the script.
     pub(super) start: usize,
-    /// How many parentheses are around it. A parenthesis is outside of itself.
+    /// How many pairs of parentheses enclose the token. A parenthesis does not count its own pair.
     pub(super) depth: usize,
 }
 
@@ -22,7 +22,7 @@ impl Token<'_> {
         self.text.eq_ignore_ascii_case(word)
     }
 
-    /// Whether it is one of these words, which have spaces between them.
+    /// Whether the token is one of the space-separated `words`.
     pub(super) fn is_any(&self, words: &str) -> bool {
         words.split(' ').any(|word| self.is(word))
     }
@@ -69,7 +69,7 @@ pub(super) fn tokens(script: &str) -> Vec<Token<'_>> {
     tokens
 }
 
-/// The length of the token, comment or space with which a text begins. What is not closed reaches to the end.
+/// The length of the token, comment or white space at the start of `text`. An unclosed quote or comment extends to the end.
 fn token_len(text: &str) -> usize {
     let through = |from: usize, end: &str| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
     let word_end = |from: usize| {

@@ -1,8 +1,9 @@
-//! Which process migrates, and how far the migration has come: the one row of the table `migrating`, which exists only meanwhile.
+//! Tracks which process may migrate (has the turn) and how far the migration has come. Both are in the single row of the table `migrating`,
+//! which exists only during a migration.
 //!
-//! The holder counts `renewal` up, and another process takes over when the count stands still. Every transaction of a migration fails
-//! unless its process is the holder, so a process that was merely slow repeats nothing. Nothing depends on a session, which a pooler
-//! would not keep, and no lock is held between transactions: older nodes take the lock of `meta` when they start.
+//! The holder increments `renewal` as a heartbeat, and another process takes over when it stops changing. Every transaction of a migration
+//! fails unless its process is the holder, so a process that was merely slow repeats nothing. Nothing depends on a session, which a pooler
+//! would not keep. No lock is held between transactions, because older nodes take the lock of `meta` when they start.
 
 use std::time::Duration;
 
@@ -51,7 +52,7 @@ pub(super) struct Position {
     pub(super) version: usize,
     /// The number of the next migration's statements that are complete.
     pub(super) step: usize,
-    /// Where the next statement continues, in its own terms; empty at its start.
+    /// The resume point within the next statement, in a format that depends on the statement. Empty at its start.
     pub(super) mark: String,
     pub(super) rows_done: u64,
 }
@@ -73,18 +74,18 @@ impl Position {
     }
 }
 
-/// The right to migrate. Each claim gets a new number.
+/// A lease on the right to migrate. Each claim gets a new number, which acts as a fencing token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Turn(u64);
 
-/// What a process may take the turn from, besides from nobody.
+/// What a process has observed that lets it claim the right to migrate even when that right is not simply free.
 #[derive(Debug, Default)]
 pub(super) struct Claimant {
-    /// The turn that it had before.
+    /// The migration lease that this process held before, which it may take again.
     pub(super) own: Option<Turn>,
-    /// A count of renewals that has stood still for long enough.
+    /// The current holder's heartbeat count, if it has not changed for long enough that this process may take over.
     pub(super) silent: Option<u64>,
-    /// Rows of outdated nodes that have stood still for long enough.
+    /// The outdated nodes whose lease rows have been unchanged for long enough that they count as stopped.
     pub(super) stopped: Vec<OutdatedNode>,
 }
 
@@ -95,7 +96,7 @@ pub(super) enum Claim {
         renewal: u64,
         doing: String,
     },
-    /// These nodes may be running, and nothing was changed.
+    /// The migration was not started, because these nodes of a release that is too old may be running.
     Outdated(Vec<OutdatedNode>),
 }
 
@@ -153,8 +154,8 @@ pub(crate) async fn is_unfinished(database: &Database) -> Result<bool, StoreErro
 }
 
 impl Turn {
-    /// Returns the statement with which a transaction moves from one position to another. It fails, by a null in `holder`, if the turn
-    /// has passed, if an older release has migrated meanwhile, or unless `condition` holds.
+    /// Returns the statement with which a transaction advances the migration from one position to another. It fails, by writing a null into
+    /// `holder`, if another process has taken over, if an older release has migrated meanwhile, or if `condition` does not hold.
     pub(super) fn advance(self, from: &Position, to: &Position, condition: &str) -> String {
         format!(
             "update migrating set renewal = renewal + 1, version = {}, step = {}, mark = {}, rows_done = {},
@@ -168,7 +169,7 @@ impl Turn {
         )
     }
 
-    /// Renews the turn, and returns when it has passed to another process.
+    /// Keeps renewing the right to migrate, and returns when another process has taken it over.
     pub(super) async fn keep(self, database: &Database, status: &Status) {
         loop {
             tokio::time::sleep(RENEW_EVERY).await;

@@ -1,6 +1,7 @@
-//! The transactions of the process whose turn it is. Each is short, waits for no lock for long, and records how far the migration is.
+//! Runs the transactions of the process that is migrating. Each is short, does not wait long for any lock, and records the migration's
+//! progress.
 //!
-//! What they contain is decided by `backfill.rs`, `postgres.rs` and `sqlite.rs`.
+//! Their contents are decided by `backfill.rs`, `postgres.rs` and `sqlite.rs`.
 
 use std::time::Duration;
 
@@ -16,16 +17,16 @@ use crate::{Outage, StoreError};
 const BATCH_TIME: Duration = Duration::from_millis(40);
 const BATCH_ROWS_FIRST: u64 = 200;
 
-/// The pauses between attempts to get a lock. Each attempt holds others up for 200 ms at most.
+/// The initial delay between a migration's attempts to get a lock. Each attempt blocks others for at most 200 ms.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(2);
 
-/// The migration pauses for as long as its transactions took, once that adds up to this. A writer that waits for SQLite's lock looks again
-/// after no more time than it has waited, so it gets its turn.
+/// Once a migration's transactions have taken this long in total, it pauses for the same time. A writer that waits for SQLite's lock
+/// retries after no more time than it has already waited, so it gets the lock during the pause.
 const REST_MIN: Duration = Duration::from_millis(20);
 const REST_MAX: Duration = Duration::from_secs(1);
 
-/// A node whose row is older does not run.
+/// A node that has not renewed its lease for this long counts as not running.
 const NODE_ALIVE_MS: u64 = 60_000;
 
 pub(super) struct Work<'a> {
@@ -35,25 +36,25 @@ pub(super) struct Work<'a> {
     pub(super) position: Position,
     pub(super) shortcuts: Shortcuts,
     turn: Turn,
-    /// Whether a node was seen running since this process has the turn.
+    /// Whether a running node has been seen since this process began to migrate.
     has_company: bool,
     rest_due: Duration,
 }
 
-/// Whether a statement is run as it is written where that holds nobody up, as on an empty table.
+/// Whether a migration may run a statement directly instead of in batches where that blocks nobody, as on an empty table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shortcuts {
     Take,
-    /// For tests, which so see every statement run as on a large table.
+    /// Always run statements as on a large table. This is for tests.
     Avoid,
 }
 
-/// One transaction.
+/// One transaction of a migration.
 pub(super) struct Change<'a> {
     pub(super) sql: &'a str,
-    /// The tables that it locks against writers, on PostgreSQL.
+    /// The tables that the transaction locks against writers, on PostgreSQL.
     pub(super) tables: &'a [&'a str],
-    /// It fails unless this holds.
+    /// An SQL condition. The transaction fails unless it holds.
     pub(super) condition: &'a str,
     /// PostgreSQL's `statement_timeout`.
     pub(super) within: &'a str,
@@ -178,7 +179,7 @@ impl<'a> Work<'a> {
         Ok(began.elapsed())
     }
 
-    /// Says what a transaction waits for.
+    /// Describes what a blocked transaction is waiting for, for progress reports.
     async fn obstacle(&mut self, tables: &[&str]) -> Result<String, StoreError> {
         if self.link.is_sqlite() {
             return Ok("waiting for another process that writes to the file".into());
@@ -199,7 +200,7 @@ impl<'a> Work<'a> {
     }
 }
 
-/// The number of rows in a batch, which follows the time that the last one took.
+/// The number of rows in a migration's batch. It adapts to the time that the last batch took.
 pub(super) struct BatchSize {
     pub(super) rows: u64,
     rows_max: u64,

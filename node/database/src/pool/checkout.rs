@@ -16,7 +16,8 @@ use crate::gate::{Counting, MARK_BEHIND, instance};
 use crate::timing::progress;
 use crate::turns::Turns;
 
-/// A pooler can change its server under an open connection, so each transaction asks which one it has.
+/// The SQL that begins a transaction behind a pooler. It also asks which server it has reached, since a pooler can switch servers under an
+/// open connection.
 const BEGIN_POOLED: &str = concat!(
     "begin isolation level read committed; ",
     timeouts!("set local", "2s", "3s"),
@@ -25,10 +26,10 @@ const BEGIN_POOLED: &str = concat!(
     ", pg_backend_pid()"
 );
 
-/// The rows of an answer, and how many its statements have changed.
+/// The rows that a query returned, and the number of rows that its statements changed.
 type Answer = (Vec<PgRow>, u64);
 
-/// What a connection is taken for.
+/// Whether a connection is checked out for a single statement or for a transaction.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Scope {
     Statement,
@@ -36,9 +37,9 @@ pub(super) enum Scope {
 }
 
 pub(crate) struct Checkout {
-    /// None only while it is dropped.
+    /// The pool slot that is checked out. `None` only during drop.
     slot: Option<Slot>,
-    /// An answer is due, or a transaction is open.
+    /// Whether a response is still outstanding or a transaction is open.
     is_unfinished: bool,
     scope: Scope,
     committing: Option<Committing>,
@@ -150,7 +151,8 @@ impl Checkout {
         self.is_unfinished = false;
     }
 
-    /// Also returns whether the connection was used before.
+    /// Checks out a connection, after waiting at the failover gate and in the fair queue. Also returns whether the connection was already
+    /// open.
     async fn take(pool: &Arc<Pool>, turns: &Turns, scope: Scope) -> Result<(Self, bool), StoreError> {
         loop {
             // Nobody waits at the gate with a connection, which the inspection may need.
@@ -166,8 +168,8 @@ impl Checkout {
         }
     }
 
-    /// Takes a connection and sends what changes nothing. If the server has closed that one meanwhile, it takes another. This saves the
-    /// round trip of a ping.
+    /// Checks out a connection and sends a first query, which must have no side effects. If the server has closed that connection
+    /// meanwhile, it retries on another. This saves the round trip of a ping.
     async fn first<Q>(
         pool: &Arc<Pool>,
         turns: &Turns,

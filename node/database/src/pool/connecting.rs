@@ -13,11 +13,13 @@ use crate::StoreError;
 use crate::gate::{inspecting, is_inspecting};
 use crate::timing::{patience, progress};
 
-/// How much longer than its caller one attempt may wait. If all could, a host that has vanished would keep every slot for as long.
+/// How much longer than its caller one connection attempt at a time may keep waiting. If all attempts could, a host that has vanished would
+/// occupy every slot for that long.
 const SLOW_ATTEMPT_FOR: Duration = Duration::from_secs(12);
 
 impl Pool {
-    /// Also returns whether the connection was opened for somebody else.
+    /// Takes a slot with an open connection, and connects if necessary. Also returns whether the connection was reused rather than opened
+    /// for this caller.
     pub(super) async fn take_open(self: &Arc<Self>) -> Result<(Slot, bool), StoreError> {
         let slot = self.take().await?;
         if slot.open.is_some() {

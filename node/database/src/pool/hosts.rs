@@ -1,7 +1,7 @@
-//! Finds the server that takes writes among the hosts of `store.url`, and opens a connection to it.
+//! Finds the server that accepts writes among the hosts of `store.url`, and opens a connection to it.
 //!
-//! The host that served last is asked first, and at the start the first of the URL. The others are asked together as soon as it fails
-//! or is slow, so a host that has vanished does not hold up one that takes writes. `ranking` compares several that do.
+//! The host that was used last is tried first, or at startup the first one in the URL. The others are tried in parallel as soon as it fails
+//! or is slow, so a host that has vanished does not delay one that accepts writes. `ranking` chooses among several that do.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -17,10 +17,11 @@ use crate::error::NO_WRITABLE_HOST;
 use crate::gate::{Gate, instance, is_inspecting};
 use crate::timing::{CONNECTING_TRIPS, progress};
 
-/// How long a host may take beyond its round trips, before the others count.
+/// How long the first host may take, beyond its expected round trips, before the other hosts are tried too.
 const HEAD_START: Duration = Duration::from_millis(750);
 
-/// How long a silent host may hide what the others have answered. A primary that is 300 ms away needs half of it.
+/// How long to wait for an unresponsive host before settling for what the other hosts have answered. A primary that is 300 ms away needs
+/// half of this time.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(5);
 
 macro_rules! introduction {
@@ -34,11 +35,13 @@ macro_rules! introduction {
 }
 pub(super) use introduction;
 
-/// Makes PostgreSQL end what a paused process leaves behind: its statements, its waits for locks and its open transactions. Also closes
-/// its connection when the network has been silent. Our statements rely on seeing what was committed while they waited for a lock.
+/// The session settings for each connection. They make PostgreSQL end what a paused process leaves behind: its statements, its waits for
+/// locks and its open transactions. They also close its connection when the network has been silent. The isolation level is read committed,
+/// since our statements rely on seeing what was committed while they waited for a lock.
 ///
-/// Planning takes longer than most statements run, so each is planned once. A plan from when a table was empty must still serve when it
-/// is large, so it uses an index where there is one. A scan that remains gets a huge cost then, which must not start the compiler.
+/// Planning takes longer than most statements run, so each is planned once. A plan made while a table was empty must still work when it is
+/// large, so plans use an index where there is one. Any remaining scan then gets a huge cost estimate, which must not trigger the JIT
+/// compiler.
 const SETTINGS: &str = concat!(
     timeouts!("set", "2s", "3s"),
     "set tcp_user_timeout = '5s';
@@ -54,7 +57,7 @@ const SETTINGS: &str = concat!(
 
 pub(crate) struct Hosts {
     targets: Vec<Target>,
-    /// `target_session_attrs` rules out a server that takes no writes, also if there is no other.
+    /// Whether `target_session_attrs` rules out a read-only server, even if there is no other.
     needs_writes: bool,
     current: AtomicUsize,
 }
@@ -132,7 +135,7 @@ impl Hosts {
         Ok(reached)
     }
 
-    /// Whether a server that takes no writes, or that was left, is better than none.
+    /// Whether to fall back to a server that is read-only, or that this node has abandoned, if no better one is found.
     fn may_settle_for(&self, reached: &Reached, gate: &Gate) -> bool {
         match reached.is_writable {
             // An operator may have chosen it since.

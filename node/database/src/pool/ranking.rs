@@ -1,6 +1,7 @@
-//! Ranks the hosts of `store.url` that take writes. A primary that was replaced works as before, so only the other hosts can show that.
+//! Ranks the hosts of `store.url` that accept writes. A primary that has been replaced keeps working as before, so only a comparison with
+//! the other hosts can reveal that.
 //!
-//! This only steers the pool. Whether a node may write where it arrives is decided at the gate, as after any failover.
+//! This only steers the pool. The failover gate decides whether a node may write to the server that it reaches, as after any failover.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,7 +20,8 @@ use crate::gate::instance;
 use crate::sql::{Database, Server};
 use crate::timing::progress;
 
-/// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
+/// The query for a server's system identifier and current timeline. It reads the timeline from the WAL position, because that of the last
+/// checkpoint would lag behind a promotion. Some managed servers refuse these functions.
 pub const TIMELINE: &str =
     "select system_identifier, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline from pg_control_system()";
 
@@ -27,10 +29,11 @@ const CHOSEN: &str = "select max(chosen_at) from lineage";
 
 const UNDEFINED_TABLE: &str = "42P01";
 
-/// The wait for a silent host counts as progress, or a short `store.wait` would fail the start.
+/// How often progress is reported while waiting for an unresponsive host. Without that, a short `store.wait` would fail the node's start.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// Of two primaries the one counts that an operator has chosen last, and else the later timeline of one system.
+/// Whether the primary `one` takes precedence over `other`. The one that an operator chose last wins, and otherwise the later timeline of
+/// the same database system.
 pub fn outranks(one: &Primary, other: &Primary) -> bool {
     match one.timeline.zip(other.timeline) {
         _ if one.chosen_at_ms != other.chosen_at_ms => one.chosen_at_ms > other.chosen_at_ms,
@@ -48,7 +51,7 @@ pub struct HostWatch {
 
 #[boxed]
 impl HostWatch {
-    /// One for each host, if there are several.
+    /// Creates a watcher for each PostgreSQL host, if there are several.
     pub fn all_of(database: &Database) -> Vec<Self> {
         let Database::Postgres(Server { pool, .. }) = database else {
             return Vec::new();
@@ -66,7 +69,7 @@ impl HostWatch {
         self.pool.hosts.place(self.host)
     }
 
-    /// The host's server, if it takes writes and is not the one that the pool has reached.
+    /// Returns the watched host's server if it accepts writes and is not the one that the pool uses.
     pub async fn other_primary(&mut self) -> Result<Option<Primary>, StoreError> {
         let (pool, kept) = (&self.pool, self.connection.take());
         if pool.hosts.current() == self.host {
@@ -126,7 +129,7 @@ pub(crate) async fn best_host(hosts: &Hosts, mut best: Reached) -> Result<(Reach
     Ok((best, replaced))
 }
 
-/// A database that is not migrated yet was never chosen.
+/// Queries a primary's timeline, and when an operator last chose it. A database that is not migrated yet counts as never chosen.
 async fn describe(connection: &mut PgConnection, instance: i64) -> Result<Primary, StoreError> {
     let chosen: Option<i64> = match sqlx::raw_sql(CHOSEN).fetch_one(&mut *connection).await {
         Err(sqlx::Error::Database(error)) if error.code().as_deref() == Some(UNDEFINED_TABLE) => None,

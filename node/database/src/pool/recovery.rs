@@ -1,8 +1,8 @@
-//! What becomes of a connection whose caller has given up. It is rolled back and kept if it answers, so that the next attempt finds its
+//! Recovers a connection whose caller has given up on it. If it responds, it is rolled back and kept, so that the next attempt finds its
 //! statements prepared. Otherwise it is closed.
 //!
-//! A `commit` that waits for a standby outlives its connection, and to cancel it would report a success. So it keeps its slot for as long
-//! as the server shows that its own process waits. The waits of all others, such as of a stream of replication, keep no slot.
+//! A `commit` that waits for a standby outlives its connection, and cancelling it would report success. So it keeps its slot for as long as
+//! the server shows that its own process is waiting. Waits of other processes, such as a replication stream, keep no slot.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,15 +18,15 @@ use crate::StoreError;
 use crate::error::NO_COMMITS;
 use crate::timing::patience;
 
-/// The least time that a connection gets to show that it works, beyond its round trips.
+/// The minimum time that an abandoned connection gets to show that it still works, beyond its round trips.
 const GRACE: Duration = Duration::from_secs(1);
 
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// A slot is freed if the server has not said for this long whether its commit waits.
+/// A slot with an unanswered commit is freed if, for this long, the server cannot be asked whether that commit is still waiting.
 const UNANSWERED_MAX: Duration = Duration::from_secs(10);
 
-/// The processes whose commits wait. Each role sees the waits of its own sessions.
+/// The query for the server processes whose commits are waiting. Each role can see the waits of its own sessions.
 const COMMITS_WAIT: &str = "select pid from pg_stat_activity
     where datname = current_database() and usename = session_user and backend_type = 'client backend' and state = 'active'
         and (wait_event = 'SyncRep' or wait_event ilike 'wal%') and query_start < clock_timestamp() - interval '1 second'";
@@ -37,18 +37,18 @@ pub(super) struct Committing {
     pub(super) _right: OwnedSemaphorePermit,
 }
 
-/// The commits that have no answer, long after their callers gave up.
+/// Tracks commits that are still unanswered long after their callers gave up.
 #[derive(Default)]
 pub(super) struct Hanging {
     count: AtomicUsize,
     last: Mutex<Asked>,
 }
 
-/// The last question about commits that wait.
+/// The cached result of the last query for commits that are waiting on the server.
 #[derive(Default)]
 struct Asked {
     at: Option<Instant>,
-    /// None without an answer.
+    /// The ids of the server processes whose commits are waiting. `None` if the query got no answer.
     waiting: Option<Vec<i32>>,
     /// When a commit of this node was last seen to wait.
     found: Option<Instant>,
@@ -125,7 +125,8 @@ async fn roll_back(open: Option<Open>, scope: Scope) -> Option<Open> {
     Some(open)
 }
 
-/// One connection is silent, and the others may be too. Otherwise each would cost a caller a whole timeout.
+/// Pings the idle connections after one has stopped responding, and closes those that fail. Otherwise each dead one would cost a caller a
+/// whole timeout.
 fn probe_idle(pool: &Arc<Pool>, within: Duration) {
     for mut slot in Vec::from_iter(std::iter::from_fn(|| pool.try_take())) {
         let Some(mut open) = slot.open.take_if(|open| open.used.elapsed() > within) else {

@@ -18,38 +18,41 @@ use rookery_store::Save;
 use crate::primary::PrimaryIo;
 use crate::room::{LogWrite, MatchEnd};
 
-/// Called from executor threads: no method may block.
+/// The calls that executor threads make to the rest of the node. No method may block.
 pub trait Callbacks: Send + Sync + 'static {
-    /// Sends a message to a gateway; false if the transport has no room for it. A message for this node's own gateway goes to the lane
-    /// of this executor thread, and is delivered after [`Callbacks::flushed`].
+    /// Sends a message to a gateway. Returns false if the transport has no room for it. A message for this node's own gateway goes into
+    /// this executor thread's local queue `lane`, and is delivered after [`Callbacks::flushed`].
     fn down(&self, lane: usize, to: &NodeLife, message: Down) -> bool;
-    /// The thread has sent all that it had to send for now.
+    /// Called when an executor thread has sent everything that it has for now.
     fn flushed(&self, lane: usize);
-    /// The way to backups and to the rows of matches.
+    /// Returns the interface for talking to backups and for updating the database rows of matches.
     fn replication(&self) -> &dyn PrimaryIo;
-    /// Backups lack so many events more than before, or fewer.
+    /// Reports a change, up or down, in the number of events by which backups lag behind.
     fn lag_changed(&self, by_events: i64);
-    /// A match continues that had waited for a backup for so long after its players were told.
+    /// Reports that a match has resumed after waiting for a backup. `pause` counts from when its players were told of the wait.
     fn waited_for_backup(&self, pause: Duration);
-    /// Performs an effect of a match, after its earlier ones. The result comes by [`Executor::answer`](super::Executor::answer)
-    /// or [`Executor::fenced`](super::Executor::fenced). No more wait than the match's outbox holds.
+    /// Performs an effect of a match (such as a database write), after its earlier ones. The result arrives through
+    /// [`Executor::answer`](super::Executor::answer) or [`Executor::fenced`](super::Executor::fenced). The number of pending effects is
+    /// bounded by the match's outbox.
     fn perform(&self, wanted: EffectOf);
-    /// Nobody can repeat the match's effects before this one any more.
+    /// Reports that the match's effects before `before` can never be repeated, so their idempotency records may be deleted.
     fn forget_effects(&self, match_id: MatchId, before: EffectId);
-    /// Writes a state of a match into the store; the result comes by [`Executor::saved`](super::Executor::saved). False if too many
-    /// wait.
+    /// Writes a match's state to the database. The result arrives through [`Executor::saved`](super::Executor::saved). Returns false if too
+    /// many saves are queued.
     fn save(&self, save: Save) -> bool;
-    /// Writes an image of a match into the store, as [`Callbacks::save`] does a state.
+    /// Writes a snapshot of a match's guest memory to the database, as [`Callbacks::save`] does for its state.
     fn save_image(&self, image: ImageToSave) -> bool;
-    /// Writes a state of the same moment as an image, if there is room. No result comes.
+    /// Writes a match's state in addition to a memory snapshot of the same moment, if the queue has room. No result is reported.
     fn save_beside(&self, save: Save);
-    /// A match that is being saved may have no event before a timer that is due at this time.
+    /// Reports that a match that is being saved may have no event until a timer that is due at this time. The database's record of match
+    /// time must be kept current until then.
     fn keep_time_until(&self, unix_ms: u64);
     /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
     fn find_match(&self, sender: MatchId, name: String);
     /// Like [`Callbacks::find_match`], for the zone that a transfer names. An on-demand zone is created.
     fn summon_zone(&self, sender: MatchId, name: String);
-    /// Makes a write of a zone; the result comes by [`Executor::zone_written`](super::Executor::zone_written). A zone has one at a time.
+    /// Performs one write of a zone's write log. The result arrives through [`Executor::zone_written`](super::Executor::zone_written). A
+    /// zone has only one write in flight.
     fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>);
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
     /// [`Executor::target_gone`](super::Executor::target_gone) is called.
@@ -58,10 +61,11 @@ pub trait Callbacks: Send + Sync + 'static {
     fn mail_not_here(&self, to: &NodeLife, message: &MailMessage);
     /// Sends a receipt for mail to the sender's node.
     fn send_receipt(&self, to: &NodeLife, receipt: Receipt);
-    /// A player was seated in the match who was not in it before.
+    /// Reports that a player who was not in the match before has taken a seat.
     fn player_seated(&self, match_id: MatchId, player: PlayerId);
-    /// The match is over and its effects are answered, but for its last commits. Its last state, if that is not in the store yet, must be
-    /// written, and its end together with these commits; then [`Executor::end_written`](super::Executor::end_written) is called.
+    /// Reports that a match is over and its effects are answered, except for its last commits. The implementation must write the last state
+    /// if the database does not have it yet, and write the end together with these commits. It then calls
+    /// [`Executor::end_written`](super::Executor::end_written).
     fn match_over(
         &self,
         match_id: MatchId,
@@ -71,32 +75,33 @@ pub trait Callbacks: Send + Sync + 'static {
         commits: Vec<EffectOf>,
     );
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
-    /// The match's next lines and failed calls are those of this spectator or refused player, or nobody's again.
+    /// Attributes the match's following log lines and failed calls to this spectator or refused player. `None` ends the attribution.
     fn log_for(&self, match_id: MatchId, visitor: Option<PlayerId>);
-    /// The match has dropped or swallowed something.
+    /// Reports a problem in a match, such as something that it dropped or ignored.
     fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence);
-    /// The match is live on this node, under this tenure.
+    /// Reports that the match is now live on this node, under this epoch and incarnation.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);
-    /// The match is not live on this node any more.
+    /// Reports that the match is no longer live on this node.
     fn match_gone(&self, match_id: MatchId);
-    /// The match failed for good: its recording is kept for the author of the module.
+    /// Stores the recording of a match that has failed for good, for the module's author.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
-    /// Whether a match that comes to this node, or to this version, is recorded whole.
+    /// Whether a match is to be recorded in full. It is asked when the match comes to this node or switches to this version of its module.
     fn is_recorded(&self, module: &Module, match_id: MatchId) -> bool;
-    /// The next pieces of a whole recording. More come on [`Executor::order_recording`](super::Executor::order_recording), with each snapshot
-    /// for a backup, and before the match's end is written.
+    /// Receives the next pieces of a match's full recording. Pieces are delivered on
+    /// [`Executor::order_recording`](super::Executor::order_recording), with each snapshot for a backup, and before the match's end is
+    /// written.
     fn recorded_piece(&self, piece: RecordedPiece);
-    /// The match has left this node. If it was recorded, its last pieces have come.
+    /// Reports that the match has left this node. If it was being recorded, all pieces of its recording have been delivered.
     fn recording_ended(&self, match_id: MatchId);
-    /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
-    /// [stay](super::Executor::stay).
+    /// Reports that the match keeps failing after an upgrade. It is paused until it is rolled back, or told to
+    /// [stay](super::Executor::stay) on the new version.
     fn roll_back(&self, match_id: MatchId);
-    /// The match may [fall asleep](super::Executor::fall_asleep). It says so again if it does not.
+    /// Reports that the match is idle and may be [put to sleep](super::Executor::fall_asleep). This is called again if it stays awake.
     fn drowsy(&self, match_id: MatchId);
 
-    /// The module could not be instantiated.
+    /// Reports that a match was not created because its module could not be instantiated.
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure);
-    /// A call of the match logic was cut off.
+    /// Reports that a call of the match logic failed and was aborted.
     fn call_failed(&self, match_id: MatchId, module: &str, failure: &MatchFailure);
 }
 
@@ -112,7 +117,7 @@ pub struct EffectOf {
     pub effect: Effect,
 }
 
-/// Pieces of a whole recording.
+/// A part of a match's full recording, on its way to be stored.
 #[derive(Debug)]
 pub struct RecordedPiece {
     pub match_id: MatchId,
@@ -121,13 +126,14 @@ pub struct RecordedPiece {
     pub pieces: Vec<RecordingPiece>,
 }
 
-/// An image on its way to the store. It shares its pages with the match, and is encoded when its turn has come.
+/// A snapshot of guest memory that is queued for the database. It shares its pages with the match, and is encoded only when it is about to
+/// be written.
 #[derive(Debug, Clone)]
 pub struct ImageToSave {
     pub id: MatchId,
     pub epoch: u64,
     pub event: u64,
     pub image: Image,
-    /// The host's part, encoded.
+    /// The host's part of the match's state (seats, timers and the like), encoded.
     pub part: Bytes,
 }

@@ -30,22 +30,23 @@ pub(super) enum Command {
         new: Box<NewMatch>,
         reply: oneshot::Sender<Result<(), Refusal>>,
     },
-    /// For the room of this match. It is queued while the match is frozen, throttled or busy.
+    /// A command for the room of this match. It is queued while the match is frozen, throttled or busy.
     Room(MatchId, RoomCommand),
     Step(Step),
-    /// About this match, for the thread itself. It is carried out at once, also while the match is frozen.
+    /// A command about this match that the thread itself handles. It is carried out at once, even while the match is frozen.
     Control(MatchId, ControlCommand),
-    /// For every match whose home this thread is.
+    /// A broadcast to every match whose home is this thread.
     Every(EachMatch),
-    /// The same for one of them that is on the slow thread.
+    /// Forwards a broadcast (`Every`) to one match that is on the slow thread.
     One(MatchId, EachMatch),
-    /// From its home to the slow thread: the match continues there.
+    /// Sent by a match's home thread to the slow thread, to hand the match over.
     TakeIn(Box<Parcel>),
-    /// From the slow thread to the match's home: the match may return, or is not there any more.
+    /// Sent by the slow thread to a match's home thread: the match may return, or no longer exists.
     MayReturn(MatchId),
-    /// From its home to the slow thread: give the match back. Nothing more will come for it.
+    /// Sent by a match's home thread to ask the slow thread to return the match. No further commands for it will follow.
     GiveBack(MatchId),
-    /// The answer to [`Command::GiveBack`]; or a call that has given way is over.
+    /// Returns a match to its home thread, in answer to [`Command::GiveBack`] or after a long call that had yielded has finished. `None` if
+    /// the match no longer exists.
     GivenBack(MatchId, Option<Box<Parcel>>),
 }
 
@@ -61,7 +62,7 @@ impl Command {
         }
     }
 
-    /// Whether its sender sends it again if it is lost.
+    /// Whether the command may be dropped, because its sender resends it if it is lost.
     pub(super) fn is_resent(&self) -> bool {
         matches!(self, Self::Step(_)) || matches!(self, Self::Room(_, command) if command.is_resent())
     }
@@ -74,46 +75,49 @@ pub(crate) struct Step {
     pub(super) arrived_us: u64,
 }
 
-/// A command for each match that it concerns.
+/// A command that is broadcast to all matches to which it applies.
 #[derive(Clone)]
 pub(super) enum EachMatch {
-    /// For matches that are replicated.
+    /// An input for the ownership state machine of each replicated match.
     Ownership(Box<OwnerInput>),
     Node(NodeEvent),
-    /// For matches that have read this collection.
+    /// A value of shared content has changed. It is delivered to the matches that have read its collection.
     ContentChanged {
         collection: Arc<str>,
         key: Arc<str>,
     },
-    /// Resend the mail that has no receipt.
+    /// Resend all mail that has not been acknowledged.
     ResendMail,
-    /// Save the match if it changed since its last save, and say so: once for each match, so the queue is bounded by their number.
+    /// Save the match if it has changed since its last save, and report that on `begun`. Each match reports once, so the channel is bounded
+    /// by their number.
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
-    /// Name the match if it is saved, and the store has not confirmed its last event.
+    /// Send the match's id on `found` if it is a saved match and the database has not confirmed its last event.
     FindUnsaved {
         found: mpsc::UnboundedSender<MatchId>,
     },
-    /// The node drains, and all others may do so too: end no grace period.
+    /// Keep the seats of absent players, by letting no grace period expire. It is sent when this node drains, since all others may be
+    /// draining too.
     HoldSeats,
-    /// The node stops: suspend the match, and name it with the number of its people if it is to be parked.
+    /// Suspend the match because the node is stopping. If it is to be parked, send its id and the number of people in it on `found`.
     Suspend {
         found: mpsc::UnboundedSender<(MatchId, u32)>,
     },
-    /// The database may have lost the match's last save.
+    /// Save the match again, because the database may have lost its last save.
     DoubtSaves,
-    /// The settings of the worlds, for zones.
+    /// The current settings of the worlds, for zones to apply.
     Worlds(Arc<WorldRules>),
-    /// Store an image of the match, unless the receiver is gone. Nothing is sent: the channel closes when all matches are done.
+    /// Store a snapshot of the match's guest memory, unless the receiver is gone. Nothing is sent on `wanted`: the channel closes when all
+    /// matches are done.
     SaveImage {
         wanted: mpsc::UnboundedSender<()>,
     },
-    /// The lease has lapsed for longer than a moment: tell the players of a match under it why it is paused.
+    /// The node's lease has lapsed for more than a moment. Tell the players of each match that depends on it why the match is paused.
     NotifyPaused {
         why: &'static str,
     },
-    /// The lease holds again after it had lapsed.
+    /// The node's lease is valid again after it had lapsed.
     LeaseRestored,
 }
 
@@ -124,9 +128,9 @@ pub(super) enum RoomCommand {
         from: NodeLife,
         up: Up,
     },
-    /// The answer to an effect; none if the effect has no answer and was performed.
+    /// The result of an effect (such as a database write). `answer` is `None` if the effect was performed and has no result.
     Answer {
-        /// The epoch under which it was performed.
+        /// The match's epoch under which the effect was performed.
         epoch: u64,
         id: EffectId,
         answer: Option<(u32, Result<Vec<Entry>, String>)>,
@@ -146,7 +150,7 @@ pub(super) enum RoomCommand {
         reservation: Box<Reservation>,
         reply: oneshot::Sender<Result<(), Refusal>>,
     },
-    /// The signal `operator`.
+    /// Delivers the signal `operator` to the match, with an operator's JSON data.
     Signal {
         data: String,
         reply: oneshot::Sender<Result<(), Refusal>>,
@@ -154,7 +158,8 @@ pub(super) enum RoomCommand {
 }
 
 impl RoomCommand {
-    /// Whether its sender sends it again if it is lost. The number of all other commands is bounded by their causes.
+    /// Whether the command may be dropped, because its sender resends it if it is lost. The number of all other commands is bounded by
+    /// their causes.
     pub(super) fn is_resent(&self) -> bool {
         matches!(
             self,
@@ -166,11 +171,11 @@ impl RoomCommand {
 /// What happened to a node, or to the connection to it.
 #[derive(Clone)]
 pub(super) enum NodeEvent {
-    /// This life of the node is over, and all before it.
+    /// This generation of the node has ended, as have all earlier ones.
     Gone { node: NodeName, generation: u64 },
     /// The connection broke: what was sent may be lost.
     LinkLost { node: NodeName },
-    /// The transport has room again.
+    /// The send queue to this node has room again.
     Writable { node: NodeName },
 }
 
@@ -185,7 +190,7 @@ pub(super) enum MailCommand {
         from: NodeLife,
         receipt: Receipt,
     },
-    /// The look-up of a name has ended.
+    /// The result of looking up the name of a match to which mail is addressed.
     Found {
         name: String,
         found: Result<MatchId, Absence>,
@@ -195,36 +200,36 @@ pub(super) enum MailCommand {
         to: MatchId,
         absence: Absence,
     },
-    /// The match was not on the node to which this message was sent.
+    /// The target match was not on the node to which this mail message was sent.
     NotReceived {
         number: u64,
     },
-    /// Resend what has no receipt.
+    /// Resend all mail that has not been acknowledged.
     Resend,
 }
 
-/// What a thread does with one of its matches.
+/// A command about one match that its executor thread handles itself, rather than the match's room.
 pub(super) enum ControlCommand {
-    /// The store has refused the match's effects under this epoch.
+    /// The database has refused the match's effects, because this epoch is out of date.
     Fenced {
         epoch: u64,
     },
-    /// The store has answered the end of the match under this epoch.
+    /// The database has answered the write of the match's end under this epoch.
     EndWritten {
         epoch: u64,
         commits: Option<LastCommits>,
     },
-    /// The match's row says `running`: the match may send.
+    /// Opens the match, so that it may send. Its database row now says `running`.
     Open,
-    /// Send what waits, update the listings, and answer.
+    /// Send all pending output, update the listings, and then reply.
     Flush {
         reply: oneshot::Sender<()>,
     },
-    /// Answer whether the match is on this thread, released or not, running or over.
+    /// Reply whether the match is on this thread, open or not, running or over.
     Holds {
         reply: oneshot::Sender<bool>,
     },
-    /// Answer how the match stands on this thread, if it is here.
+    /// Reply with the match's epoch and status, or `None` if it is not on this thread.
     Footing {
         reply: oneshot::Sender<Option<Footing>>,
     },
@@ -232,20 +237,22 @@ pub(super) enum ControlCommand {
     AwaitBackup {
         reply: oneshot::Sender<()>,
     },
-    /// An answer of the backup, or the match's row.
+    /// An input for the match's ownership state machine: a reply from its backup, or its database row.
     Ownership(Box<OwnerInput>),
-    /// Copy the match to this node while it plays, and let that take over. Answer with the pause when the match is not here any more.
+    /// Replicate the running match to the node `to`, and let that node take over. Once the match has left, reply with how long it was
+    /// paused.
     Move {
         to: NodeLife,
         cause: MoveCause,
         reply: oneshot::Sender<Duration>,
     },
-    /// The store has answered a write of a zone: with the players whose places the zone has not got, or with none if it has failed.
+    /// The database has answered a write of a zone's write log. `lost` lists the players that the zone failed to claim, and is `None` if
+    /// the write failed.
     LogWritten {
         epoch: u64,
         lost: Option<Vec<PlayerId>>,
     },
-    /// A save has ended.
+    /// A save of the match has finished. `written` says whether it was stored.
     Saved {
         epoch: u64,
         written: bool,
@@ -255,7 +262,7 @@ pub(super) enum ControlCommand {
         reply: oneshot::Sender<Option<Frozen>>,
     },
     Parking(ParkingCommand),
-    /// The match stays on this node, under this epoch. The queued commands are applied.
+    /// Resume a frozen match on this node, under this epoch, and apply its queued commands.
     Thaw {
         epoch: u64,
     },
@@ -265,16 +272,16 @@ pub(super) enum ControlCommand {
         how: Switch,
         reply: oneshot::Sender<Result<(u64, Digest), Refusal>>,
     },
-    /// Save the match for a trial of this version.
+    /// Save the match's state so that this version of its module can be tried on it.
     SaveFor {
         module: Module,
         reply: oneshot::Sender<Result<Portable, Refusal>>,
     },
-    /// Answer with what a rollback is planned from, if the match waits for one.
+    /// Reply with the data needed to plan a rollback, if the match is waiting for one.
     Rollback {
         reply: oneshot::Sender<Option<Box<Rollback>>>,
     },
-    /// The match cannot be rolled back.
+    /// The match cannot be rolled back, so it continues under the new version.
     Stay {
         why: String,
     },
@@ -289,7 +296,7 @@ pub(super) enum ControlCommand {
     Capture {
         reply: oneshot::Sender<Option<Result<MatchCapture, Arc<str>>>>,
     },
-    /// Sample the match's calls from now on. The answer is why not, if not.
+    /// Start profiling the match's guest calls. The reply is an error if that is not possible.
     BeginProfile {
         reply: oneshot::Sender<Result<(), Refusal>>,
     },
@@ -300,7 +307,7 @@ pub(super) enum ControlCommand {
         order: RecordingOrder,
         reply: oneshot::Sender<()>,
     },
-    /// The match is lost: have its recording kept.
+    /// Keep the recording of the match, which has been marked as lost.
     KeepRecording,
     PlayerCount {
         reply: oneshot::Sender<Option<u32>>,
@@ -312,8 +319,8 @@ pub(super) enum ControlCommand {
     Vacancy {
         reply: oneshot::Sender<Option<Vacancy>>,
     },
-    /// Drop the match without ending it: its row says that another node owns it, or that it is over. A match that is here under a later
-    /// epoch stays.
+    /// Drop the match without ending it: its database row says that another node owns it, or that it is over. A match that is here under a
+    /// later epoch stays.
     Drop {
         epoch: u64,
     },
@@ -321,27 +328,29 @@ pub(super) enum ControlCommand {
 
 /// A step in parking a match, or in resuming it.
 pub(super) enum ParkingCommand {
-    /// Answer with a suspended match, or with none if nothing can be kept of it. There is no answer while it cannot be taken.
+    /// Remove a suspended match from its thread for parking and reply with it, or with `None` if nothing of it can be kept. No reply is
+    /// sent while it cannot be removed.
     Take {
         reply: oneshot::Sender<Option<Box<SuspendedMatch>>>,
     },
-    /// End the match, although it may be suspended.
+    /// End the match, even if it is suspended.
     End { reason: &'static str },
-    /// Release a match that was parked. One that has expired gets only these inputs and its last call.
+    /// Open a match that was parked, so that it resumes. One that has expired gets only these inputs and its last call.
     Open { inputs: Vec<UpBody>, is_expired: bool },
-    /// Freeze the match and answer with what it stores while it sleeps, or with what keeps it awake.
+    /// Freeze the match, and reply with the state to store while it sleeps, or with the reason why it must stay awake.
     Sleep {
         bedtime: Bedtime,
         reply: oneshot::Sender<Result<Box<FrozenSleeper>, Awake>>,
     },
-    /// Drop a match that the store has as sleeping.
+    /// Drop the match, now that the database has it as sleeping.
     Asleep { epoch: u64 },
-    /// Release a match that has slept. It waits for this long for its upgrade. A zone's world may have other rules by now.
+    /// Open a match that has slept. It waits up to `upgrade_within` for a pending upgrade. For a zone, `rules` has its world's current
+    /// settings, which may have changed.
     Wake {
         upgrade_within: Duration,
         rules: Option<crate::room::ZoneRules>,
     },
-    /// It need not wait any longer.
+    /// Let a woken match continue without waiting any longer for its pending upgrade.
     Proceed,
 }
 
@@ -368,17 +377,17 @@ pub struct SuspendedMatch {
 #[derive(Debug)]
 pub enum SuspendedRoom {
     Captured(Box<CapturedRoom>),
-    /// What `save` has returned under this version of a module that cannot be captured.
+    /// The state that the match's `save` returned, with the module's version. It is used for a module whose memory cannot be snapshotted.
     Saved(Arc<str>, HandedRoom),
 }
 
 /// How a match gets another version of its module.
 #[derive(Debug)]
 pub enum Switch {
-    /// It is rolled back if that version fails soon.
+    /// A normal upgrade: the match is rolled back if the new version fails soon.
     Watched,
     Forced,
-    /// The version is the one that it had before.
+    /// A rollback to the version that the match had before.
     Back(Box<RollbackPlan>),
 }
 
@@ -387,7 +396,7 @@ pub enum Switch {
 pub struct Frozen {
     pub epoch: u64,
     pub backup: Option<NodeLife>,
-    /// The version of the module that saved it.
+    /// The version of the module that saved the match's state.
     pub version: Arc<str>,
     pub room: HandedRoom,
 }
@@ -397,22 +406,22 @@ pub(super) fn busy() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the node has too much to do")
 }
 
-/// What to do with the tape of a match that is recorded whole.
+/// A command for the recording buffer of a match that is recorded in full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordingOrder {
-    /// Hand out what it has.
+    /// Flush the buffered events, so that they can be stored.
     Cut,
-    /// Forget what it has, and record no more.
+    /// Discard the buffered events, and stop recording.
     Drop,
-    /// Begin again with a base, and hand that out.
+    /// Restart the recording from a new snapshot, and flush that snapshot.
     Restart,
 }
 
-/// How a match stands on its thread.
+/// A match's epoch and status on its executor thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Footing {
     pub epoch: u64,
-    /// It is being moved, upgraded or put to sleep. Whoever does that finds out what has become of its row.
+    /// Whether the match is being moved, upgraded or put to sleep. The task that does so finds out what has become of its database row.
     pub is_changing: bool,
     pub is_over: bool,
 }

@@ -1,5 +1,5 @@
-//! Maps by match id. The id is looked up for every message, and its bits are random already: the keyed hash that guards the standard
-//! maps against chosen keys cost more than the rest of the look-up. Only nodes make ids of matches.
+//! A hash map keyed by match id, with a cheap hasher. The id is looked up for every message, and its bits are already random. The standard
+//! maps' keyed hash, which guards against chosen keys, costs more than the rest of the look-up. Only nodes generate match ids.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -8,11 +8,11 @@ use rookery_protocol::MatchId;
 
 pub(super) type IdMap<T> = HashMap<MatchId, T, BuildHasherDefault<IdHasher>>;
 
-/// An odd number with its bits well spread (2^64 divided by the golden ratio).
+/// The hash multiplier: an odd number with well-spread bits (2^64 divided by the golden ratio).
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// Hashes the random half of an id. All ids of one thread have the same remainder, so the low bits alone would put them into few
-/// buckets; the product has bits of all in its upper half, which the rotation puts where the map looks.
+/// Hashes the random half of a match id by multiplying and rotating it. All ids on one thread are equal modulo the thread count, so their
+/// low bits alone would fill few buckets. The product's upper half mixes all bits, and the rotation moves it to the bits that the map uses.
 #[derive(Debug, Default)]
 pub(super) struct IdHasher(u64);
 

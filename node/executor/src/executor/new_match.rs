@@ -19,42 +19,44 @@ pub struct NewMatch {
     pub origin: Origin,
     pub config: RoomConfig,
     pub metrics: ModuleMetrics,
-    /// The place of a mod's match.
+    /// For a mod's match, the handle through which it counts against its modder's quotas. `None` for the game's own matches.
     pub tenancy: Option<Tenancy>,
 }
 
-/// Where a match begins.
+/// What a match is created from on this node: a fresh start, or some earlier state.
 pub enum Origin {
     Start(Box<StartRecord>),
-    /// From a state that was saved, here or on another node.
+    /// The match continues from a state that was saved on this node or another.
     Saved(Box<Restored>),
-    /// From a stored image, and the host's part of the same moment.
+    /// The match continues from a stored snapshot of guest memory, and the host-side state (seats, timers) of the same moment.
     Image {
         image: Box<Image>,
         part: Box<HostPart>,
     },
-    /// From the copy that this node kept. The match's clock has run on to `now_ms`.
+    /// The match continues from the replica that this node kept as its backup. `now_ms` is the match time at which it resumes.
     Copy {
         rebuilt: Box<Rebuilt>,
         now_ms: u64,
-        /// The previous owner, if it keeps a copy and the row names it as the backup.
+        /// The previous owner, if it keeps a replica and the match's database row names it as the backup.
         backup: Option<NodeLife>,
     },
-    /// From sleep.
+    /// The match wakes from sleep. Its room is already built.
     Woken(Box<WokenRoom>),
 }
 
-/// The room of a match that has slept. It is made away from the match's thread, whose other matches would have to wait for `load`.
+/// The rebuilt room of a match that wakes from sleep. It is built off the match's thread, so that other matches there do not wait for the
+/// guest's `load`.
 pub struct WokenRoom {
     pub(super) room: Room,
     pub(super) effects: Vec<RoomEffect>,
 }
 
 impl WokenRoom {
-    /// Takes milliseconds. `part` has the time at which the match wakes.
+    /// Rebuilds the room of a sleeping match from its stored content, which takes milliseconds. `part` has the time at which the match
+    /// wakes.
     ///
     /// # Errors
-    /// `unavailable` if the node has no room. Otherwise the match does not continue from this.
+    /// `unavailable` if the node is out of memory or mappings. Any other error means that the match cannot continue from this content.
     pub fn new(module: &Module, content: SleeperContent, part: HostPart, config: RoomConfig) -> Result<Self, Refusal> {
         let game = match &content {
             SleeperContent::State(_) => Match::restore(module, part),
@@ -90,7 +92,7 @@ pub struct Restored {
     pub saved_by: String,
     pub state: Bytes,
     pub part: HostPart,
-    /// The streams of the previous owner, if it handed the match over.
+    /// The previous owner's output streams to the gateways, if it handed the match over.
     pub streams: Vec<HandedStream>,
 }
 

@@ -1,4 +1,4 @@
-//! The requests by which a node parks the matches of its threads or puts them to sleep, and continues such matches.
+//! The `Executor` methods that park matches when the node stops, put matches to sleep, and resume parked or sleeping matches.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -13,13 +13,14 @@ use super::command::{ControlCommand, EachMatch, FrozenSleeper, ParkingCommand, S
 use crate::room::{Awake, Bedtime, ZoneRules};
 
 impl Executor {
-    /// Has all matches keep the seats of absent players for a while, also those that arrive later.
+    /// Makes all matches keep the seats of absent players for a while. This includes matches that come to this node later.
     pub fn hold_seats(&self) {
         self.threads.holds_seats.store(true, Ordering::Release);
         self.send_all(EachMatch::HoldSeats);
     }
 
-    /// Suspends all matches for good, also those that arrive later. Returns the ones to be parked, each with the number of its people.
+    /// Suspends all matches permanently, including those that come to this node later. Returns the matches to park, each with its number of
+    /// human players.
     pub async fn suspend_all(&self) -> Vec<(MatchId, u32)> {
         self.threads.is_suspended.store(true, Ordering::Release);
         let (found, mut named) = mpsc::unbounded_channel();
@@ -31,7 +32,7 @@ impl Executor {
         all
     }
 
-    /// The saved matches of which the store has not confirmed the last event.
+    /// Returns the matches that use saves and whose latest event the database has not confirmed as saved.
     pub async fn unsaved(&self) -> BTreeSet<MatchId> {
         let (found, mut named) = mpsc::unbounded_channel();
         self.send_all(EachMatch::FindUnsaved { found });
@@ -42,7 +43,8 @@ impl Executor {
         all
     }
 
-    /// The state of a suspended match, if anything can be kept of it; none if it cannot be taken now.
+    /// Takes the state of a suspended match, to park it. `Some(None)` if nothing of the match can be kept, and `None` if the state cannot
+    /// be taken now.
     pub async fn take_suspended(&self, match_id: MatchId) -> Option<Option<Box<SuspendedMatch>>> {
         self.ask(match_id, |reply| {
             ControlCommand::Parking(ParkingCommand::Take { reply })
@@ -50,13 +52,14 @@ impl Executor {
         .await
     }
 
-    /// Fails a match with this reason because its node stops, and returns after its last call.
+    /// Ends a match as failed, with `reason`, because this node is stopping. Returns after the match's last guest call.
     pub async fn end_by_stop(&self, match_id: MatchId, reason: &'static str) {
         self.control(match_id, ControlCommand::Parking(ParkingCommand::End { reason }));
         self.listed(match_id).await;
     }
 
-    /// Freezes a match that may sleep, until [`Executor::asleep`] or [`Executor::thaw`]. None if it is not here, or is frozen already.
+    /// Freezes a match that is allowed to sleep, until [`Executor::asleep`] or [`Executor::thaw`]. Returns `None` if the match is not on
+    /// this node, or is already frozen.
     pub async fn fall_asleep(&self, match_id: MatchId, bedtime: Bedtime) -> Option<Result<Box<FrozenSleeper>, Awake>> {
         self.ask(match_id, |reply| {
             ControlCommand::Parking(ParkingCommand::Sleep { bedtime, reply })
@@ -69,7 +72,8 @@ impl Executor {
         self.control(match_id, ControlCommand::Parking(ParkingCommand::Asleep { epoch }));
     }
 
-    /// Releases a match that has slept. It takes no event for `upgrade_within`, or until [`Executor::proceed`].
+    /// Opens a match that has woken from sleep, so that it may send. To allow an upgrade first, it processes no event for `upgrade_within`,
+    /// or until [`Executor::proceed`].
     pub fn open_woken(&self, match_id: MatchId, upgrade_within: Duration, rules: Option<ZoneRules>) {
         self.control(
             match_id,
@@ -81,7 +85,8 @@ impl Executor {
         self.control(match_id, ControlCommand::Parking(ParkingCommand::Proceed));
     }
 
-    /// Releases a match that was parked with these inputs. One that has expired ends before its next timer or tick.
+    /// Opens a match that was parked, and gives it the `inputs` that were parked with it. If `is_expired`, the match ends before its next
+    /// timer or tick.
     pub fn open_parked(&self, match_id: MatchId, inputs: Vec<UpBody>, is_expired: bool) {
         self.control(
             match_id,

@@ -1,11 +1,11 @@
-//! Questions to the node's [`SeatIndex`](crate::seat_index::SeatIndex), and what the rest of the node tells it.
+//! The `Executor` methods that query and update the node's [`SeatIndex`](crate::seat_index::SeatIndex), which finds matches by player.
 
 use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey};
 use rookery_protocol::{MatchId, PlayerId};
 
 use super::Executor;
 
-/// The most matches that one node names for a player: as many as a session may be in by default.
+/// The most matches that one node reports for a player. It equals the default limit of matches per session.
 const FOUND_MAX: usize = 64;
 
 impl Executor {
@@ -38,7 +38,7 @@ impl Executor {
         survey
     }
 
-    /// These players have the newest seats of a match of which this node is the backup.
+    /// Records in the seat index that these players were the latest to take seats in a match that this node backs up.
     pub fn note_newest_seats(&self, match_id: MatchId, players: &[PlayerId]) {
         self.threads
             .seats
@@ -46,7 +46,7 @@ impl Executor {
             .note_recent(self.uptime_ms(), match_id, players);
     }
 
-    /// This node is taking matches over that do not run here yet.
+    /// Marks the seat index as incomplete for a while, because this node is taking over matches that do not run here yet.
     pub fn expect_matches(&self) {
         self.threads.seats.lock().unsettle(self.uptime_ms());
     }

@@ -23,10 +23,12 @@ use crate::room::SaveHealth;
 use crate::seat_index::SeatIndex;
 use crate::throttle::Throttle;
 
-/// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
+/// The most commands in one thread's inbox. A full inbox refuses more: a client's input is then resent, and a request is answered
+/// `unavailable`.
 const INBOX_MAX: usize = 65_536;
 
-/// Inputs that wait without waking their thread. One more wakes it: they are taken before ticks, and must not delay those.
+/// How many inputs may queue up for the next tick without waking their thread. One more wakes it, because queued inputs are handled before
+/// ticks and must not delay them.
 pub(super) const STEPS_MAX: usize = 128;
 
 /// A live match, as the rest of this node reads it without asking its thread.
@@ -34,51 +36,53 @@ pub(super) const STEPS_MAX: usize = 128;
 pub struct Listing {
     pub tenure: Tenure,
     pub module: String,
-    /// None for private and unlisted matches.
+    /// The match's entry in public match lists. `None` for private and unlisted matches.
     pub listed: Option<ListedMatch>,
-    /// For its own players; none of a zone.
+    /// The match's label, as shown to its own players. `None` for a zone.
     pub label: Option<Vec<(String, String)>>,
-    /// Its seats outlive their players' sessions.
+    /// Whether the match's seats outlive their players' sessions.
     pub keeps_seats: bool,
     pub digest: Digest,
     pub quick: bool,
     pub is_zone: bool,
-    /// Held under the node's lease.
+    /// Whether the match depends on this node's lease, and so pauses when the lease lapses.
     pub leased: bool,
-    /// Saved in the store, from where another node can continue it.
+    /// Whether the match is saved in the database, from which another node can continue it.
     pub is_saved: bool,
     pub saves: SaveHealth,
-    /// Its module can be captured, so another node can have a copy of it.
+    /// Whether the guest's memory can be snapshotted, which another node needs to keep a replica of the match.
     pub is_capturable: bool,
-    /// The backup that its row names.
+    /// The backup node that the match's database row names.
     pub backup: Option<NodeLife>,
-    /// It should have a backup, and has none that answers.
+    /// Whether the match should have a backup but has none that responds.
     pub lacks_backup: bool,
-    /// The region in which it was created, if this node is in another.
+    /// The region in which the match was created, if this node is in a different region.
     pub far_home: Option<std::sync::Arc<str>>,
-    /// See [`Room::backfill_seats`](crate::room::Room::backfill_seats).
+    /// How many seats the match offers for backfill; see [`Room::backfill_seats`](crate::room::Room::backfill_seats).
     pub backfill_seats: Option<u32>,
 }
 
-/// The shared part of one thread.
+/// The part of one executor thread's state that other threads can reach: its inbox, its wake-up signals and the listings of its matches.
 #[derive(Default)]
 pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
-    /// The matches with inputs that wait for a tick, for which the thread wakes by itself; see `worker/steps.rs`.
+    /// For each match, which inputs may wait for its next tick without waking the thread. The thread wakes for that tick anyway; see
+    /// `worker/steps.rs`.
     pub(super) waiting: RwLock<IdMap<Waiting>>,
-    /// None before the thread runs, and while a slow one does not.
+    /// The handle of the worker's thread. `None` before the thread starts, and while a slow thread (started on demand) is not running.
     pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
     pub(super) sleeps_until_us: AtomicU64,
     /// Notified in place of unparking the thread directly; see `worker/worker_cell.rs`.
     pub(super) wake_up: Notify,
-    /// Of the matches whose home this thread is, also while they are on the slow one.
+    /// The listings of the matches whose home thread this is, including those that currently run on a slow thread.
     listings: Mutex<BTreeMap<MatchId, Listing>>,
-    /// Matches that are over, and whose end is not written yet, with their epochs. One is added here before it leaves `listings`.
+    /// Matches that are over but whose end is not in the database yet, with their epochs. A match is added here before it is removed from
+    /// `listings`.
     ending: Mutex<BTreeMap<MatchId, u64>>,
-    /// Matches owned, private ones included; counted as `listings` are.
+    /// The number of matches whose home thread this is, including private ones and those that currently run on a slow thread.
     pub(super) owned: AtomicU64,
     pub(super) stop: AtomicBool,
 }
@@ -89,7 +93,7 @@ impl Shard {
         self.push_waking_at(0, command)
     }
 
-    /// Queues a command, and wakes the thread if so many were there before it.
+    /// Queues a command, and wakes the thread if the inbox already held at least `wakes_at` commands. Returns false if the inbox is full.
     fn push_waking_at(&self, wakes_at: usize, command: Command) -> bool {
         let mut inbox = self.inbox.lock();
         let before = inbox.len();
@@ -131,7 +135,7 @@ impl Shard {
         }
     }
 
-    /// Makes the thread end, and the task that wakes it.
+    /// Stops the thread, and the tokio task that wakes it.
     pub(super) fn end(&self) {
         self.stop.store(true, Ordering::Release);
         self.wake_up.notify_one();
@@ -153,31 +157,33 @@ impl Shard {
     }
 }
 
-/// The shared parts of all threads.
+/// The state that all executor threads share: each thread's `Shard`, and the node-wide indexes.
 pub(super) struct Threads {
-    /// The ordinary ones. Each match has one of them for its home, and all that concerns the match goes through the home's inbox.
+    /// The shards of the ordinary threads. Each match has one of them as its fixed home, and every command for the match goes through that
+    /// home's inbox.
     homes: Vec<Arc<Shard>>,
-    /// So many of them are the game's. Those of mods follow.
+    /// How many of `homes` run the game's own matches. They come first, followed by the threads for mods.
     game_homes: usize,
-    /// The slow ones, for matches whose calls take long; see `worker/away.rs`.
+    /// The shards of the slow threads, which run matches whose guest calls take long; see `worker/away.rs`.
     pub(super) slow: Vec<Arc<Shard>>,
     pub(super) slow_places: Mutex<SlowPlaces>,
-    /// Locked only when a match ends, and when a player comes back after that.
+    /// The final views of recently ended matches, for players who reconnect. Locked only when a match ends, and when a player returns after
+    /// that.
     pub(super) last_views: Mutex<LastViews>,
-    /// Locked only when a seat is taken or freed, and when a player looks for theirs.
+    /// The index of seats by player. Locked only when a seat is taken or freed, and when a player looks for their seat.
     pub(super) seats: Mutex<SeatIndex>,
-    /// A thread that had no match has got one.
+    /// Notified when a thread that had no match gets one.
     pub(super) first_match: Notify,
-    /// The node stops, so a match is suspended as soon as it is released.
+    /// Set when the node is stopping. From then on, a match is suspended as soon as it opens.
     pub(super) is_suspended: AtomicBool,
-    /// The node drains, so a match holds its seats as soon as it is released.
+    /// Set when the node is draining. From then on, a match keeps absent players' seats as soon as it opens.
     pub(super) holds_seats: AtomicBool,
-    /// Locked only when a call took long, and when a match is created.
+    /// Throttles modules whose guest calls take too long. Locked only after a long call, and when a match is created.
     throttle: Mutex<Throttle>,
 }
 
 impl Threads {
-    /// This many ordinary threads, one at least, those of mods, and the slow ones.
+    /// Creates the shards for `homes` ordinary threads (at least one), `of_mods` threads for mods, and the slow threads.
     pub(super) fn new(homes: usize, of_mods: usize) -> Self {
         let slow_places = SlowPlaces::new(homes.max(1));
         Self {
@@ -202,7 +208,7 @@ impl Threads {
         self.homes.iter().chain(&self.slow)
     }
 
-    /// The number of the match's home, which is also the number of its lane.
+    /// The index of the match's home thread. It is also the index of the queue (lane) that takes the match's frames to this node's gateway.
     pub(super) fn home_number(&self, match_id: MatchId) -> usize {
         let (first, count) = match is_marked(match_id) && self.homes.len() > self.game_homes {
             true => (self.game_homes, self.homes.len() - self.game_homes),

@@ -1,14 +1,14 @@
-//! Which slow thread a match goes to.
+//! Chooses the slow thread for a match whose guest calls take too long.
 //!
-//! A call on a slow thread runs to its end, and the other matches there wait. So a thread has matches of one module as long as there are
-//! threads enough, and the system divides the processors between the modules. One module gets enough threads to use all processors, and no
-//! more, however many of its matches loop.
+//! A call on a slow thread runs to completion while the other matches there wait. So, as long as there are enough threads, each one runs
+//! matches of a single module, and the OS divides the processors between modules. One module gets enough threads to use all processors and
+//! no more, however many of its matches are stuck in a loop.
 
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::Digest;
 
-/// Slow threads for each ordinary one: in all, and of one module.
+/// The number of slow threads per ordinary thread. One module may use `MODULE_THREADS` of them.
 const THREADS: usize = 16;
 const MODULE_THREADS: usize = 2;
 
@@ -25,7 +25,7 @@ impl SlowPlaces {
         self.0.len()
     }
 
-    /// The number of the thread for one more match of this module.
+    /// Chooses a slow thread for one more match of this module, counts the match there, and returns the thread's index.
     pub(super) fn take(&mut self, module: Digest) -> usize {
         let is_own = |(of, matches): (Digest, usize)| of == module && matches > 0;
         let own = self.0.iter().filter(|thread| is_own(**thread)).count();
@@ -43,7 +43,7 @@ impl SlowPlaces {
         number
     }
 
-    /// A match has left this thread.
+    /// Records that a match has left the slow thread with this index.
     pub(super) fn leave(&mut self, number: usize) {
         self.0[number].1 -= 1;
     }

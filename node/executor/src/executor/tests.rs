@@ -1,5 +1,5 @@
-//! Matches of one thread do not starve each other: how long others wait for a match that uses up the whole time of its
-//! calls.
+//! Tests that matches on one thread do not starve each other, by measuring how long others wait for a match whose calls use their whole CPU
+//! budget.
 
 use std::time::Duration;
 
@@ -23,11 +23,11 @@ use crate::primary::{BackupChoice, KnownPages, PrimaryIo};
 use crate::room::tests::terms;
 use crate::room::{CapturedRoom, MatchEnd, RoomConfig};
 
-/// Matches that use up the time of a call, all at once.
+/// The number of matches whose calls all loop until their CPU budget runs out, at the same time.
 const LOOPERS: u64 = 30;
 
-/// Callbacks that record what is sent to gateways, and how often the ticking match has ticked whenever a call of another match was cut
-/// off.
+/// Executor callbacks that record what is sent to gateways. Whenever a call times out, they also record the tick count of the test's
+/// ticking match.
 pub(super) struct Recorder {
     ticker: ModuleMetrics,
     pub(super) ticks: Mutex<Vec<u64>>,
@@ -183,7 +183,7 @@ pub(super) fn join(number: u64) -> Up {
     }
 }
 
-/// A thread with a match of 20 Hz.
+/// An executor thread that runs one match ticking at 20 Hz.
 struct SharedThread {
     executor: Executor,
     metrics: Arc<Metrics>,
@@ -214,7 +214,8 @@ impl SharedThread {
     }
 }
 
-/// How often the match ticked until this many calls of other matches of its thread were cut off. `set_off` triggers those calls.
+/// Returns how often the ticking match ticked until `failures` calls of other matches on its thread had timed out. `set_off` triggers those
+/// calls.
 async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Executor)) -> u64 {
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let looper = engine.compile(&looper.component()).unwrap();
@@ -242,8 +243,8 @@ async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Execut
     ticks[ticks.len() - 1] - before
 }
 
-/// A call that is cut off has used at least 10 ms of processor time, so six ticks fall due meanwhile even on the
-/// slowest machine.
+/// The fewest ticks that these tests accept. A call that times out has used at least 10 ms of CPU time, so six ticks fall due during the 30
+/// such calls on any machine.
 const TICKS_MIN: u64 = 3;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,8 +1,9 @@
-//! Which inputs wait for their match's next tick: paced ones, and in a match without a pace the quiet ones.
+//! Decides which inputs wait for their match's next tick: paced inputs and, in a match without pacing, quiet inputs (those that send
+//! nothing).
 //!
-//! Most inputs of a game with synced state only change the match, and players see that with the next tick. To call the match for each on
-//! arrival, with cold caches, costs several times as much as to make the same calls in a row before the tick. But an input that sends
-//! something must not wait. So the inputs of a module are sorted into kinds, and a kind waits once it has proved *quiet*.
+//! Most inputs of a game with synced state only change that state, which players see at the next tick. Calling the guest for each input on
+//! arrival, with cold caches, costs several times as much as making the same calls in a row before the tick. But an input that sends
+//! something must not wait. So a module's inputs are sorted into kinds, and a kind waits once it has proved *quiet*.
 //!
 //! Pure. Invariant: a kind that had an effect before its tick, even once, never waits again.
 
@@ -13,13 +14,13 @@ use std::time::Duration;
 use rookery_protocol::peer::UpBody;
 use rookery_state::steps::StepRule;
 
-/// A kind is judged after each run of so many inputs.
+/// After each run of this many inputs of one kind, the worker decides whether that kind may wait for the tick.
 pub(super) const TRIAL_INPUTS: u32 = 1_000;
 
-/// Inputs that cost more on average would delay the tick.
+/// The highest average cost at which a kind of input may wait for the tick. Costlier inputs would delay the tick.
 const COST_MAX: Duration = Duration::from_micros(100);
 
-/// So much of a JSON object tells its kind.
+/// How many leading bytes of a JSON input are examined to determine its kind.
 const NAME_BYTES_MAX: usize = 48;
 
 const KINDS: usize = 61;
@@ -41,7 +42,8 @@ impl Waiting {
     }
 }
 
-/// The kind of an input that a frame of synced state will acknowledge. Every other message has an answer of its own.
+/// Classifies an input that is acknowledged by a frame of synced state. Returns `None` for any other message, since that gets its own
+/// reply.
 pub(super) fn kind_of(body: &UpBody) -> Option<Kind> {
     match body {
         UpBody::FrameInput { n: 1.., data, .. } => Some(Kind::of(data)),
@@ -49,21 +51,21 @@ pub(super) fn kind_of(body: &UpBody) -> Option<Kind> {
     }
 }
 
-/// A set of kinds.
+/// A bit set of input kinds.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Kinds(u64);
 
-/// For JSON objects a hash of the letters in the first member, which is usually `type`; for other inputs, of their length. Inputs that
-/// share a kind by chance only lose the saving.
+/// A class of similar inputs. For a JSON object it is a hash of the letters in the first member, usually `type`; otherwise a hash of the
+/// length. A collision only costs the optimization of waiting for the tick.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Kind(usize);
 
-/// The kinds of one version of a module on one thread.
+/// Tracks which kinds of input are quiet (they send nothing, so they may wait for the tick), for one module version on one thread.
 #[derive(Debug, Default)]
 pub(super) struct QuietKinds {
     quiet: Kinds,
     loud: Kinds,
-    /// The number and the cost of each kind's inputs in the current run.
+    /// For each kind of input, the count and total cost of its inputs in the current trial run.
     runs: Vec<(u32, Duration)>,
 }
 
@@ -89,17 +91,18 @@ impl Kinds {
 }
 
 impl QuietKinds {
-    /// The kinds that may wait, if there are any.
+    /// The kinds of input that may wait for the next tick, or `None` if there are none.
     pub(super) fn waiting(&self) -> Option<Kinds> {
         Some(Kinds(self.quiet.0 & !self.loud.0)).filter(|kinds| kinds.0 != 0)
     }
 
-    /// No kind waits before its next judgement: a call has given way, and if it was an input it is not counted.
+    /// Stops every kind of input from waiting for the tick until it passes another trial run. Called when a long guest call was left to
+    /// finish on its own thread, because such a call's cost is not counted here.
     pub(super) fn doubt(&mut self) {
         self.quiet = Kinds::default();
     }
 
-    /// Counts an input that the match has taken.
+    /// Records an input that the match has processed, with its cost and whether it was quiet (sent nothing).
     pub(super) fn count(&mut self, kind: Kind, was_quiet: bool, cost: Duration) {
         if !was_quiet {
             return self.loud.set(kind, true);

@@ -1,9 +1,10 @@
-//! One executor thread: its rooms, when each wakes next, and what they send.
+//! The main loop of one executor thread: it runs the thread's rooms, schedules their wake-ups and sends their output.
 //!
-//! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
-//! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
-//! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
-//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `metering` charges mods. `groups` says which matches tick together. `worker_cell` has the thread and the task that run a worker.
+//! This file has the pass (one iteration of the loop), stepping a room, and sending its results. The files of `worker/` have the other
+//! methods of [`Worker`]: `commands` (handling commands), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way`
+//! (long guest calls), `away` (moving matches to a slow thread and back), `replicating` (matches with a replica on another node), `writes`
+//! (effects, and the match's end after them), `steps` (inputs that wait for a tick without waking the thread). `metering` charges mods.
+//! `groups` decides which matches tick together. `worker_cell` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
@@ -51,44 +52,45 @@ use crate::fence::{Fence, Holds};
 use crate::room::{COST_FREE, Room, RoomEffect};
 use crate::throttle::CutOn;
 
-/// Commands taken between two checks for due wake-ups.
+/// How many commands the worker handles between two checks for due wake-ups.
 const SLICE: usize = 64;
 
-/// Rooms whose memory is asked for at once.
+/// How many due rooms are prefetched into the CPU cache at once.
 const PREFETCHED: usize = 16;
 
-/// Commands handled before their results are sent.
+/// The most commands that the worker handles before it sends their results.
 const PASS: usize = 1_024;
 
-/// How long a thread works without running due wake-ups and sending results. With short calls `PASS` is reached first. A call that goes
-/// on until it gives way is a turn of its own, so that ticks of other matches wait for one such call, and not for all that have come in.
+/// The time slice (turn) after which a worker runs due wake-ups and sends results. With short guest calls, `PASS` is reached first. A call
+/// that runs so long that the other matches move to a new thread fills a whole turn. So their ticks wait for one such call, not for all
+/// queued ones.
 const TURN: Duration = Duration::from_millis(4);
 
-/// A step that takes longer than this is no brief work. Most take some microseconds, and one after which the match gets a new base takes
-/// half a millisecond.
+/// The longest step of a room that still counts as brief, so that a tokio task may run it instead of the worker's thread. Most steps take
+/// microseconds. A step followed by a new base snapshot takes half a millisecond.
 const BRIEF: Duration = Duration::from_millis(2);
 
-/// For how long after that everything is left to the worker's own thread.
+/// After a step longer than `BRIEF`, all work runs on the worker's own thread for this long, and none in a tokio task.
 const NOT_BRIEF_FOR: Duration = Duration::from_secs(1);
 
-/// Commands that are brief work together, some 2 µs each.
+/// The most queued commands that a tokio task handles without waking the worker's thread. Each takes about 2 µs.
 const BRIEF_COMMANDS: usize = 256;
 
-/// What a pass had to do beside wake-ups.
+/// Whether one iteration of the worker's loop handled any commands, apart from due wake-ups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Did {
     Commands,
     Nothing,
 }
 
-/// Which thread a worker is.
+/// The kind of thread on which a worker runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
-    /// An ordinary one, with this number.
+    /// An ordinary thread with this index. Each match has one such thread as its home.
     Home(usize),
-    /// A slow one, with this number.
+    /// The slow thread with this index, which runs matches whose guest calls take long.
     Slow(usize),
-    /// One that has left its other matches to another thread, and only finishes what it was doing for this one.
+    /// A thread that only finishes a long guest call of this match. Its other matches have moved to a new thread.
     Aside(MatchId),
 }
 
@@ -97,7 +99,8 @@ impl Place {
         matches!(self, Self::Slow(_))
     }
 
-    /// The lane of a match that is here: that of its home, so that its frames keep their order wherever it is.
+    /// The index of the queue (lane) for a match's frames. It is always that of the match's home thread, so frames stay in order wherever
+    /// the match runs.
     fn lane(self, match_id: MatchId, threads: &Threads) -> usize {
         match self {
             Self::Home(number) => number,
@@ -109,43 +112,45 @@ impl Place {
 /// The state of one thread.
 pub(super) struct Worker {
     place: Place,
-    /// A message that no room has sent waits in the lane.
+    /// Whether a message that did not come from a room's flush is queued for the local gateway, and still has to be delivered.
     flush_due: bool,
     /// The last reading of the clock, since `clock_start`.
     clock: Duration,
-    /// When the turn began, since `clock_start`.
+    /// When the current time slice (see `TURN`) began, measured from `clock_start`.
     turn_began: Duration,
     threads: Arc<Threads>,
-    /// This thread's part of them.
+    /// This thread's shared state: its inbox and the listings of its matches.
     shard: Arc<Shard>,
     callbacks: Arc<dyn Callbacks>,
     fence: Fence,
-    /// What the fence said at the last check: there is one in each round, and one before anything is sent.
+    /// Whether the node's lease held at the last check of the fence. It is checked once in each loop iteration, and before anything is
+    /// sent.
     lease: Holds,
-    /// How many rooms may send only while the fence is open.
+    /// How many of this thread's rooms may send only while the node's lease holds.
     leased: usize,
     clock_start: Instant,
     rooms: Vec<Option<Box<Owned>>>,
     free: Vec<usize>,
     by_id: IdMap<usize>,
     tallies: Tallies,
-    /// Matches whose home this thread is, and which are on the slow one.
+    /// The matches whose home is this thread, but which currently run on another, usually a slow thread.
     away: IdMap<Away>,
-    /// Rooms that go there as soon as the current command is done.
+    /// The slots of rooms that move to a slow thread as soon as the current command is done.
     leaving: Vec<usize>,
     wakes: Wakes,
     groups: Groups,
     dirty: Vec<usize>,
     effects: Vec<RoomEffect>,
-    /// Commands that were taken from the inbox, and are not carried out yet. What is left of a pass is here and in `every`, and not on the
-    /// stack: another thread may have to go on with it.
+    /// Commands taken from the inbox but not handled yet. The remaining work of a loop iteration is kept here and in `every`, not on the
+    /// stack, because another thread may have to continue it.
     taken: VecDeque<Command>,
-    /// The command for every match that is under way, and the next slot.
+    /// The command that is currently being applied to every match, and the next slot to apply it to.
     every: Option<(Arc<EachMatch>, usize)>,
-    /// Of a home that has a thread: where it is between passes, and the empty worker that is in its place during a call.
+    /// The cell that holds this worker between loop iterations. Set only for a home thread's worker, as is `stand_in`, the empty worker
+    /// that replaces it during a guest call.
     worker_cell: Weak<WorkerCell>,
     stand_in: Option<Box<Worker>>,
-    /// Until then nothing counts as brief: something took long a moment ago.
+    /// Until this time, all work runs on the worker's own thread and none in a tokio task, because a recent step took long.
     brief_from: Duration,
 }
 
@@ -192,7 +197,8 @@ impl Worker {
         }
     }
 
-    /// Whether its thread has a low priority, and exists only while it has matches: a slow one, or a home of mods.
+    /// Whether the worker's thread has a low priority and exists only while it has matches. True for slow threads and for the threads of
+    /// mods.
     fn is_low(&self) -> bool {
         self.place.is_slow() || matches!(self.place, Place::Home(number) if self.threads.is_for_mods(number))
     }
@@ -202,8 +208,9 @@ impl Worker {
         self.clock = self.clock_start.elapsed();
     }
 
-    /// Makes a pass on the caller's thread while this worker's own thread sleeps: to wake that costs more than most calls of match logic take.
-    /// False if the thread is to be woken: after a call or a new base that took long, with many commands, and on a slow thread.
+    /// Runs one loop iteration on the caller's thread while the worker's own thread sleeps, since waking it costs more than most guest
+    /// calls. Returns false if that thread must be woken: after a long call or base snapshot, with many commands queued, or if it is a slow
+    /// thread.
     pub(super) fn pass_briefly(&mut self) -> bool {
         let is_brief = !self.is_low()
             && self.clock_start.elapsed() >= self.brief_from
@@ -216,7 +223,7 @@ impl Worker {
         self.may_sleep() && self.next_wake_us() >= self.shard.sleeps_until_us.load(Ordering::Acquire)
     }
 
-    /// Runs what is due, carries out what has come in, and sends what comes of it.
+    /// Runs one iteration of the worker's loop: wakes the rooms that are due, handles the inbox, and sends the results.
     pub(super) fn pass(&mut self) -> Did {
         if self.taken.is_empty() {
             let mut taken = Vec::from(std::mem::take(&mut self.taken));
@@ -266,12 +273,13 @@ impl Worker {
         }
     }
 
-    /// By the last reading of the clock.
+    /// Whether the current time slice (`TURN`) is used up, according to the last clock reading.
     fn is_turn_over(&self) -> bool {
         self.clock.saturating_sub(self.turn_began) >= TURN
     }
 
-    /// From now on the first command has the worker woken. False if one has come already.
+    /// Marks the worker as asleep, so that the next command wakes it. Returns false, and stays awake, if a command or a stop request has
+    /// already arrived.
     fn may_sleep(&self) -> bool {
         self.shard.asleep.store(true, Ordering::Release);
         let waits = !self.shard.inbox.lock().is_empty() || self.shard.stop.load(Ordering::Acquire);
@@ -281,14 +289,14 @@ impl Worker {
         !waits
     }
 
-    /// When the first wake-up is due, on the worker's clock. Wake-ups lie on whole milliseconds (see [`Owned`]), so one sleep ends for all of
-    /// one millisecond: at most 1,000 sleeps a second, however many matches there are.
+    /// When the first wake-up is due, on the worker's clock. Wake-ups fall on whole milliseconds (see [`Owned`]), so the thread wakes once
+    /// for all that share a millisecond. It sleeps at most 1,000 times a second, however many matches there are.
     fn next_wake_us(&self) -> u64 {
         self.wakes.first_us().unwrap_or(u64::MAX)
     }
 
-    /// Wakes the rooms that are due, in the order of their wake-ups, until the turn is over; at least one. The caller has just read the
-    /// clock, and each step reads it again at its end.
+    /// Wakes the due rooms in order of their wake-up times, until the time slice is used up, but at least one. The caller must have just
+    /// read the clock. Each step reads it again when it ends.
     fn run_due(&mut self) {
         for woken in 0.. {
             let now_us = self.clock.as_micros() as u64;
@@ -322,7 +330,7 @@ impl Worker {
         }
     }
 
-    /// Asks for the memory of the next rooms that are due: first for the rooms, then for what they point to.
+    /// Prefetches the next due rooms into the CPU cache: first the rooms themselves, then the memory that they point to.
     fn prefetch_due(&mut self, now_us: u64) {
         let due = || self.wakes.due(now_us).take(PREFETCHED);
         due()
@@ -340,7 +348,7 @@ impl Worker {
         }
     }
 
-    /// Has a room flushed at the end of the pass.
+    /// Marks a room as dirty, so that it is flushed at the end of this loop iteration.
     fn touch(&mut self, slot: usize) {
         if let Some(Some(owned)) = self.rooms.get_mut(slot)
             && !std::mem::replace(&mut owned.dirty, true)
@@ -362,8 +370,8 @@ impl Worker {
         })
     }
 
-    /// Steps a room that may be busy, and performs the effects. Only for steps that cause no event of the match, or that continue with what
-    /// is under way; all others use [`Worker::finish_and_step`].
+    /// Runs `step` on a room, which may still be busy with its last event, and performs the effects. Use it only for steps that cause no
+    /// match event, or that continue the unfinished work. All others use [`Worker::finish_and_step`].
     #[cfg_attr(test, track_caller)]
     fn step_room<T>(&mut self, slot: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T) -> Option<T> {
         let began = self.clock;
@@ -564,7 +572,7 @@ impl Worker {
         self.turn_began = self.clock;
     }
 
-    /// Comes before all frames of a pass.
+    /// Publishes the metrics and rechecks the node's lease. Called before a loop iteration sends any frames.
     fn begin_sending(&mut self) {
         // Nobody has heard of an event that is not counted yet.
         self.tallies.publish();
@@ -636,7 +644,7 @@ impl Worker {
         self.set_wake(slot, wake_us);
     }
 
-    /// Sets when a room is woken: at this time, or earlier for its replication.
+    /// Schedules a room's next wake-up at `wake_us`, or earlier if its replication needs that.
     fn set_wake(&mut self, slot: usize, wake_us: Option<u64>) {
         self.announce(slot, wake_us.is_some());
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -654,7 +662,7 @@ impl Worker {
         }
     }
 
-    /// Has this node's own gateway take what was sent to it.
+    /// Tells this node's own gateway to process the messages that were queued for it.
     fn deliver_sent(&self) {
         match self.place {
             Place::Home(lane) => self.callbacks.flushed(lane),
@@ -664,7 +672,7 @@ impl Worker {
         }
     }
 
-    /// Gives a room a place among those of this thread.
+    /// Adds a room to this thread, and returns its slot.
     fn add_room(&mut self, owned: Box<Owned>) -> usize {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.rooms.push(None);

@@ -8,7 +8,7 @@ fn stop(index: usize) -> MatchId {
     MatchId::from_u128(index as u128)
 }
 
-/// Starts at match 0 and gives these answers. Returns the matches that were asked, and the result.
+/// Runs a player search from match 0, feeding it these answers. Returns the matches that it asked, and its result.
 fn follow(answers: &[Answer]) -> (Vec<usize>, PlayerLocation) {
     let mut search = PlayerSearch::new(stop(0));
     let mut asked = Vec::new();

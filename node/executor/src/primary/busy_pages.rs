@@ -1,27 +1,29 @@
-//! The pages that had changed in a backup's last snapshot. They are likely to change again, and only in places: of a physics world's
-//! pages, about three quarters of the compressed bytes are still there a second later. This finds such stretches.
+//! Delta compression within changed pages: finds byte runs of a new snapshot that the backup already has. It searches the pages that had
+//! changed in the previous snapshot ("busy" pages), since those are likely to change again, and only in parts. In a physics world's pages,
+//! about three quarters of the compressed bytes are still there a second later.
 //!
-//! Pure. Invariant: a stretch that is found has been compared byte for byte.
+//! Pure. Invariant: every run that is found has been compared byte for byte.
 
 #![deny(clippy::disallowed_methods)]
 
-/// What an owner keeps for a match, and so what it searches for one snapshot.
+/// The most bytes of changed pages that an owner keeps per match. This also bounds the search for each snapshot.
 const BYTES_MAX: usize = 256 << 10;
 
-/// A shorter stretch saves too little, since naming it takes about 15 bytes.
+/// The shortest byte run that is sent as a reference to the previous snapshot. A shorter one saves too little, since a reference takes
+/// about 15 bytes.
 const STRETCH_BYTES_MIN: usize = 24;
 
 /// Pages are indexed in words of this size.
 const WORD_BYTES: usize = 8;
 
-/// Pages of an encoded image, each with its place in it.
+/// Copies of the pages that had changed in the last snapshot, each with its offset in the encoded snapshot.
 #[derive(Debug, Default)]
 pub(super) struct BusyPages {
     pages: Vec<(usize, Box<[u8]>)>,
     bytes: usize,
 }
 
-/// So many bytes of a new image, which the earlier one has at `from`.
+/// A run of `len` bytes at offset `at` of a new snapshot, which the previous snapshot has at offset `from`.
 pub(super) struct Stretch {
     pub(super) at: usize,
     pub(super) from: usize,
@@ -30,7 +32,7 @@ pub(super) struct Stretch {
 
 pub(super) struct Index<'a> {
     pages: &'a [(usize, Box<[u8]>)],
-    /// By the hash of a word: a page and an offset where it may be. The length is a power of two.
+    /// A hash table from a word's hash to a page number and offset where that word may occur. Its length is a power of two.
     places: Vec<[u16; 2]>,
 }
 
@@ -61,7 +63,7 @@ impl BusyPages {
 }
 
 impl Index<'_> {
-    /// The next stretch of `image` from `start` on that a busy page has.
+    /// Finds the next byte run in `image`, from offset `start` on, that also occurs in one of the indexed pages.
     pub(super) fn find(&self, image: &[u8], start: usize) -> Option<Stretch> {
         (start..image.len()).find_map(|at| {
             let word = image[at..].first_chunk()?;
@@ -86,7 +88,7 @@ impl Index<'_> {
     }
 }
 
-/// How many bytes are equal at the beginning of both.
+/// The length of the common prefix of two byte sequences.
 fn common<'a>(one: impl Iterator<Item = &'a u8>, other: impl Iterator<Item = &'a u8>) -> usize {
     one.zip(other).take_while(|(one, other)| one == other).count()
 }

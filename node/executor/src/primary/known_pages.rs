@@ -1,8 +1,8 @@
-//! A snapshot that follows another carries only what its backup lacks. Most pages of a script's memory stay as they are, and
-//! `busy_pages.rs` finds what has stayed of the others.
+//! Encodes a snapshot as a delta against the previous one, so that it carries only what the backup lacks. Most pages of a script's memory
+//! do not change, and `busy_pages.rs` finds the unchanged parts of the others.
 //!
-//! Pure. Invariant: the backup puts together the very bytes that the owner encoded, or nothing: they have a checksum. A snapshot that
-//! cannot be put together counts as lost, and the one after a lost one is whole.
+//! Pure. Invariant: a checksum ensures that the backup reassembles exactly the bytes that the owner encoded, or nothing. A snapshot that
+//! cannot be reassembled counts as lost, and the next one is sent in full.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,10 +17,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::busy_pages::{BusyPages, Stretch};
 
-/// The largest image that is put together: no message between nodes is larger.
+/// The largest snapshot that is reassembled from a delta. No message between nodes is larger.
 const IMAGE_BYTES_MAX: usize = 1 << 30;
 
-/// What is known of an encoded image. It is set when the image is encoded, on another thread.
+/// The page index of an encoded snapshot, used to compute the next delta. It is set when the snapshot is encoded, on another thread.
 type Places = Arc<OnceLock<Sent>>;
 
 #[derive(Debug)]
@@ -47,7 +47,8 @@ pub struct KnownPages {
 }
 
 impl LastSnapshot {
-    /// Notes that a snapshot of this place is sent. It builds on the `last` one if this node has acknowledged that.
+    /// Records that a snapshot at log position `at` is being sent to `to`. It can be a delta against `last` if that same node has
+    /// acknowledged `last`.
     pub(super) fn follow(last: Option<Self>, to: &NodeLife, at: u64) -> (Self, KnownPages) {
         let earlier = last.filter(|last| last.is_acknowledged && last.to == *to);
         let known = KnownPages {
@@ -67,14 +68,15 @@ impl LastSnapshot {
         self.is_acknowledged
     }
 
-    /// A node says that it has the snapshot of this place.
+    /// Records that the node `from` has acknowledged the snapshot at log position `at`.
     pub(super) fn acknowledged(&mut self, from: &NodeLife, at: u64) {
         self.is_acknowledged |= at == self.at && *from == self.to;
     }
 }
 
 impl KnownPages {
-    /// Cuts an encoded image, in which `pages` lie in this order, into what the backup has and what it lacks. None if it must get all.
+    /// Splits an encoded snapshot into the parts that the backup already has and those that it lacks. `pages` are the byte ranges of its
+    /// pages, in order. Returns `None` if the snapshot must be sent in full.
     pub fn cut(self, image: &[u8], pages: &[Range<usize>]) -> Option<ImageParts> {
         let hashes: Vec<u64> = pages.iter().map(|page| xxh3_64(&image[page.clone()])).collect();
         let mut own = Sent {
@@ -103,7 +105,8 @@ impl KnownPages {
 }
 
 impl Sent {
-    /// What this image has of the next one, whose pages come with their hashes. Those that have changed go to `busy`.
+    /// Finds the byte runs of the snapshot `next` that this earlier snapshot also has. `pages` are the page ranges of `next` with their
+    /// hashes. Changed pages are added to `busy`.
     fn stretches(
         &self,
         next: &[u8],
@@ -134,7 +137,7 @@ fn part(new: &[u8], from: usize, len: usize) -> ImagePart {
     }
 }
 
-/// Puts an image together from its parts and the one before it. None if that is not the one from which they were cut.
+/// Reassembles a snapshot from its delta `parts` and the `earlier` snapshot. Returns `None` if the delta was not made against `earlier`.
 pub fn join_parts(parts: &ImageParts, earlier: &[u8]) -> Option<Bytes> {
     let mut pieces = Vec::with_capacity(2 * parts.parts.len());
     let mut bytes = 0;
@@ -163,7 +166,7 @@ mod tests {
         }
     }
 
-    /// An image with a head, a page for each of these values, and an end.
+    /// Builds a test snapshot with a header, one page for each of `values`, and a trailer.
     fn image(values: &[u8]) -> (Vec<u8>, Vec<Range<usize>>) {
         let (mut bytes, mut pages) = (vec![values.len() as u8], Vec::new());
         for value in values {
@@ -207,7 +210,8 @@ mod tests {
         assert_eq!(join_parts(&parts, &image(&[1, 2, 3]).0), None);
     }
 
-    /// Sends images of so many random pages, each of which gets an edit in between. Returns the new bytes of all but the first image.
+    /// Sends a series of test snapshots with `count` random pages, editing each page between snapshots. Returns the number of new bytes in
+    /// each snapshot after the first.
     fn new_bytes_of_edits(seed: u64, count: usize) -> Vec<usize> {
         let mut chance = Xoshiro256PlusPlus::seed_from_u64(seed);
         let mut below = |limit: usize| chance.next_u64() as usize % limit;

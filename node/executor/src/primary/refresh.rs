@@ -1,32 +1,35 @@
-//! When a backup gets a new snapshot in place of the records that it has collected: before these take much memory or a
-//! long replay, and so seldom that snapshots cost a small part of what the events do.
+//! Decides when a backup gets a new snapshot to replace the event records that it has collected. That happens before the records take much
+//! memory or a long replay, but rarely enough that snapshots cost a small fraction of what the events cost.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
-/// Records that a backup keeps in any case, and how many more for each byte of the snapshot.
+/// How many bytes of event records a backup may always collect before it gets a new snapshot. `RECORD_BYTES_PER_BYTE` more are allowed for
+/// each byte of the snapshot.
 const RECORD_BYTES_MIN: usize = 64 << 10;
 const RECORD_BYTES_PER_BYTE: usize = 4;
 
-/// The most, however large the snapshot is.
+/// The most bytes of event records that a backup collects before it gets a new snapshot, however large the snapshot is.
 const RECORD_BYTES_MAX: usize = 32 << 20;
 
-/// The replay that a take-over may need in any case. A node may take over hundreds of busy matches at once.
+/// The replay time that is always tolerated before a backup gets a new snapshot. It is short because a node may take over hundreds of busy
+/// matches at once.
 const REPLAY_MIN: Duration = Duration::from_millis(2);
 
-/// How much more for each byte of the snapshot: ten times what it costs to send one at 300 MB/s.
+/// The extra replay time tolerated for each byte of the snapshot, in nanoseconds: ten times the cost of sending a byte at 300 MB/s.
 const REPLAY_NS_PER_BYTE: u64 = 30;
 
-/// A longer replay is accepted for this long after a snapshot, up to [`REPLAY_BUSY`]. A node has few matches that are so busy: their replays
-/// together take no longer than the owner has played in this time.
+/// For this long after a snapshot, a replay time of up to [`REPLAY_BUSY`] does not trigger the next one. A node has few matches that are so
+/// busy: together, their replays take no longer than the owner spent executing them in this period.
 const PAUSE_MS: u64 = 1_000;
 const REPLAY_BUSY: Duration = Duration::from_millis(50);
 
-/// After this time a snapshot without an answer counts as lost. The next one is whole, which would slow down a slow backup even more.
+/// The timeout after which an unacknowledged snapshot counts as lost. It is long because the next one is sent in full, which would slow a
+/// slow backup even more.
 const ANSWER_WITHIN_MS: u64 = 5_000;
 
-/// What has happened since the last snapshot.
+/// Tracks the record bytes and execution time since the backup's last snapshot, to decide when the next one is due.
 #[derive(Debug, Default)]
 pub(super) struct RefreshSchedule {
     sent_ms: u64,
@@ -55,7 +58,8 @@ impl RefreshSchedule {
         self.played += took;
     }
 
-    /// A match that grows makes no pause: its backup judges by the snapshot how much memory a take-over needs.
+    /// Records the match's current memory size. If it has grown since the last snapshot, the next one skips the `PAUSE_MS` delay, because
+    /// the backup uses the snapshot to estimate the memory for a take-over.
     pub(super) fn has_memory(&mut self, bytes: u64) {
         self.has_grown = bytes > self.memory_bytes;
     }

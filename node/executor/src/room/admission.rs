@@ -1,7 +1,8 @@
-//! Who gets a seat: a newcomer behind the match's password and the module's gate `join`, or the latest connection of a seated player.
+//! Decides which joins get a seat: a new player must pass the match's password and the module's `join` gate, and a seated player's latest
+//! connection wins.
 //!
-//! Pure. It decides, and the room applies the event. Invariants: no client gets a new seat in a match with a gate unless the gate of the
-//! running version has let it pass. A player who is kicked within `join` is in no stream when the outputs of that call are collected. The
+//! Pure. It decides, and the room applies the event. Invariants: in a match with a gate, no client gets a new seat unless the running
+//! version's gate has let it pass. A player who is kicked within `join` is in no output stream when that call's outputs are collected. The
 //! event and its outputs are the same as for any other player, so that every version replays them alike.
 
 #![deny(clippy::disallowed_methods)]
@@ -33,13 +34,15 @@ use super::mail::RESEND_AFTER_MS;
 use super::streams::Streams;
 use crate::stream::Stream;
 
-/// How long a join waits for `start`. Its gateway would give it up after 15 s, and could not name the cause.
+/// How long a join waits for the guest's `start` to finish before it is refused. Its gateway would time out after 15 s, without being able
+/// to name the cause.
 const WAIT_MAX_MS: u64 = 10_000;
 
-/// Further joins that wait for `start` come again when their gateways resend them, every 2 s.
+/// The most joins that a room remembers as waiting for `start`. Further ones are handled when their gateways resend them, every 2 s.
 const WAITING_MAX: usize = 1_024;
 
-/// Refused joins that a room remembers. Copies of one arrive only until its gateway has the refusal.
+/// How many joins a room remembers as having lost to a newer connection. Duplicates of such a join arrive only until its gateway has
+/// received the refusal.
 const OVERTAKEN_MAX: usize = 64;
 
 /// A join, named by its gateway, its stream and its number.
@@ -50,23 +53,25 @@ type JoinId = (NodeLife, u64, u64);
 pub(super) struct Admissions {
     /// The joins that wait for `start`.
     waiting: Vec<JoinId>,
-    /// The last joins that have lost a seat to a newer connection. Their streams may be closed.
+    /// The most recent joins that lost their seat to a newer connection. Their streams may be closed by now.
     overtaken: Vec<JoinId>,
-    /// What [`Admissions::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
+    /// What [`Admissions::take_holds`] saw at its last call, to detect changes: the next seat number, the number of seated people, and
+    /// whether the match was over.
     holds_mark: Option<(Seat, u32, bool)>,
 }
 
 /// The seat that a join is for.
 #[derive(Debug, PartialEq)]
 pub(super) enum Seating {
-    /// The player has it already. [`Admissions::claim`] decides between their connections.
+    /// The player already has this seat. [`Admissions::claim`] decides which of their connections gets it.
     Held(Seat),
-    /// It is free, and the match logic's `join` gets this data.
+    /// The player gets a free seat, and the match logic's `join` is called with `ctx`.
     New { seat: Seat, role: Role, ctx: Bytes },
 }
 
 impl Admissions {
-    /// Decides about a join. If that gets neither a seat nor a refusal, its stream has a question for it, or it waits for `start`.
+    /// Decides which seat a join gets, or refuses it. `Ok(None)` means undecided: the gateway was asked to check the password or the gate,
+    /// or the join waits for `start`.
     pub(super) fn admit(
         &mut self,
         game: &Match,
@@ -118,8 +123,8 @@ impl Admissions {
         }
     }
 
-    /// Decides whether a join through the stream at `index` gets the seat that its player has. If so, the join has its attachment number
-    /// afterwards. Otherwise it is answered.
+    /// Decides whether a join through the stream at `index` takes over the seat that its player already has. If so, sets the attachment
+    /// number in `request`. Otherwise answers the join and returns `None`.
     pub(super) fn claim(
         &mut self,
         now_ms: u64,
@@ -163,7 +168,7 @@ impl Admissions {
         Some(Takeover { role, notice })
     }
 
-    /// Has a join wait, unless it has waited for too long.
+    /// Queues a join until the guest's `start` has finished, or refuses it if it has already waited too long.
     fn await_start(&mut self, stream: &Stream, request: &JoinRequest) -> Result<(), Refusal> {
         if request.asked.ago_ms >= WAIT_MAX_MS {
             let message = "the match's `start` has not finished yet";
@@ -176,7 +181,7 @@ impl Admissions {
         Ok(())
     }
 
-    /// Answers the joins that wait, if `start` is over. `end` is the end of the match, if that is why.
+    /// Answers the waiting joins once the guest's `start` has finished or the match has ended. `end` is the match's end, if it has ended.
     pub(super) fn answer_waiting(&mut self, game: &Match, end: Option<&MatchEnd>, streams: &mut Streams) {
         if self.waiting.is_empty() || end.is_none() && is_starting(game) {
             return;
@@ -203,13 +208,13 @@ impl Admissions {
         })
     }
 
-    /// Has the holds listed again, since another version may keep seats differently.
+    /// Makes the next `take_holds` list the seat holders again, since another module version may keep seats differently.
     pub(super) fn renew_holds(&mut self) {
         self.holds_mark = None;
     }
 }
 
-/// A connection gets a seat that its player has.
+/// The result of a connection taking over a seat that its player already has.
 pub(super) struct Takeover {
     pub(super) role: Role,
     /// The notice for the connection that has lost this seat, if there is one.
@@ -231,13 +236,14 @@ pub(super) fn refusing(request: &JoinRequest, refusal: Refusal) -> Item {
     Item::Refused { req, refusal }
 }
 
-/// Whether the match has no password, or the join has shown it. A player whose seat has lapsed has shown it before.
+/// Whether a join passes the password check: the match has no password, or the join has supplied it. A player whose seat has expired passes
+/// too, having supplied it before.
 fn passes_lock(part: &HostPart, request: &JoinRequest) -> bool {
     !part.start().is_locked || request.terms.is_unlocked || coming_back::lapse_of(part, request.player).is_some()
 }
 
-/// The data with which a join takes a new seat; none if it has not passed the gate. After an upgrade the new version is asked, because
-/// its `join` may expect other data.
+/// The data that a join for a new seat passes to the guest's `join`. `None` if it has not passed the running version's gate. After an
+/// upgrade the new version's gate is asked again, because its `join` may expect other data.
 fn data_behind_gate<'a>(game: &Match, request: &'a JoinRequest) -> Option<&'a WirePayload> {
     match &request.gate {
         _ if !game.module().has_join_gate() => Some(&request.ctx),
@@ -270,7 +276,7 @@ pub(super) fn dismiss_if_kicked(applied: &Applied, seat: Seat, request: &JoinReq
     }
 }
 
-/// The answer to a connection that follows a player of whom this match knows nothing.
+/// The refusal for a connection that expects its player to be in this match, when the player is not.
 pub(super) fn not_here() -> Refusal {
     Refusal::new(ErrorCode::MatchNotJoined, "the player is not here any more")
 }
@@ -280,7 +286,8 @@ pub(super) fn refused(reason: String) -> Refusal {
     Refusal::new(ErrorCode::MatchRefused, "the match refused the player").with("reason", reason)
 }
 
-/// What a join has for its own player, if it has kicked them.
+/// If a `join` call kicked the joining player, collects what that player is sent: the call's messages for them, and the reason for the
+/// kick.
 fn dismissal_of(applied: &Applied, seat: Seat) -> Option<Dismissal> {
     let mut own = (applied.outputs.iter()).filter(|output| output.audience == Audience::One(seat));
     let seating = own.next()?;

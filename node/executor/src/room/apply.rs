@@ -1,7 +1,7 @@
-//! One event of a match, and everything that comes of it: outputs, effects, follow-up events, failures, and the end.
+//! Applies one event to a match and handles all its results: outputs, effects, follow-up events, failures, and the match's end.
 //!
-//! Pure, as the room is. Invariant: the amendment of a failed call comes in the same step as that call, and `match.ending` in the same
-//! step as the event that ended the match. So a backup has both or neither, and whoever continues the match repeats neither.
+//! Pure, as the room is. Invariant: the `Amend` event for a failed call is applied in the same step as that call, and `match.ending` in the
+//! same step as the event that ended the match. So a backup has both or neither, and a node that continues the match repeats neither.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,8 +23,8 @@ use super::upgrade_watch::Finding;
 use super::{MatchEnd, Room, RoomEffect};
 use crate::trial::overrun;
 
-/// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
-/// For one that cost more, the thread decides where and when the match goes on.
+/// The CPU time that an aborted guest call may cost without a penalty. Undoing a call takes less than this for a match of ordinary size.
+/// After a costlier one, the worker decides where and when the match continues.
 pub(crate) const COST_FREE: Duration = Duration::from_millis(4);
 
 /// A seat that an event has freed.
@@ -76,7 +76,7 @@ impl Room {
         }
     }
 
-    /// Switches a match to today's forms of synced rows and inputs before this event, if it was stored without them. The switch is an
+    /// Switches a match to the current formats of synced rows and inputs before this event, if it was stored without them. The switch is an
     /// event, so a replay switches where the match did.
     #[inline]
     pub(super) fn modernise(&mut self, now_ms: u64, next: &Event, out: &mut Vec<RoomEffect>) {
@@ -98,7 +98,7 @@ impl Room {
         self.handle_results(now_ms, None, out);
     }
 
-    /// Gives the results of an event to the parts.
+    /// Passes the results of the last event to the room's components: streams, log, mail, saving and so on.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<FreedSeat>, out: &mut Vec<RoomEffect>) {
         if self.give_up_zone(now_ms, out) {
             return;
@@ -191,7 +191,7 @@ impl Room {
         }
     }
 
-    /// Ends the watch after an upgrade, and with it the rest of a match that has waited for its rollback.
+    /// Ends the monitoring period after an upgrade. Also lifts the throttle of a match that was waiting for its rollback.
     pub(super) fn end_watch(&mut self, now_ms: u64, state: UpgradeState, why: Option<String>) {
         if self.upgrade_watch.has_failed() {
             self.throttled_until_ms = now_ms;
@@ -201,7 +201,8 @@ impl Room {
         }
     }
 
-    /// Charges the last event to its player, if its call failed. Returns whether the failure is to be taken off the match's own count.
+    /// Charges the last event to the player who caused it, if its call failed. Returns whether the failure should be removed from the
+    /// match's own failure count.
     fn assign_blame(&mut self, now_ms: u64, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) -> bool {
         let upgrade = self.upgrade_watch.last().map(|last| &last.state);
         let Some(charge) = self.blame.assign(now_ms, &self.game, &self.applied, leaver, upgrade) else {
@@ -216,15 +217,15 @@ impl Room {
         charge.is_excused
     }
 
-    /// Amends a failed call. The caller still gets the results of that call.
+    /// Applies an `Amend` event that adjusts the aftermath of a failed call. `self.applied` keeps the failed call's results for the caller.
     fn amend_failure(&mut self, now_ms: u64, amendment: Amendment, out: &mut Vec<RoomEffect>) {
         let failed = std::mem::take(&mut self.applied);
         self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
         self.applied = failed;
     }
 
-    /// Has an effect performed. Mail is sent by the room's own rules. Effects of `load` wait until the room opens: they come
-    /// after those of the saved outbox, and the row may not have this room's epoch yet.
+    /// Passes an effect on to be performed. Mail goes to the room's mailbox instead. Effects of `load` wait until the room opens: they must
+    /// follow those of the saved outbox, and the match's row may not have this room's epoch yet.
     pub(super) fn dispatch(&mut self, id: EffectId, effect: Effect, out: &mut Vec<RoomEffect>) {
         if let Some(lossy) = effect.as_lossy() {
             if self.life.is_open() {
@@ -239,8 +240,8 @@ impl Room {
         }
     }
 
-    /// Makes the last call of a match whose last event has ended it. Returns the end, with the outcome that the call may have
-    /// given it. A failure of the call changes nothing of the end.
+    /// Gives the match logic its final `match.ending` signal, after an event has ended the match. Returns the match's end, with any outcome
+    /// that this call set. A failure of the call does not change the end.
     fn call_last(
         &mut self,
         now_ms: u64,
@@ -299,7 +300,7 @@ impl Room {
         }
     }
 
-    /// The store has answered the end and its commits.
+    /// Handles the database's confirmation of the match's end and its last commits, and notifies the players if that was held back.
     pub(crate) fn confirm_end(&mut self, commits: Option<LastCommits>) {
         self.life.confirm_commits(commits);
         self.tell_end();
@@ -317,8 +318,8 @@ impl Room {
         self.life.is_open() && !self.follow_ups.is_empty()
     }
 
-    /// Whether the match is throttled, because a call that was cut off took too much of the thread's time. Its events
-    /// may wait until that is over.
+    /// Whether the match is throttled, because an aborted guest call took too much of the thread's time. Its events may be deferred until
+    /// the throttle ends.
     pub fn is_throttled(&self, now_ms: u64) -> bool {
         self.life.is_running() && now_ms < self.throttled_until_ms
     }
@@ -333,15 +334,15 @@ impl Room {
         self.throttled_until_ms
     }
 
-    /// Applies all follow-ups that wait, because another event is about to be applied. This may take long: whoever can
-    /// wait should wait until the room is not busy.
+    /// Applies all pending follow-up events, because another event is about to be applied. This may take long, so a caller that can wait
+    /// should wait until the room is not busy.
     pub fn finish_busy(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.is_busy() {
             self.run_follow_ups(now_ms, out);
         }
     }
 
-    /// Applies all follow-ups of the last events. Nothing can make a match rest between them, so a mod's match ends if they take too long.
+    /// Applies all pending follow-up events. A match cannot be throttled between them, so a mod's match is ended if they take too long.
     pub(super) fn run_follow_ups(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let began = self.counts.cpu;
         while self.run_follow_up(now_ms, out) {

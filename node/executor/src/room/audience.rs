@@ -1,6 +1,7 @@
-//! The watchers of a match who have no seat: the broadcast to their gateways, and their number as the match logic knows it.
+//! Handles a match's audience, the watchers without a seat: broadcasts to their gateways, and tells the match logic their number.
 //!
-//! Pure. Invariant: the owner knows no single watcher, only the gateways that have some and how many. Gateways decide who may watch.
+//! Pure. Invariant: the owner does not know individual watchers, only which gateways have watchers and how many. Gateways decide who may
+//! watch.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,7 +13,7 @@ use rookery_runtime::matches::machine::{Applied, Match};
 
 use super::effect::MatchEnd;
 
-/// The least time between two signals of the number of watchers.
+/// The minimum interval between two signals that tell the match logic its number of watchers.
 const TOLD_EVERY_MS: u64 = 2_000;
 
 /// The audience of one match. It takes no memory until the module has the gate `watch`, or a gateway subscribes.
@@ -22,13 +23,13 @@ pub(super) struct Audience(Option<Box<Watchers>>);
 #[derive(Default)]
 struct Watchers {
     broadcast: Broadcast,
-    /// The number that the match knows; none if another owner or version was told last.
+    /// The number of watchers that the match logic was last told. `None` if that happened under another owner or module version.
     told: Option<u32>,
     quiet_until_ms: u64,
 }
 
 impl Audience {
-    /// Follows the module of a match that is new here, or has another version.
+    /// Configures the audience from the match's module. Called when the match comes to this node or changes its version.
     pub(super) fn follow(&mut self, game: &Match) {
         let (module, part) = (game.module(), game.part());
         if module.has_watch_gate() || self.0.is_some() {
@@ -84,7 +85,7 @@ impl Audience {
         telling_ms.into_iter().chain(watchers.broadcast.next_wake_ms()).min()
     }
 
-    /// Does what is due. Returns the number of watchers if the match logic is to be told of it now.
+    /// Runs the broadcast's due timers. Returns the number of watchers if the match logic should be told it now.
     pub(super) fn wake(&mut self, now_ms: u64, game: &Match) -> Option<u32> {
         let watchers = self.0.as_mut()?;
         let untold = watchers.untold(game);

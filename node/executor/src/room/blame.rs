@@ -1,7 +1,8 @@
-//! Who pays for a failed call. The player who caused it does, by a pause or with their seat, unless everybody's calls fail.
+//! Charges a failed guest call to the player who caused it, by pausing their inputs or removing them, unless every player's calls fail.
 //!
-//! Pure. The debts are no part of the match: they only decide on further events, and a next owner or version begins without them.
-//! Invariants: one player's failures do not end a match that has another player; nobody is removed while an upgrade may be at fault.
+//! Pure. The failure records (debts) are not part of the match's state. They only decide on further events, and a new owner or version
+//! starts without them. Invariants: one player's failures do not end a match that has another player; nobody is removed while an upgrade
+//! may be at fault.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,7 +21,7 @@ pub(super) use self::causes::actor_of;
 use self::debts::{Debt, Debts};
 use super::inputs::INPUT_SLOWED;
 
-/// The reason with which a player is removed.
+/// The kick reason for a player who is removed because their calls keep failing.
 const REMOVED: &str = "failing_inputs";
 
 #[derive(Debug, Default)]
@@ -31,20 +32,20 @@ pub(super) struct Blame {
 
 /// A failed call that was charged to a player.
 pub(super) struct Charge {
-    /// The failure is to be taken off the match's own count.
+    /// Whether the failure should be removed from the match's own failure count, since this player alone is to blame.
     pub(super) is_excused: bool,
     pub(super) penalty: Option<Penalty>,
 }
 
-/// A player is slowed down, or removed by the event `kick`.
+/// The penalty for a player whose calls keep failing: they are removed by the event in `kick`, or else slowed down.
 pub(super) struct Penalty {
     pub(super) kick: Option<Event>,
-    /// For the match's log.
+    /// The line that describes the penalty in the match's log.
     pub(super) line: String,
 }
 
 impl Blame {
-    /// Notes an event, and charges it to its player if its call failed. `leaver` is the player whose seat it has freed.
+    /// Records an event and, if its call failed, charges it to the player who caused it. `leaver` is the player whose seat the event freed.
     pub(super) fn assign(
         &mut self,
         now_ms: u64,
@@ -86,7 +87,7 @@ impl Blame {
         Some(Charge { is_excused, penalty })
     }
 
-    /// Whether the match logic gets no inputs of this seat for now.
+    /// Whether this seat's inputs are currently withheld from the match logic, because its player's calls keep failing.
     pub(super) fn is_slowed(&self, now_ms: u64, game: &Match, seat: Seat) -> bool {
         !self.debts.is_empty()
             && (game.part().seat(seat))
@@ -94,7 +95,8 @@ impl Blame {
                 .is_some()
     }
 
-    /// The refusal of a join whose player has to wait. Bad inputs alone keep nobody from the seat that they have.
+    /// The refusal for a join, if its player is paused because their calls keep failing. Failed inputs alone do not keep a player from
+    /// rejoining a seat that they still have.
     pub(super) fn slowed_join(&self, now_ms: u64, game: &Match, player: PlayerId) -> Option<Refusal> {
         let pause_ms = self.slowed_for_ms(now_ms, game, player)?;
         let waits = self.debts.of(now_ms, player)?.is_for_connecting || game.part().seat_of(player).is_none();
@@ -111,7 +113,8 @@ impl Blame {
         (pause_ms > 0 && !self.is_like_everybody(now_ms, game, player, |debt| debt.was_slowed)).then_some(pause_ms)
     }
 
-    /// Whether this player has a seat, and all other players have such a debt. One who plays alone must also have the match to themselves.
+    /// Whether this player has a seat, and every other player has a failure record that satisfies `is_such`. If there is no other player,
+    /// the match must also not be shared with anyone else.
     fn is_like_everybody(&self, now_ms: u64, game: &Match, player: PlayerId, is_such: impl Fn(&Debt) -> bool) -> bool {
         let (part, manifest) = (game.part(), game.module().manifest());
         let playing = part.seats().filter(|(_, seated)| seated.role == Role::Player);
@@ -127,7 +130,8 @@ impl Blame {
             && others.all(|other| self.debts.of(now_ms, other).is_some_and(&is_such))
     }
 
-    /// Whether the manifest asks for it, and the failures of the other connected players do not point to the module.
+    /// Whether a player whose calls keep failing may be removed. The manifest must ask for that, and most of the other connected players
+    /// must have no failures, since otherwise the module is probably at fault.
     fn may_remove(&self, now_ms: u64, game: &Match, player: PlayerId) -> bool {
         let (failing, healthy): (Vec<_>, Vec<_>) = (game.part().seats())
             .filter(|(_, seated)| seated.role == Role::Player && seated.away_since_ms.is_none())

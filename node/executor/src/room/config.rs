@@ -5,26 +5,26 @@ use std::sync::Arc;
 use rookery_config::{Config, GameSettings};
 use rookery_protocol::NodeName;
 
-/// The matches that belong with a match, besides those of its own module.
+/// Identifies the matches that are related to a match, besides those of its own module. It accepts their mail by default.
 #[derive(Debug, Clone, Default)]
 pub struct Kin {
-    /// The other modules of its namespace.
+    /// The other modules in the match's namespace.
     pub modules: Vec<String>,
-    /// Its world, if it is a zone.
+    /// The match's world, if the match is a zone.
     pub world: Option<String>,
 }
 
-/// What the settings of a world say about one of its zones.
+/// The world settings that apply to one zone.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ZoneRules {
     pub is_consistent: bool,
-    /// Only for a zone on demand.
+    /// How long an on-demand zone may stay empty before it ends. `None` for other zones.
     pub empty_after_ms: Option<u64>,
-    /// Its pattern has no `empty_after`, so it sleeps instead of ending if its module does.
+    /// Whether the zone's pattern sets no `empty_after`. If its module can sleep, an empty zone then sleeps instead of ending.
     pub may_stay_empty: bool,
 }
 
-/// The settings of all worlds, as they hold for the zones of this node.
+/// The settings of all worlds, as they apply to the zones on this node.
 #[derive(Debug)]
 pub struct WorldRules {
     settings: Arc<GameSettings>,
@@ -53,19 +53,19 @@ impl WorldRules {
     }
 }
 
-/// What a room knows besides its match.
+/// The configuration of a room: its node and epoch, and the limits and policies for its match.
 #[derive(Debug, Clone)]
 pub struct RoomConfig {
     pub epoch: u64,
     pub node: NodeName,
-    /// Which life of the node this is.
+    /// The generation of this node, which identifies one run of its process.
     pub generation: u64,
     pub backups: BackupRule,
     /// The match ends when no player has been seated, present or away, for this long; none for zones that should always run.
     pub empty_after_ms: Option<u64>,
-    /// That does not hold if its module sleeps.
+    /// Whether `empty_after_ms` is ignored if the match's module can sleep, so that the empty match sleeps instead of ending.
     pub may_stay_empty: bool,
-    /// The most that a manifest may ask for in place of that.
+    /// The longest time that a module's manifest may request in place of `empty_after_ms`.
     pub empty_max_ms: u64,
     pub spectators_max: u32,
     /// The hash of the match's password.
@@ -73,19 +73,19 @@ pub struct RoomConfig {
     pub private: bool,
     /// The version of the module, which is saved with the state for the next owner.
     pub version: Arc<str>,
-    /// The match may send only while this node's lease holds.
+    /// Whether the match may send only while this node's lease holds.
     pub leased: bool,
     /// How often the match is saved; none if it is never saved.
     pub save_every_ms: Option<u64>,
-    /// How much the match may write into the store as images. Large ones are taken less often.
+    /// The rate limit for writing snapshots of the guest's memory to the database. Large snapshots are taken less often.
     pub image_bytes_per_s: u64,
-    /// How long seats are reserved for invited players, from when the match runs.
+    /// How long seats stay reserved for invited players, counted from when the match starts running.
     pub reserve_ms: u64,
     /// The round trip from this node to the database.
     pub store_distance_ms: u64,
-    /// Whose mail it takes although its manifest accepts only its namespace.
+    /// The related modules and world whose mail the match takes, even if its manifest accepts only its namespace.
     pub kin: Kin,
-    /// The region in which the match was created, if this node is in another.
+    /// The region in which the match was created, if this node is in a different region.
     pub far_home: Option<Arc<str>>,
 }
 
@@ -93,14 +93,14 @@ pub struct RoomConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupRule {
     NotWanted,
-    /// Wherever there is another node.
+    /// The match gets a backup whenever another node is available.
     Wanted,
-    /// Its durability asks for one, but its module cannot be captured, or this node runs without backups.
+    /// The match's durability asks for a backup, but its module cannot be snapshotted, or this node runs without backups.
     Impossible,
 }
 
 impl RoomConfig {
-    /// For tests of this crate and those above: a match of this node that has no lease, is not saved, and does not end by itself.
+    /// A configuration for tests, in this crate and those above it: the match needs no lease, is not saved, and does not end by itself.
     #[doc(hidden)]
     pub fn of_tests(node: NodeName, epoch: u64) -> Self {
         RoomConfig {
@@ -129,11 +129,11 @@ impl RoomConfig {
 /// Why a match resumes from a saved state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Resumption {
-    /// From the store: its previous owner is gone.
+    /// The match was restored from the database, because its previous owner is gone.
     Restored,
-    /// From its previous owner, which handed it over.
+    /// The previous owner handed the match over.
     Moved,
-    /// From a copy of its memory. The match logic notices nothing.
+    /// The match continues from a replica of its memory. The match logic notices nothing.
     Copied,
 }
 

@@ -1,8 +1,8 @@
-//! The copy of a room: the snapshot that its backup gets, and the match that the backup makes of that.
+//! A room's replica: the snapshot that its backup gets, and the match that the backup rebuilds from it.
 //!
-//! Pure. The records of the events give the match with its ring of outputs, under the same numbers. The
-//! room's state adds which gateway serves which seats. Everything else that a room keeps is asked for again by gateways
-//! and by other matches, as after a lost connection.
+//! Pure. Replaying the event records reproduces the match and its ring buffer of outputs, with the same sequence numbers. The room's state
+//! adds which gateway serves which seats. Gateways and other matches ask again for everything else that a room keeps, as they do after a
+//! lost connection.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,7 +23,7 @@ use super::inputs::FailedInputs;
 use super::streams::Streams;
 use crate::stream::Stream;
 
-/// A room as it was taken on its thread, to be encoded elsewhere. It shares its pages and outputs with the match.
+/// A snapshot of a room, taken on its thread and encoded on another. It shares its memory pages and outputs with the match.
 #[derive(Debug, Clone)]
 pub struct CapturedRoom {
     history: History,
@@ -33,7 +33,7 @@ pub struct CapturedRoom {
 }
 
 impl CapturedRoom {
-    /// None if the match has no history.
+    /// Takes a snapshot of a room. Returns `None` if the match keeps no history (a base snapshot and the events since).
     pub(super) fn of(now_ms: u64, game: &Match, room: Arc<RoomState>) -> Option<Self> {
         Some(Self {
             history: game.history()?.clone(),
@@ -43,12 +43,12 @@ impl CapturedRoom {
         })
     }
 
-    /// Its approximate size.
+    /// The snapshot's approximate size in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// See [`Image::instance_bytes`].
+    /// About how much memory an instance restored from this snapshot takes, beyond that of a fresh one; see [`Image::instance_bytes`].
     pub fn instance_bytes(&self) -> u64 {
         self.history.image().map_or(0, Image::resident_bytes)
     }
@@ -58,7 +58,7 @@ impl CapturedRoom {
         self.room.digest
     }
 
-    /// The match's time.
+    /// The match time at which the snapshot was taken.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
@@ -68,7 +68,7 @@ impl CapturedRoom {
         self.encode_noting(drop)
     }
 
-    /// Encodes it, and tells `note` where each page lies in the snapshot's image.
+    /// Encodes the snapshot, and calls `note` with the byte range of each memory page in the encoded image.
     pub fn encode_noting(self, note: impl FnMut(Range<usize>)) -> Snapshot {
         let image = self.history.image().map(|image| image.encode_noting(note));
         Snapshot {
@@ -83,7 +83,7 @@ impl CapturedRoom {
     }
 }
 
-/// Why a copy gives no match.
+/// Why a match cannot be rebuilt from its replica.
 #[derive(Debug, thiserror::Error)]
 pub enum RebuildError {
     #[error("the copy names no module, or one that is not there")]
@@ -101,7 +101,7 @@ pub enum RebuildError {
 }
 
 impl RebuildError {
-    /// Whether the machine lacked memory or mappings. The copy itself is good then.
+    /// Whether the rebuild failed because the host lacked memory or mappings. The replica itself is then intact.
     pub fn is_lack_of_room(&self) -> bool {
         match self {
             Self::Instance(failure)
@@ -114,7 +114,7 @@ impl RebuildError {
     }
 }
 
-/// A match that was made of its copy.
+/// A match that was rebuilt from its replica.
 pub struct Rebuilt {
     game: Match,
     room: Arc<RoomState>,
@@ -128,7 +128,7 @@ impl Rebuilt {
     /// room's states name.
     ///
     /// # Errors
-    /// The copy is damaged, or the machine has no memory for it.
+    /// The replica is damaged, or the host has no memory for it.
     pub fn new<'a>(
         snapshot: &'a Snapshot,
         since: impl IntoIterator<Item = &'a Changes>,
@@ -137,10 +137,11 @@ impl Rebuilt {
         Self::recording(snapshot, since, modules, &|_, _| false)
     }
 
-    /// Like [`Rebuilt::new`]. A match that `is_recorded` gets what is replayed onto its tape: its owner may have died before it wrote that.
+    /// Like [`Rebuilt::new`], but for a match that `is_recorded`, the replayed events also go into its recording buffer. The previous owner
+    /// may have died before it stored them.
     ///
     /// # Errors
-    /// As there.
+    /// The replica is damaged, or the host has no memory for it.
     pub fn recording<'a>(
         snapshot: &'a Snapshot,
         since: impl IntoIterator<Item = &'a Changes>,
@@ -182,7 +183,8 @@ impl Rebuilt {
         Ok(rebuilt)
     }
 
-    /// Makes it a new incarnation, because the copy is a journal from the store, which may lack the last events.
+    /// Marks the match as restored, under a new incarnation. Used when it was rebuilt from a journal in the database, which may lack the
+    /// last events.
     pub fn restored(mut self, incarnation: u32, unix_now_ms: u64) -> Self {
         self.game.reincarnate(incarnation, unix_now_ms);
         self.resumption = Resumption::Restored;
@@ -208,7 +210,7 @@ impl Rebuilt {
         self.game.part()
     }
 
-    /// The nodes through which its players were connected.
+    /// The gateway nodes through which the match's players were connected.
     pub fn gateways(&self) -> impl Iterator<Item = &NodeLife> {
         self.streams.iter().map(Stream::gateway)
     }

@@ -22,12 +22,13 @@ use crate::stream::Stream;
 /// The part of a room that tracks unsent changes.
 #[derive(Debug)]
 pub(super) struct Copying {
-    /// Something has changed that a backup must know, and that follows from no event.
+    /// Whether the room has a change that the backup needs but cannot derive from the event records.
     is_changed: bool,
     is_piece_due: bool,
 }
 
-/// A room's last save, end, last upgrade and hold of seats, which its backup gets beside the match and the streams.
+/// The room state that a backup gets besides the match and its streams: the last save, the end, the last upgrade, and until when seats are
+/// held.
 #[derive(Clone, Copy)]
 pub(super) struct Progress<'a> {
     pub(super) saved_event: u64,
@@ -44,7 +45,7 @@ impl Copying {
         }
     }
 
-    /// Has the room's state sent with the next changes.
+    /// Marks the room's state as changed, so that it is sent to the backup with the next changes.
     pub(super) fn mark_changed(&mut self) {
         self.is_changed = true;
     }
@@ -78,7 +79,7 @@ impl Copying {
         Some((events, changes))
     }
 
-    /// The whole room as it is now; none if the match has no history.
+    /// Takes a snapshot of the whole room. Returns `None` if the match keeps no history (a base snapshot and the events since).
     pub(super) fn capture(
         &mut self,
         now_ms: u64,
@@ -94,7 +95,7 @@ impl Copying {
         CapturedRoom::of(now_ms, game, state_of(game.part(), streams, progress))
     }
 
-    /// Records the match from the base of its history on. The first piece is due at once.
+    /// Starts recording the whole match, from its current base snapshot on. The first piece of the recording is due at once.
     pub(super) fn begin_recording(&mut self, game: &mut Match) {
         game.begin_recording();
         self.is_piece_due = game.is_recorded_whole();
@@ -105,12 +106,12 @@ impl Copying {
         self.is_piece_due = false;
     }
 
-    /// Whether the tape should be cut without waiting for the next order.
+    /// Whether the next piece should be taken from the recording buffer now, without waiting for the next request.
     pub(super) fn is_piece_due(&self) -> bool {
         self.is_piece_due
     }
 
-    /// None if the match is not recorded.
+    /// Takes the buffered events out of the recording buffer, as pieces to be stored. `None` if the match is not recorded.
     pub(super) fn cut_piece(&mut self, game: &mut Match) -> Option<Vec<RecordingPiece>> {
         game.is_recorded_whole().then(|| {
             self.is_piece_due = false;
@@ -119,8 +120,8 @@ impl Copying {
     }
 }
 
-/// Makes the current state the base of the match's history, unless the match has ended. A copy that began with a base from after the end
-/// would take the match for running.
+/// Makes the current state the base snapshot of the match's history, unless the match has ended. A replica that started from a snapshot
+/// taken after the end would consider the match still running.
 pub(super) fn renew_base(game: &mut Match, end: Option<&MatchEnd>) {
     if end.is_none() {
         game.renew_base();

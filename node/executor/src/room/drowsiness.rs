@@ -1,4 +1,4 @@
-//! When a room looks whether its match may fall asleep, and the reasons for which it may not. Pure.
+//! Schedules a room's checks of whether its match may fall asleep, and lists the reasons that keep a match awake. Pure.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,20 +8,23 @@ use rookery_runtime::matches::machine::Match;
 
 use super::{RoomConfig, is_starting};
 
-/// How long a match that is new or was woken waits at least for the request that has caused that.
+/// The minimum time for which a new or woken match stays awake, so that the request that created or woke it can arrive.
 const WOKEN_FOR_MS: u64 = 1_000;
 
-/// How long not even an order puts a match to sleep that somebody is joining, perhaps through a gate. Quick play would lose sight of it.
+/// How long a match stays awake while a player is joining, perhaps through a gate, even if it is ordered to sleep. Otherwise quick play
+/// would lose track of the match.
 const JOINED_WITHIN_MS: u64 = 2_500;
 
-/// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
+/// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. Further requests
+/// often follow.
 const AFTER_REQUEST_MS: u64 = 5_000;
 
-/// The pauses between two looks at a match that is due to sleep, and has not. They double.
+/// The initial backoff between two checks of a match that is due to sleep but is still awake. It doubles up to `PAUSE_MAX_MS`.
 const PAUSE_MIN_MS: u64 = 50;
 const PAUSE_MAX_MS: u64 = 5_000;
 
-/// The pause for a match of which nothing can be stored. Each try may be a failed call.
+/// The delay before the next attempt to put a match to sleep if nothing of it can be stored. It is long because each attempt may cause a
+/// failed guest call.
 const UNSTORABLE_PAUSE_MS: u64 = 60_000;
 
 /// What keeps a match awake.
@@ -31,7 +34,7 @@ pub enum Awake {
     NotStored,
     Connected(usize),
     Watched,
-    /// It has not been left alone for long enough.
+    /// The match has not been idle for long enough. `left_ms` remain.
     Recent {
         left_ms: u64,
     },
@@ -45,10 +48,10 @@ pub enum Awake {
         id: u32,
         in_ms: u64,
     },
-    /// A grace period ends soon, or the match does because it is empty.
+    /// A player's grace period is about to end, or the match is about to end because it is empty.
     Deadline,
     Unstorable,
-    /// It is being moved or upgraded, gets another backup, or is paused.
+    /// The match is being moved or upgraded, is changing its backup, or is paused.
     Changing,
 }
 
@@ -75,20 +78,20 @@ impl fmt::Display for Awake {
     }
 }
 
-/// When a room looks next whether its match may sleep.
+/// The schedule of a room's checks of whether its match may fall asleep.
 #[derive(Debug, Default)]
 pub(super) struct Drowsiness {
-    /// None if the match never sleeps.
+    /// How long the match must be idle before it sleeps. `None` if it never sleeps.
     pub(super) after_ms: Option<u64>,
-    /// Until when it stays awake in any case; none while somebody is there.
+    /// Until when the match stays awake in any case. `None` while somebody is connected or watching.
     pub(super) until_ms: Option<u64>,
     look_at_ms: u64,
-    /// Until when a player is expected, while nobody is there.
+    /// Until when the match stays awake for a player who is about to join, while nobody is connected.
     pub(super) expects_until_ms: u64,
-    /// Its `start` had not ended after the last step.
+    /// Whether the guest's `start` had not finished as of the last step.
     is_new: bool,
     pause_ms: u64,
-    /// What has kept it awake at the last try, if only a try shows that.
+    /// Why the last attempt to put the match to sleep failed, for reasons that only an attempt reveals.
     pub(super) refused: Option<Awake>,
 }
 
@@ -102,18 +105,18 @@ impl Drowsiness {
         drowsiness
     }
 
-    /// Follows the manifest of another version.
+    /// Updates the idle time before sleep from the module's manifest, for example after an upgrade.
     pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
         let asked_ms = game.module().manifest().sleep_after_ms();
         self.after_ms = asked_ms.filter(|_| config.save_every_ms.is_some()).map(u64::from);
     }
 
-    /// Nobody has been connected for long enough already.
+    /// Records that the match was woken. It may sleep again after `WOKEN_FOR_MS`, because it has already been idle for long enough.
     pub(super) fn woken(&mut self, now_ms: u64) {
         self.until_ms = Some(now_ms + WOKEN_FOR_MS);
     }
 
-    /// The creator of a match may hear of it only when its `start` has ended.
+    /// Keeps a new match awake until shortly after its `start` has finished, since its creator may only learn of it then.
     pub(super) fn note_start(&mut self, now_ms: u64, game: &Match) {
         if self.is_new {
             self.expects_until_ms = self.expects_until_ms.max(now_ms + WOKEN_FOR_MS);
@@ -121,7 +124,7 @@ impl Drowsiness {
         }
     }
 
-    /// Notes whether anybody is there.
+    /// Records whether anybody is connected or watching, and starts or cancels the countdown to sleep accordingly.
     pub(super) fn note(&mut self, now_ms: u64, is_attended: bool) {
         let Some(after_ms) = self.after_ms else { return };
         if is_attended {
@@ -132,7 +135,7 @@ impl Drowsiness {
         }
     }
 
-    /// Somebody has asked something of the match.
+    /// Records a request to the match, which postpones its sleep a little.
     pub(super) fn requested(&mut self, now_ms: u64) {
         if let (Some(after_ms), Some(until_ms)) = (self.after_ms, &mut self.until_ms) {
             *until_ms = (*until_ms).max(now_ms + after_ms.min(AFTER_REQUEST_MS));
@@ -149,7 +152,7 @@ impl Drowsiness {
             .map(|until_ms| until_ms.max(self.look_at_ms))
     }
 
-    /// Returns whether a look is due, and plans the next.
+    /// Returns whether a check for sleep is due. If so, schedules the next one with backoff.
     pub(super) fn take_look(&mut self, now_ms: u64) -> bool {
         let is_due = self.due_ms().is_some_and(|due_ms| now_ms >= due_ms);
         if is_due {
@@ -159,7 +162,7 @@ impl Drowsiness {
         is_due
     }
 
-    /// Whether the last look was the first since somebody was there.
+    /// Whether the last check for sleep was the first since the match became idle.
     pub(super) fn was_first_look(&self) -> bool {
         self.pause_ms == PAUSE_MIN_MS
     }

@@ -1,4 +1,4 @@
-//! What a room asks its thread to do, and the states that it hands out.
+//! The effects that a room asks its worker to perform, and the saved states that they carry.
 
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ use super::copy::CapturedRoom;
 pub enum RoomEffect {
     /// Perform an effect of the match logic, and pass the answer to [`Room::answer`](super::Room::answer).
     Perform { id: EffectId, effect: Effect },
-    /// Nobody can repeat the effects before this one any more, so the store may forget them.
+    /// Let the database drop its deduplication records of the effects before this one, since no node can repeat them any more.
     Forget { before: EffectId },
     /// Look up which match has this name. The result goes to [`Room::found`](super::Room::found).
     Find { name: String },
-    /// The same for a zone of this one's world, which is made if it is one on demand.
+    /// Look up the zone with this name in this zone's world, and create it if it is an on-demand zone.
     Summon { name: String },
-    /// Make this write of a zone. The result goes to [`Room::written`](super::Room::written).
+    /// Perform this database write of a zone. The result goes to [`Room::written`](super::Room::written).
     WriteLog(Arc<LogWrite>),
     /// Drop the room. Its match is then restored from the store.
     GiveUp,
@@ -37,15 +37,15 @@ pub enum RoomEffect {
     Mail(Box<MailMessage>),
     /// Send a receipt for mail to the sender's node.
     Receipt { to: NodeLife, receipt: Receipt },
-    /// Write this state into the store.
+    /// Write this saved state to the database.
     Save(Box<SavedState>),
-    /// Write this image into the store.
+    /// Write this snapshot of guest memory to the database.
     SaveImage(Box<SavedImage>),
-    /// Write this state too, of the same moment as an image. The room needs no answer.
+    /// Write this saved state in addition to a memory snapshot of the same moment. The room needs no answer.
     SaveBeside(Box<SavedState>),
-    /// The match is over, which must be written into its row once all its effects are answered.
+    /// The match is over. Write its end to its database row once all its effects are answered.
     Over(MatchEnd),
-    /// Tell the node of this session that its player has arrived here from that match.
+    /// Tell the node `to`, which has this session, that the session's player has arrived here by transfer from the match `from`.
     Arrived {
         to: NodeLife,
         from: MatchId,
@@ -53,21 +53,24 @@ pub enum RoomEffect {
     },
     /// A player was seated who was not in the match before.
     Seated { player: PlayerId },
-    /// Tell the matchmaker that its seats are reserved. Its players come at once, also to a backup that takes over.
+    /// Tell the matchmaker that its seats are reserved. This waits for the backup, because the players come at once and may reach a backup
+    /// that has taken over.
     Reserved(oneshot::Sender<Result<(), Refusal>>),
     /// A log line, for the author of the module.
     Log { level: LogLevel, line: String },
-    /// The following log lines and failures are this visitor's, or nobody's again.
+    /// Attribute the following log lines and failures to this visitor (a spectator, or a player who got no seat). `None` ends the
+    /// attribution.
     LogFor(Option<PlayerId>),
-    /// A call of the match logic was cut off.
+    /// A guest call failed and was aborted.
     Failure(Box<MatchFailure>),
-    /// The match has dropped or swallowed something.
+    /// Count an error or warning of the match, such as something that it dropped or ignored.
     Trouble(Box<Occurrence>),
-    /// The match failed for good. This is its recording.
+    /// The match has failed permanently. Store this recording of it.
     Keep(Box<MatchCapture>),
-    /// The version that the match was upgraded to keeps failing. The match rests until it is rolled back or stays.
+    /// The version that the match was upgraded to keeps failing. The match is throttled until it is rolled back, or it is decided that it
+    /// keeps this version.
     RollBack,
-    /// The match may fall asleep. It says so again, with growing pauses, until it does.
+    /// The match is ready to fall asleep. The room repeats this, with backoff, until it does.
     Drowsy,
 }
 
@@ -77,7 +80,8 @@ impl RoomEffect {
     }
 }
 
-/// One write of a zone to the database: a part of its journal, changes to players' places, and its final receipts.
+/// One database write of a zone: a part of its journal, changes to the rows that say which zone holds a player, and its final mail
+/// receipts.
 #[derive(Debug)]
 pub struct LogWrite {
     pub world: String,
@@ -98,7 +102,7 @@ pub enum JournalWrite {
 #[derive(Debug, Clone, PartialEq)]
 pub struct HandedRoom {
     pub state: Bytes,
-    /// The host's part, encoded, with its ring.
+    /// The encoded host-side state (`HostPart`), including its ring buffer of outputs.
     pub part: Bytes,
     pub streams: Vec<HandedStream>,
 }
@@ -109,21 +113,21 @@ pub struct SavedState {
     /// The last event that the state includes.
     pub event: u64,
     pub state: Bytes,
-    /// The host's part, encoded, without its ring.
+    /// The encoded host-side state (`HostPart`), without its ring buffer of outputs.
     pub part: Bytes,
 }
 
-/// An image to be stored.
+/// A snapshot of guest memory to be stored in the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedImage {
     /// The last event that the image includes.
     pub event: u64,
     pub image: Image,
-    /// The host's part, encoded, without its ring.
+    /// The encoded host-side state (`HostPart`), without its ring buffer of outputs.
     pub part: Bytes,
 }
 
-/// How a match ended, for its row and its players.
+/// How a match ended, as written to its database row and reported to its players.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MatchEnd {
     Ended { outcome: Bytes },
@@ -131,7 +135,7 @@ pub enum MatchEnd {
 }
 
 impl MatchEnd {
-    /// The same as the players get it.
+    /// Converts the match's end into the form that is sent to players.
     pub fn over(&self) -> Over {
         match self {
             MatchEnd::Ended { outcome } => Over::Ended {

@@ -1,7 +1,8 @@
-//! The messages of gateways: players who join, send inputs and leave, connections that break and come back, and gateways that catch up.
+//! Handles a room's messages from gateways: players who join, send inputs and leave, connections that break and come back, and gateways
+//! that catch up.
 //!
-//! Pure, as the room is. Invariants: only the connection that took a seat last may act for it; a message that a gateway resends is
-//! answered again, but applied once. If the room has given a gateway's seats up and the gateway reports them (`Here`), their players are
+//! Pure, as the room is. Invariants: only the connection that took a seat last may act for it; a message that a gateway resends is answered
+//! again, but applied once. If the room has written off a gateway's seats and the gateway then reports them (`Here`), their players are
 //! seated again, and each gets `match.reset`.
 
 #![deny(clippy::disallowed_methods)]
@@ -25,11 +26,12 @@ use super::streams::missed;
 use super::{Room, RoomEffect, reservations};
 use crate::stream::Stream;
 
-/// The answer to a client that comes back may not reach it: its session has given up waiting, or its new socket breaks too.
-/// For so long it can ask again for what it missed, although its seat no longer counts as away.
+/// How long after a reconnect a client can ask again for the outputs that it missed, although its seat no longer counts as away. The first
+/// answer may not reach it: its session may have timed out, or its new socket may break too.
 const ASKS_AGAIN_WITHIN_MS: u64 = 15_000;
 
-/// An input that was wrongly taken for quiet is late by up to a tick, so ticks must be this frequent.
+/// The lowest tick rate at which inputs are held until the next tick. An input that was wrongly expected to send nothing is delayed by up
+/// to one tick, so ticks must be frequent.
 const HOLDING_TICK_HZ_MIN: u32 = 20;
 
 impl Room {
@@ -169,7 +171,7 @@ impl Room {
         }
     }
 
-    /// Offers a newcomer to the match logic.
+    /// Calls the match logic's `join` for a player who gets a new seat, and answers the join if it is refused or fails.
     fn seat(
         &mut self,
         now_ms: u64,
@@ -201,7 +203,7 @@ impl Room {
         self.begin_follow_ups(now_ms, out);
     }
 
-    /// A player who is seated already gets the same seat, for the connection that asked last.
+    /// Handles a join by a player who is already seated: they keep their seat, and the connection that asked last gets it.
     pub(super) fn rejoin(
         &mut self,
         now_ms: u64,
@@ -255,17 +257,19 @@ impl Room {
         self.begin_follow_ups(now_ms, out);
     }
 
-    /// The pace of the match's inputs, if it has one.
+    /// The rule by which the match paces its inputs, if it does.
     pub(crate) fn pace_rule(&self) -> Option<&StepRule> {
         self.inputs.pace_rule()
     }
 
-    /// Whether inputs that only change the match show with its next tick anyway, although they have no pace.
+    /// Whether unpaced inputs that send nothing may be held until the next tick. That is so in a frequently ticking match with synced
+    /// state, where players see their effect only at that tick anyway.
     pub(crate) fn may_hold_inputs(&self) -> bool {
         self.pace_rule().is_none() && self.head.synced && self.game.part().start().tick_hz >= HOLDING_TICK_HZ_MIN
     }
 
-    /// Takes an input as [`Room::up`] does. If it reached the match, returns whether nothing came of it before the next tick, and its cost.
+    /// Handles an input as [`Room::up`] does, and observes it. If it reached the match logic, returns whether it was quiet (caused nothing
+    /// before the next tick), and its CPU cost.
     pub(crate) fn watched_input(
         &mut self,
         now_ms: u64,
@@ -286,8 +290,8 @@ impl Room {
         (part.event_no() > event_no).then_some((is_quiet, self.applied.cpu))
     }
 
-    /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
-    /// guest, and a refusal leaves with the next tick. Returns false for every other message, which is for [`Room::up`].
+    /// If a message is its seat's next paced input, buffers it with its arrival time. This makes no guest call, and a refusal is sent with
+    /// the next tick. Returns false for any other message, which must go to [`Room::up`].
     pub(crate) fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
         self.life.is_running()
             && self.pace_rule().is_some()
@@ -314,7 +318,7 @@ impl Room {
         }
     }
 
-    /// Returns the input if it is to be applied now.
+    /// Passes an input through pacing. Returns it if it should be applied now, or `None` if it was buffered or dropped.
     fn pace(&mut self, now_ms: u64, input: Input, out: &mut Vec<RoomEffect>) -> Option<Input> {
         (self.inputs).pace(now_ms, self.game.part(), input, &mut self.streams, &mut self.log, out)
     }
@@ -335,7 +339,7 @@ impl Room {
         }
     }
 
-    /// Applies a paced input whose turn has come, or the leave behind a seat's last one.
+    /// Applies a buffered paced input whose turn has come, or a leave that was queued behind a seat's last input.
     pub(super) fn apply_due(&mut self, now_ms: u64, due: Due, out: &mut Vec<RoomEffect>) {
         let Some(seat) = self.inputs.check_holder(self.game.part(), &due) else {
             return;
@@ -358,8 +362,8 @@ impl Room {
         }
     }
 
-    /// A gateway reports its seats. That is news if the room had given the gateway up and closed its streams, or if the
-    /// match has resumed from a state that does not know all of the seats.
+    /// Handles a gateway's report of the seats that it serves. This matters if the room had written the gateway off and closed its streams,
+    /// or if the match has resumed from a state that lacks some of the seats.
     fn reclaim_seats(
         &mut self,
         now_ms: u64,
@@ -407,7 +411,8 @@ impl Room {
         self.run_follow_ups(now_ms, out);
     }
 
-    /// This life of a node is over: its streams end, and seats whose current connection was there are marked away.
+    /// Handles the end of a gateway node's process (this `generation`): closes its streams, and marks the seats that were connected through
+    /// it as away.
     pub fn gateway_gone(&mut self, now_ms: u64, node: &NodeName, generation: u64, out: &mut Vec<RoomEffect>) {
         if self.streams.close(node, generation) {
             self.copying.mark_changed();
@@ -440,7 +445,7 @@ impl Room {
             .for_each(Stream::check);
     }
 
-    /// The transport towards this node has room again: what was held back is sent from the ring.
+    /// Resumes the stalled streams to `node` once its transport has capacity again. The missed outputs are sent from the ring buffer.
     pub fn writable(&mut self, now_ms: u64, node: &NodeName, out: &mut Vec<RoomEffect>) {
         for index in self.streams.indices() {
             let stream = &self.streams[index];
@@ -451,14 +456,14 @@ impl Room {
         }
     }
 
-    /// The transport had no room for a frame that had waited for the backup. Later frames of its stream must not be sent.
+    /// Records that the transport was too full for a frame that had waited for the backup. Later frames of its stream must not be sent.
     pub fn frame_refused(&mut self, gateway: &NodeLife, stream: u64, prev: u64) {
         if let Some(stream) = self.streams.find_mut(gateway, stream) {
             stream.refused(prev);
         }
     }
 
-    /// Serves a stream from the ring, or resets its seats if the ring no longer reaches back that far.
+    /// Resends a stream's outputs after `last` from the ring buffer, or resets its seats if the buffer no longer reaches back that far.
     pub(super) fn catch_up(&mut self, now_ms: u64, index: usize, last: u64, out: &mut Vec<RoomEffect>) {
         let unserved = missed::give_up_unserved(&mut self.streams[index], self.game.part(), last);
         let is_complete = self.serve_or_reset(index, last);

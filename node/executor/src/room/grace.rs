@@ -1,6 +1,7 @@
-//! How long a match waits for players: for one who is away, for gateways to reclaim their seats, and for anybody at all.
+//! Tracks how long a match waits for players: for a disconnected player to return, for gateways to reclaim their seats, and for anybody to
+//! join an empty match.
 //!
-//! Pure. It keeps the deadlines only. Who is seated or away is part of the match.
+//! Pure. It keeps only the deadlines. Who is seated or away is part of the match's state.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,23 +20,23 @@ use super::config::RoomConfig;
 /// reclaims its seats as soon as it has found the match, which it looks for four times a second.
 pub(super) const RECLAIMED_WITHIN_MS: u64 = 10_000;
 
-/// The time for players to come back to a parked match, whatever the grace period. After a long stop clients try every 8 s, browsers add
-/// up to 5 s, and a load balancer takes some more to notice the node.
+/// How long players have to return to a match that was parked, whatever its grace period. After a long outage clients retry every 8 s,
+/// browsers add up to 5 s, and a load balancer needs some more to notice the node.
 pub(super) const SEATS_HELD_MS: u64 = 30_000;
 
-/// The deadlines of one match.
+/// A match's deadlines for absent players: grace periods, reclaiming seats, and ending when empty.
 #[derive(Debug)]
 pub(super) struct Grace {
     grace_ms: u64,
     /// No grace period ends before this time.
     held_until_ms: u64,
-    /// The hold after a parking, which passes to the next owner. That of a drain stays with its node.
+    /// Until when seats are held after the match was parked. This hold passes to the next owner, unlike the hold during a drain.
     lasting_hold_ms: Option<u64>,
     /// Seats that no gateway has reclaimed by then are marked away: their gateways are gone, or have forgotten them.
     reclaim_by_ms: Option<u64>,
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
-    /// How long that may last; none for zones.
+    /// How long the match may stay empty before it ends. `None` for zones that do not end when empty.
     empty_after_ms: Option<u64>,
 }
 
@@ -51,7 +52,7 @@ impl Grace {
         }
     }
 
-    /// The deadlines of a match that continues from its copy.
+    /// Creates the deadlines for a match that continues from its backup's replica.
     pub(super) fn copied(now_ms: u64, game: &Match, config: &RoomConfig) -> Self {
         Self {
             empty_since_ms: (game.part().human_count() == 0).then_some(now_ms),
@@ -59,13 +60,13 @@ impl Grace {
         }
     }
 
-    /// Follows the manifest of another version.
+    /// Updates the grace period and the time limit for an empty match after a change of module version.
     pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
         self.grace_ms = grace_ms(game);
         self.empty_after_ms = empty_after_ms(game, config);
     }
 
-    /// A line for the log, if the match stays empty for another time than its manifest asks.
+    /// Returns a warning for the match's log if the time for which it may stay empty differs from what its manifest asks for.
     pub(super) fn shortfall(&self, game: &Match) -> Option<String> {
         let (asked_ms, granted_ms) = (game.module().manifest().empty_ms()?, self.empty_after_ms?);
         let why = match granted_ms.cmp(&asked_ms.into()) {
@@ -88,13 +89,13 @@ impl Grace {
         }
     }
 
-    /// Lets no grace period end for a while. Returns until when.
+    /// Prevents any grace period from ending for `SEATS_HELD_MS`. Returns when the hold ends.
     pub(super) fn hold(&mut self, now_ms: u64) -> u64 {
         self.held_until_ms = now_ms + SEATS_HELD_MS;
         self.held_until_ms
     }
 
-    /// Lets no grace period end before this time, on any owner.
+    /// Prevents any grace period from ending before `until_ms`, also after a change of owner.
     pub(super) fn hold_lastingly(&mut self, until_ms: u64) {
         self.held_until_ms = self.held_until_ms.max(until_ms);
         self.lasting_hold_ms = Some(until_ms);
@@ -105,12 +106,13 @@ impl Grace {
         self.lasting_hold_ms.filter(|until_ms| *until_ms > part.now_ms())
     }
 
-    /// The match has resumed here, and gateways must say which seats they serve.
+    /// Starts the deadline by which gateways must report the seats that they serve, after the match has resumed on this node.
     pub(super) fn await_reclaims(&mut self, now_ms: u64) {
         self.reclaim_by_ms = Some(now_ms + RECLAIMED_WITHIN_MS);
     }
 
-    /// Returns the event for a seat that has lost its connection, unless that is put off.
+    /// Returns the event for a seat that has lost its connection: it is marked away, or it leaves. `None` if the leave is postponed because
+    /// seats are held.
     pub(super) fn lose_connection(&mut self, now_ms: u64, game: &Match, seat: Seat) -> Option<Event> {
         let is_spectator = game
             .part()
@@ -152,7 +154,7 @@ impl Grace {
         self.empty_since_ms
     }
 
-    /// When the first grace period ends, or the match because it is empty.
+    /// The earliest time at which a grace period ends, or at which the match ends because it is empty.
     pub(super) fn ends_ms(&self, part: &HostPart) -> Option<u64> {
         let lapse_ms = |since_ms: u64| (since_ms + self.grace_ms).max(self.held_until_ms);
         let lapse_ms = part.first_away_since_ms().map(lapse_ms);
@@ -164,7 +166,7 @@ impl Grace {
     }
 }
 
-/// The start record counts in 32 bits.
+/// The match's grace period. The start record has only 32 bits for it, so `u32::MAX` there means that the manifest has the value.
 fn grace_ms(game: &Match) -> u64 {
     match game.part().start().grace_ms {
         u32::MAX => game.module().manifest().seat_kept_ms(),

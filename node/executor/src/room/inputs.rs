@@ -1,7 +1,7 @@
-//! The inputs of seats: their order, their answers, and in a paced match their way through the buffers of `pacing`.
+//! Orders and answers the inputs of a match's seats and, in a paced match, passes them through the buffers of `pacing`.
 //!
-//! Pure. It says which input is next, and the room applies it. Invariants: input `n` of a seat is applied only after `n - 1`, and once; an
-//! input that is resent is answered again; an input is acknowledged only when it is used up; one without a number is answered when it is
+//! Pure. It decides which input is next, and the room applies it. Invariants: input `n` of a seat is applied only after `n - 1`, and only
+//! once; a resent input is answered again; an input is acknowledged only once it is consumed; an unnumbered input is answered when it is
 //! dropped.
 
 #![deny(clippy::disallowed_methods)]
@@ -27,18 +27,18 @@ use super::effect::RoomEffect;
 use super::log::Log;
 use super::streams::Streams;
 
-/// The inputs of one match that wait, and those that have failed.
+/// A match's buffered inputs, and the record of its failed ones.
 #[derive(Debug, Default)]
 pub(super) struct Inputs {
-    /// None unless the module paces its inputs.
+    /// The per-seat input buffers. `None` unless the module paces its inputs.
     pacing: Option<Box<Pacing>>,
-    /// Steps whose input came too late. They are counted with the next paced input.
+    /// The number of steps whose input came too late. It is added to the metrics with the next paced input.
     missed_steps: u64,
     failed: FailedInputs,
 }
 
 impl Inputs {
-    /// Continues with the failures that a previous owner has had.
+    /// Takes over the record of failed inputs from the match's previous owner.
     pub(super) fn inherit(&mut self, failed: FailedInputs) {
         self.failed = failed;
     }
@@ -51,7 +51,8 @@ impl Inputs {
         self.pacing.as_ref().map(|pacing| pacing.rule())
     }
 
-    /// Follows the pace of the match's module. If that has changed, the gateways are asked for the inputs that waited.
+    /// Adopts the pacing rule of the match's module. If the rule has changed, the buffers are dropped and gateways are asked to resend
+    /// those inputs.
     pub(super) fn follow(&mut self, game: &Match, streams: &mut Streams) {
         let (rule, tick_hz) = (game.module().manifest().pace(), game.part().start().tick_hz);
         if (self.pacing.as_ref().zip(rule.as_ref())).is_some_and(|(pacing, rule)| pacing.has_rule(rule, tick_hz)) {
@@ -81,7 +82,8 @@ impl Inputs {
         applied.max(waiting) + 1
     }
 
-    /// Returns the index of a gateway's stream if this input from it is its seat's next one. Any other input is answered.
+    /// Checks an input's sequence number. If it is its seat's next input, returns the index of the gateway's stream. Otherwise answers it
+    /// and returns `None`.
     pub(super) fn check_order(
         &mut self,
         part: &HostPart,
@@ -115,7 +117,7 @@ impl Inputs {
         None
     }
 
-    /// Takes the next input of a seat. Returns it if it is to be applied now.
+    /// Passes a seat's next input through pacing. Returns it if it should be applied now, or `None` if it was buffered or dropped.
     pub(super) fn pace(
         &mut self,
         now_ms: u64,
@@ -149,7 +151,8 @@ impl Inputs {
         None
     }
 
-    /// The next thing to do before the tick of `tick_due_ms`. None when the tick may begin, and then clients get their advice on the pace.
+    /// Returns the next buffered input or leave to apply before the tick at `tick_due_ms`. `None` when the tick may begin, at which point
+    /// clients are also told how fast to send.
     pub(super) fn next_due(&mut self, now_ms: u64, tick_due_ms: u64, streams: &mut Streams) -> Option<Due> {
         let pacing = self.pacing.as_mut()?;
         let due = pacing.next(now_ms, tick_due_ms);
@@ -163,8 +166,8 @@ impl Inputs {
         due
     }
 
-    /// Returns the seat of what is due, if its connection still holds it. Otherwise all that waits for the seat is dropped in silence:
-    /// an answer would reach the seat's next connection, whose requests have numbers of their own.
+    /// Returns the seat of a due input or leave, if its connection still holds that seat. Otherwise silently drops everything buffered for
+    /// the seat, because an answer would reach the seat's next connection, which numbers its requests separately.
     pub(super) fn check_holder(&mut self, part: &HostPart, due: &Due) -> Option<Seat> {
         let (seat, attachment) = match due {
             Due::Input { input, .. } => (input.seat, input.attachment),
@@ -181,8 +184,8 @@ impl Inputs {
         std::mem::take(&mut self.missed_steps)
     }
 
-    /// The match time of a tick that runs now, and of its steps. A paced tick moves rows by whole steps, so it has the time at which it was
-    /// due: with the time at which it runs, clients would draw a late one slow and the next one fast.
+    /// The match time for a tick that runs now, and for its steps. A paced tick moves rows of synced state by whole steps, so it gets the
+    /// time at which it was due. With the actual time, clients would draw a late tick's movement too slowly and the next one too fast.
     pub(super) fn tick_time_ms(&self, now_ms: u64, part: &HostPart) -> u64 {
         let hz = u64::from(part.start().tick_hz);
         match self.pacing {
@@ -194,7 +197,7 @@ impl Inputs {
         }
     }
 
-    /// Puts a leave behind the inputs that wait. Returns false if none do.
+    /// Queues a seat's leave behind its buffered inputs. Returns false if it has none.
     pub(super) fn leave_later(&mut self, seat: Seat, attachment: u64, req: u64) -> bool {
         (self.pacing.as_mut()).is_some_and(|pacing| pacing.leave_later(seat, attachment, req))
     }
@@ -213,7 +216,7 @@ impl Inputs {
         }
     }
 
-    /// Notes an event, and the seat that it has freed.
+    /// Updates the record of failed inputs after an event, and drops the input buffer of the seat that the event freed (`left`).
     pub(super) fn note(&mut self, part: &HostPart, applied: &Applied, left: Option<Seat>) {
         self.failed.note(&applied.record, part);
         if let Some((pacing, seat)) = self.pacing.as_mut().zip(left) {
@@ -227,15 +230,15 @@ impl Inputs {
     }
 }
 
-/// The answer that an input is owed while it is applied.
+/// The pending answer to an input that is being applied.
 pub(super) struct Reply {
     seat: Seat,
     n: u64,
     id: Option<i64>,
-    /// The step of synced state that shows the input acknowledges it.
+    /// Whether the input is acknowledged by the step of synced state that reflects it, and so needs no separate acknowledgement.
     is_shown: bool,
-    /// The index of its stream, and the place in that. The answer must come before the results of the input: one of them may be the end
-    /// of the seat, which answers everything that is still open.
+    /// The index of the input's stream, and the position in that stream for the answer. The answer must precede the input's results: one of
+    /// them may end the seat, which answers every request that is still open.
     place: Option<(usize, usize)>,
 }
 
@@ -251,8 +254,8 @@ impl Reply {
         }
     }
 
-    /// Reports a failure of the input's event. Returns the reply if an acknowledgement is still owed. An input that ends the match gets
-    /// none: the end is its answer.
+    /// Reports to the gateway if the input's event failed. Returns the reply if the input still needs an acknowledgement. An input that
+    /// ends the match gets none, since the end is its answer.
     pub(super) fn after(self, applied: &Applied, streams: &mut Streams) -> Option<Self> {
         let Self { seat, n, id, .. } = self;
         let mut is_used_up = applied.record.outcome == Outcome::Applied;
@@ -280,8 +283,8 @@ impl Reply {
     }
 }
 
-/// The event that gives an input to the match logic. It says how far in the past the client was showing the match, as far as the state's
-/// history reaches. That time is the client's word.
+/// Builds the event that gives an input to the match logic. It includes how far in the past the client was showing the match, capped at the
+/// length of the state's history. The client reports that time itself.
 pub(super) fn event_of(now_ms: u64, part: &HostPart, input: Input) -> Event {
     let Input { seat, n, data, .. } = input;
     let lag_ms = (input.seen_ms).map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
@@ -306,7 +309,7 @@ pub(super) fn skip(input: &Input, streams: &mut Streams, out: &mut Vec<RoomEffec
     })))
 }
 
-/// Answers the requests of inputs without a number that the match logic will not get.
+/// Sends a failure for each of these unnumbered inputs, which the match logic will not get.
 fn refuse_unnumbered(streams: &mut Streams, seat: Seat, ids: impl IntoIterator<Item = i64>, reason: &str) {
     for id in ids {
         if let Some(index) = streams.of_seat(seat) {
@@ -323,7 +326,7 @@ fn dropped(seat: Seat, why: &str) -> RoomEffect {
     )
 }
 
-/// The input that a gateway's message is, if it is one.
+/// Converts a gateway's message into an `Input`. `None` if the message is not an input.
 pub(super) fn input_of(body: &UpBody) -> Option<Input> {
     let (seat, attachment, n, data, id, seen_ms) = match body {
         UpBody::Input {
@@ -359,7 +362,7 @@ pub(super) fn input_of(body: &UpBody) -> Option<Input> {
     })
 }
 
-/// The message in which a gateway has sent an input.
+/// Converts an input back into the message in which its gateway sent it.
 fn body_of(input: &Input) -> UpBody {
     let (seat, attachment, n, data) = (input.seat, input.attachment, input.n, input.data.clone());
     match input.is_in_frame {

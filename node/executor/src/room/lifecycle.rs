@@ -1,8 +1,8 @@
-//! The life of a room: closed until its row says `running`, then running, then over.
+//! A room's lifecycle: closed until its database row says `running`, then running, then over.
 //!
-//! Pure. Invariants: nothing is sent or accepted before the room is open. The end is written only after the match's last mail has
-//! arrived, or had a minute to. Players hear of the end after its last commits are written, so that what they read next has their reward.
-//! They do not wait for a database that is away, and then hear that the commits are unconfirmed.
+//! Pure. Invariants: nothing is sent or accepted before the room is open. The end is written only after the match's last mail has arrived,
+//! or has had a minute to do so. Players are told of the end after its last commits are written, so that their next read includes their
+//! reward. If the database is unreachable they do not wait for it, and are told that the commits are unconfirmed.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -18,21 +18,24 @@ use rookery_store::op;
 use super::config::Resumption;
 use super::effect::{MatchEnd, RoomEffect};
 
-/// The reason of a match that was not in the store when its node had to stop.
+/// The failure reason of a match that had not been parked in the database when its node had to stop.
 pub const NOT_PARKED: &str = "not_parked";
 
-/// The reason of a match that no node resumed within `matches.parked_for`.
+/// The failure reason of a parked match that no node resumed within `matches.parked_for`.
 pub const PARKED_TOO_LONG: &str = "parked_too_long";
 
-/// Answers and signals that are queued until a room opens: as many as a full outbox has, and as many changes of content.
+/// The most answers and signals that are queued until a room opens. It allows for the answers to a full outbox, and as many content
+/// changes.
 const EARLY_EVENTS_MAX: usize = 512;
 
-/// How long players wait for the end at most, beyond its round trips: the last save, the players, and the end with its commits.
+/// The longest that players wait to be told of a match's end, in addition to three database round trips: for the last save, the players,
+/// and the end with its commits.
 const END_HELD_FOR_MS: u64 = 1_000;
 const END_TRIPS: u64 = 3;
 
-/// How long the row of a match that is over stays live for its last mail. The row holds the match's name, and the target may
-/// be without a node for much longer. The mail is repeated after this time too, but no backup would take it over.
+/// How long an ended match's database row stays live while its last mail is undelivered. The wait is bounded because the row holds the
+/// match's name, and the target may be without a node for much longer. Afterwards the mail is still retried, but no backup would take it
+/// over.
 pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 
 /// How long a match that is over answers gateways that have not confirmed its end.
@@ -40,7 +43,7 @@ const OVER_FOR_MS: u64 = 10_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
-    /// The row does not say `running` yet. The match may have ended all the same.
+    /// The match's database row does not say `running` yet. The match may nevertheless have ended already.
     Closed,
     Running,
     Over {
@@ -52,16 +55,16 @@ enum Phase {
 #[derive(Debug)]
 pub(super) struct Lifecycle {
     phase: Phase,
-    /// Set between loading a saved state and opening.
+    /// Why the match is resuming. Set only between loading a saved state and opening the room.
     resumption: Option<Resumption>,
     /// Events that came from outside before the room opened.
     early_events: Vec<Event>,
     end: Option<MatchEnd>,
-    /// [`RoomEffect::Over`] was returned.
+    /// Whether [`RoomEffect::Over`] has been returned.
     is_end_reported: bool,
-    /// Set while the players are not told of the end yet.
+    /// The deadline for telling the players of the match's end. Set only while that notice is held back.
     end_held_until_ms: Option<u64>,
-    /// Why the players cannot count on the commits that go with the end.
+    /// Why the players cannot rely on the commits that are written with the match's end. `None` if they can.
     last_commits: Option<LastCommits>,
     /// The reason with which the match fails if a stop of its node ends it.
     stop_reason: &'static str,
@@ -187,7 +190,7 @@ impl Lifecycle {
         !has_commits
     }
 
-    /// The store has answered the end and its commits.
+    /// Records the database's result for the commits that were written with the match's end.
     pub(super) fn confirm_commits(&mut self, commits: Option<LastCommits>) {
         self.last_commits = commits;
     }
@@ -205,14 +208,14 @@ impl Lifecycle {
         self.end_held_until_ms.is_some_and(|until_ms| now_ms >= until_ms)
     }
 
-    /// Stops holding the end back. Returns it if it was held.
+    /// Stops holding back the notice of the match's end to its players. Returns the notice if it was held.
     pub(super) fn take_held_end(&mut self) -> Option<Over> {
         self.end_held_until_ms.take()?;
         self.told_end()
     }
 
-    /// Has the end written, once the room is open and the last mail has arrived. As long as the row is live, a backup would deliver that
-    /// mail if this node died.
+    /// Requests the database write of the match's end, once the room is open and its last mail has arrived. While the match's row is live,
+    /// a backup would deliver that mail if this node died.
     pub(super) fn report_end(&mut self, now_ms: u64, part: &HostPart, out: &mut Vec<RoomEffect>) {
         if let Some(due_ms) = self.report_due_ms(part)
             && now_ms >= due_ms
@@ -241,7 +244,7 @@ impl Lifecycle {
         }
     }
 
-    /// When the end is next reported or told.
+    /// The next deadline for writing the match's end to the database, or for telling the players of it.
     pub(super) fn due_ms(&self, part: &HostPart) -> Option<u64> {
         self.report_due_ms(part).into_iter().chain(self.end_held_until_ms).min()
     }

@@ -1,7 +1,7 @@
-//! What a match tells its author: log lines within a rate limit, trouble, and the calls that have failed.
+//! Produces a match's diagnostics for its author: rate-limited log lines, errors and warnings (trouble), and failed calls.
 //!
-//! Pure. The lines of a visitor, who is a spectator or a player who got no seat, are marked. The match's record does not name visitors, so
-//! an erasure finds their lines by this mark.
+//! Pure. Lines caused by a visitor (a spectator, or a player who got no seat) are marked with that player. The match's record does not name
+//! visitors, so an erasure of personal data finds their lines by this mark.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -24,12 +24,12 @@ use crate::log_limit::{LINES_PER_SECOND, LogLimiter};
 pub(super) struct Log {
     limiter: LogLimiter,
     incidents: Incidents,
-    /// Lines that the rate limit has dropped, and that no metric has yet.
+    /// The number of lines that the rate limit has dropped and that are not yet counted in the metrics.
     dropped: u64,
 }
 
 impl Log {
-    /// Adds a warning of the node.
+    /// Writes a warning from the node, rather than from the guest, to the match's log.
     pub(super) fn warn(&mut self, now_ms: u64, line: String, out: &mut Vec<RoomEffect>) {
         let level = LogLevel::Warn;
         match self.limiter.allow(now_ms, level) {
@@ -38,13 +38,13 @@ impl Log {
         }
     }
 
-    /// Counts trouble that the node has found, and logs it.
+    /// Counts a problem that the node has detected in the match's errors and warnings, and logs it.
     pub(super) fn report(&mut self, now_ms: u64, kind: TroubleKind, line: String, out: &mut Vec<RoomEffect>) {
         out.push(RoomEffect::trouble(kind, &line));
         self.warn(now_ms, line, out);
     }
 
-    /// Hands on the trouble of an event, and those of its lines that the rate allows.
+    /// Emits an event's errors and warnings, and as many of its log lines as the rate limit allows.
     pub(super) fn write(&mut self, now_ms: u64, applied: &mut Applied, out: &mut Vec<RoomEffect>) {
         out.extend(applied.trouble.drain(..).map(Box::new).map(RoomEffect::Trouble));
         let dropped_before = self.dropped;
@@ -69,7 +69,8 @@ impl Log {
         }
     }
 
-    /// Notes a call that was cut off. If it has ended the match, `why_not_returned` is added to it.
+    /// Records a failed guest call. If the failure ended the match, `why_not_returned` (why the match was not rolled back) is added to the
+    /// record.
     pub(super) fn note_failure(
         &mut self,
         now_ms: u64,
@@ -105,8 +106,8 @@ impl Log {
     }
 }
 
-/// Marks an event's lines and its failure, which are among the effects from `first` on, if the event was a visitor's. `leaver` is the
-/// spectator whose seat it has freed.
+/// If a visitor (a spectator, or a player who got no seat) caused an event, attributes its log lines and its failure to them. Those are in
+/// `out` from index `first` on. `leaver` is the spectator whose seat the event freed.
 pub(super) fn mark_visitors_lines(
     part: &HostPart,
     record: &Record,

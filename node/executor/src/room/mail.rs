@@ -1,10 +1,9 @@
-//! A match's mail: the messages that it sends to other matches and receives from them. A transferred player travels as one.
+//! A match's mail: the messages that it exchanges with other matches. A player's transfer is also sent as such a message.
 //!
-//! Pure. Invariants: a message keeps its number and its target. The receiver takes each message once
-//! and in the order of the numbers: a message names the one before it that the sender still holds, and the receiver
-//! waits for that one. A sender drops a message only when it is acknowledged, or when it is certain that it never
-//! arrived. A player whom the target refuses comes back. `senders` says whose mail a match takes, and `lossy` routes
-//! the mail that has no number.
+//! Pure. Invariants: a message keeps its number and its target. The receiver takes each message once, in order of number: a message names
+//! the previous one that the sender still holds, and the receiver waits for that one. A sender drops a message only when it is
+//! acknowledged, or is certain never to have arrived. A player whom the target refuses comes back. `senders` decides whose mail a match
+//! accepts, and `lossy` routes unnumbered mail.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -28,28 +27,28 @@ use super::config::Kin;
 use super::effect::RoomEffect;
 use super::write_log::waits_for_writes;
 
-/// Messages to one match that have no receipt yet. More of them wait in the outbox, which is bounded for each match.
+/// The most unacknowledged messages in flight to one match. Further ones wait in the sender's outbox, which is bounded.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
 
 /// A message without a receipt is resent after this time: it may have met a full queue, or a match that was being
 /// moved.
 pub(crate) const RESEND_AFTER_MS: u64 = 1_000;
 
-/// While so many names are being looked up, mail that may be lost begins no further look-up.
+/// The number of pending name look-ups from which lossy mail starts no further look-up.
 const LOOKUPS_MAX: usize = 256;
 
-/// What a room keeps of its mail besides the host's part. All of it may be lost with the room.
+/// A room's transient mail state. The durable state is in the match's `HostPart`, so all of this may be lost with the room.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
-    /// A message has got its number, and was not sent yet. It may wait for writes.
+    /// Whether a message has been numbered but not sent yet. It may be waiting for database writes.
     is_due: bool,
-    /// Names that are being looked up, and whether a zone on demand is made for them.
+    /// The match names that are being looked up, each with whether an on-demand zone is being created for it.
     lookups: BTreeMap<String, bool>,
     lossy: Lossy,
-    /// Messages that this room has sent.
+    /// The numbers of the messages that this room has sent.
     sent: BTreeSet<u64>,
-    /// Messages that were sent to a node, with the number of sendings of which it is not certain that they failed. Such
-    /// a message may have arrived, whatever becomes known of its target later.
+    /// For each message that was sent to a node, how many of its transmissions are not known to have failed. Such a message may have
+    /// arrived, whatever is later learned about its target.
     routed: BTreeMap<u64, u32>,
     /// Messages that a previous owner of the match may have sent.
     inherited: BTreeSet<u64>,
@@ -63,7 +62,7 @@ pub enum Absence {
     Gone,
     /// This node has no mail service.
     NoPost,
-    /// The target is a zone on demand, and its pattern has as many as it may.
+    /// The target is an on-demand zone, and its pattern already has the maximum number of zones.
     TooManyZones,
     /// The target is a zone on demand that did not start.
     NotStarted,
@@ -71,14 +70,15 @@ pub enum Absence {
     NotWoken,
 }
 
-/// What has become of a message.
+/// The final delivery result of a message to another match.
 #[derive(Debug, PartialEq)]
 pub(super) enum Fate {
-    /// It has arrived, or may have, and leaves the outbox without an answer.
+    /// The message has arrived, or may have. It leaves the outbox without an answer to the match logic.
     Settled,
-    /// The match logic gets this error, and a player comes back.
+    /// Delivery failed. The match logic gets this error, and a player who was being transferred comes back.
     Failed(&'static str),
-    /// The same with the error `refused`, and why if that is known.
+    /// The target refused the message, with this reason if known. The match logic gets the error `refused`, and a player who was being
+    /// transferred comes back.
     Refused(Option<String>),
 }
 
@@ -95,8 +95,8 @@ impl Absence {
 }
 
 impl Mailbox {
-    /// Finds out where a message goes: it is new, or the match has resumed with it. Returns the event that addresses it, unless it has an
-    /// address, or its target is a name.
+    /// Resolves the target of a message that is new, or was in the outbox when the match resumed. Returns the `Addressed` event, unless the
+    /// message is already addressed or its target is a name that must be looked up.
     pub(super) fn resolve_target(
         &mut self,
         part: &HostPart,
@@ -142,8 +142,8 @@ impl Mailbox {
         out.extend(to.map(|to| lossy_mail(part, kin, to, data.clone())));
     }
 
-    /// Ends the look-up of a name. Returns the messages that have waited for it, in their order. If a transfer names a zone of this world
-    /// that does not exist, they go on waiting while it is made.
+    /// Completes the look-up of a match name, and returns the messages that waited for it, in order. If a transfer names a zone of this
+    /// world that does not exist, they keep waiting while that zone is created.
     pub(super) fn found(
         &mut self,
         part: &HostPart,
@@ -176,12 +176,12 @@ impl Mailbox {
         waiting.map(|(id, _)| *id).collect()
     }
 
-    /// A message gets its number, and is to be sent.
+    /// Records that a message has been given its number, and is due to be sent.
     pub(super) fn addressed(&mut self) {
         self.is_due = true;
     }
 
-    /// Whether a message was not sent yet.
+    /// Whether a numbered message is waiting to be sent for the first time.
     pub(super) fn is_due(&self) -> bool {
         self.is_due
     }
@@ -191,8 +191,8 @@ impl Mailbox {
         self.is_due = false;
     }
 
-    /// Sends the messages that may be sent. With `resend`, those without a receipt are resent too. A transfer from a running zone, and
-    /// the mail behind it, waits for the writes of its player.
+    /// Sends the messages that may be sent. With `resend`, those without a receipt are resent too. A transfer from a running zone waits for
+    /// its player's database writes, and later mail waits behind it.
     pub(super) fn send(&mut self, now_ms: u64, game: &Match, kin: &Kin, resend: bool, out: &mut Vec<RoomEffect>) {
         self.is_due = false;
         let (part, awaits_writes) = (game.part(), kin.world.is_some() && game.is_running());
@@ -230,14 +230,14 @@ impl Mailbox {
         self.resend_at_ms = (!part.posted().is_empty()).then_some(resend_at_ms);
     }
 
-    /// A message was sent to a node.
+    /// Records that the message with this number was sent to a node, so it may have arrived.
     pub(super) fn routed(&mut self, number: u64) {
         if number != 0 {
             *self.routed.entry(number).or_default() += 1;
         }
     }
 
-    /// The target was not on the node to which this message was sent. Called at most once for each sending.
+    /// Records that one transmission of a message failed, because the target was not on that node. Called at most once per transmission.
     pub(super) fn not_received(&mut self, number: u64) {
         if let Some(times) = self.routed.get_mut(&number) {
             *times -= 1;
@@ -247,9 +247,9 @@ impl Mailbox {
         }
     }
 
-    /// The fate of a message whose target is gone. One that was never sent is answered with an error, and players come back. Of the
-    /// rest it is unknown whether it arrived. Such a player does not come back to a consistent zone, where that could double what they
-    /// have.
+    /// Decides the result of a message whose target is gone. If it was never sent, it fails with an error, and a transferred player comes
+    /// back. Otherwise it may have arrived. Such a player does not come back to a consistent zone, where that could duplicate their
+    /// possessions.
     pub(super) fn fate_without_target(
         &mut self,
         part: &HostPart,
@@ -265,7 +265,7 @@ impl Mailbox {
         }
     }
 
-    /// The fate of a message by its target's receipt; none while it may still arrive.
+    /// Decides the result of a message from its target's receipt. `None` while the message may still arrive.
     pub(super) fn fate_by_receipt(&mut self, number: u64, receipt: &Receipt) -> Option<Fate> {
         if number > receipt.last {
             return receipt.is_over.then(|| {

@@ -29,7 +29,7 @@ impl Room {
         self.begin_follow_ups(now_ms, out);
     }
 
-    /// There is no such match any more, or never was.
+    /// Resolves the pending mail to the match `to`, which no longer exists or never did.
     pub fn target_gone(&mut self, now_ms: u64, to: MatchId, absence: Absence, out: &mut Vec<RoomEffect>) {
         for (number, effect) in mail::posted_to(self.game.part(), to) {
             match (self.mail).fate_without_target(self.game.part(), (number, effect), absence) {
@@ -40,7 +40,7 @@ impl Room {
         self.begin_follow_ups(now_ms, out);
     }
 
-    /// Drops the messages that have arrived, and answers those that never will.
+    /// Handles a receipt from another match: drops the messages that have arrived, and fails those that never will.
     pub fn receipt(&mut self, now_ms: u64, from: &NodeLife, receipt: Receipt, out: &mut Vec<RoomEffect>) {
         for (number, effect) in mail::posted_to(self.game.part(), receipt.from) {
             match self.mail.fate_by_receipt(number, &receipt) {
@@ -68,8 +68,8 @@ impl Room {
         }
     }
 
-    /// Queues the answer as a follow-up, not as an event at once: if much mail goes nowhere, there are as many answers
-    /// as the outbox holds.
+    /// Fails a message with an error for the match logic. The answer is queued as a follow-up event instead of being applied at once,
+    /// because a whole outbox of mail may fail together.
     fn fail_mail(&mut self, effect: EffectId, fate: Fate) {
         let part = self.game.part();
         let traveller = part.outbox().get(&effect).and_then(Effect::traveller);
@@ -93,12 +93,12 @@ impl Room {
         }
     }
 
-    /// A message was sent to a node.
+    /// Records that the message with this number was sent to a node, so it may have arrived.
     pub(crate) fn mail_routed(&mut self, number: u64) {
         self.mail.routed(number);
     }
 
-    /// The target was not on the node to which this message was sent. Called at most once for each sending.
+    /// Records that one transmission of a message failed, because the target was not on that node. Called at most once per transmission.
     pub(crate) fn not_received(&mut self, number: u64) {
         self.mail.not_received(number);
     }
@@ -170,7 +170,8 @@ impl Room {
         self.answer_waiting(now_ms, player, out);
     }
 
-    /// A transfer of this player is settled. By now the player may have come back, or be in another transfer.
+    /// Answers the connection that is waiting for this player's transfer, now that the transfer is settled. By now the player may have come
+    /// back, or be in another transfer.
     fn answer_waiting(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
         if let Some(WaitingConnection {
             gateway,
@@ -182,8 +183,8 @@ impl Room {
         }
     }
 
-    /// The connection of a player who was transferred asks where the player is. Returns false if this match does not
-    /// know.
+    /// Handles a join from a connection that is following its transferred player: seats it, keeps it waiting, or redirects it. Returns
+    /// false if this match does not know where the player is.
     pub(super) fn follow(
         &mut self,
         now_ms: u64,
@@ -222,7 +223,7 @@ impl Room {
         false
     }
 
-    /// What a player is to this match.
+    /// Whether a player is seated in this match, is being transferred, has gone to another match, or is unknown here.
     pub(crate) fn standing_of(&self, player: PlayerId) -> Standing {
         let part = self.game.part();
         if self.life.end().is_none() && part.seat_of(player).is_some() {
@@ -234,7 +235,7 @@ impl Room {
         }
     }
 
-    /// When mail or transfers have something to do.
+    /// The next deadline of the room's mail or transfers.
     pub(super) fn post_due_ms(&self) -> Option<u64> {
         self.mail.due_ms().into_iter().chain(self.transfers.due_ms()).min()
     }

@@ -1,7 +1,7 @@
-//! Seats that are reserved for invited players, and backfill: what the matchmaker learns of a match that asks for players.
+//! Tracks the seats reserved for invited players, and describes a match that asks for more players to the matchmaker (backfill).
 //!
-//! Pure. The reservations are part of the match, and here is when they end. Invariant: no more seats are reserved than the match asks for
-//! and has.
+//! Pure. The reservations are part of the match's state. This file keeps their expiry times. Invariant: no more seats are reserved than the
+//! match asks for and has free.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,25 +13,27 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::backfill::{Invitee, Reservation, Vacancy, VacancyMember};
 use rookery_runtime::matches::part::HostPart;
 
-/// The bytes of tickets in one vacancy. Newcomers to a very large match are compared with the tickets of some of its players.
+/// The most bytes of matchmaking tickets in one vacancy report. In a very large match, newcomers are therefore compared with only some
+/// players' tickets.
 const TICKET_BYTES_MAX: usize = 64 << 10;
 
-/// When the reservations of one match end.
+/// The expiry times of one match's seat reservations.
 #[derive(Debug, Default)]
 pub(super) struct Reservations {
-    /// For the players who were invited before the room opened; none until it does.
+    /// When the reservations expire for players who were invited before the room opened. `None` until it opens.
     until_ms: Option<u64>,
-    /// For the players whom the match has asked for since.
+    /// When the reservation expires for each player who was added later by backfill.
     backfilled_until_ms: BTreeMap<PlayerId, u64>,
 }
 
 impl Reservations {
-    /// The room opens. A match that comes to this node keeps all its reservations for the whole time again.
+    /// Starts the expiry time of the existing reservations when the room opens. A match that moves to this node gets the full time again
+    /// for all of them.
     pub(super) fn begin(&mut self, until_ms: u64) {
         self.until_ms = Some(until_ms);
     }
 
-    /// Checks a reservation against the match's vacancy, and notes its end. Returns the invitees who have no seat reserved yet.
+    /// Checks a reservation against the match's vacancy, and records its expiry time. Returns the invitees who have no seat reserved yet.
     pub(super) fn add(
         &mut self,
         part: &HostPart,
@@ -96,7 +98,7 @@ pub(super) fn open_seats(part: &HostPart) -> Option<u32> {
     (seats + awaited > 0).then_some(seats as u32)
 }
 
-/// A match with so many open seats, as the matchmaker sees it.
+/// Describes a match with `seats` open seats to the matchmaker, for backfill.
 pub(super) fn vacancy(part: &HostPart, seats: u32) -> Vacancy {
     let sent = part.start().invited.iter().chain(part.backfilled());
     let sent: BTreeMap<PlayerId, &Invitee> = sent.map(|invitee| (invitee.player, invitee)).collect();
@@ -132,7 +134,7 @@ pub(super) fn vacancy(part: &HostPart, seats: u32) -> Vacancy {
     }
 }
 
-/// The players whom the match asked for, and whose seats are reserved.
+/// The backfilled players whose seats are reserved and who have not joined yet.
 fn awaited(part: &HostPart) -> BTreeSet<PlayerId> {
     let reserved: BTreeSet<PlayerId> = part.reservations().iter().map(|invitee| invitee.player).collect();
     if reserved.is_empty() {

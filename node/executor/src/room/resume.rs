@@ -1,4 +1,4 @@
-//! How a match continues: from its backup's copy, from a saved state, after it was parked, or under another version of its module.
+//! Continues a match: from its backup's replica, from a saved state, after it was parked, or under another version of its module.
 //!
 //! Pure, as the room is.
 
@@ -32,10 +32,10 @@ use crate::stream::Stream;
 use crate::trial::Portable;
 
 impl Room {
-    /// How long a match rests at most for its rollback.
+    /// The longest that a match is throttled while it waits for its rollback.
     pub const ROLLBACK_WITHIN: Duration = Duration::from_secs(15);
 
-    /// Keeps what changes from now on, for [`Room::take_changes`].
+    /// Starts collecting the room's changes for replication, to be read with [`Room::take_changes`].
     pub fn begin_copying(&mut self) {
         self.game.begin_copying();
     }
@@ -44,7 +44,7 @@ impl Room {
         self.game.end_copying();
     }
 
-    /// Has the room's state sent with the next changes.
+    /// Marks the room's state as changed, so that it is sent to the backup with the next changes.
     pub fn mark_changed(&mut self) {
         self.copying.mark_changed();
     }
@@ -60,13 +60,13 @@ impl Room {
         (self.copying).take_changes(now_ms, &mut self.game, &mut self.streams, progress)
     }
 
-    /// The whole room as it is now; none if the match has no history.
+    /// Takes a snapshot of the whole room. Returns `None` if the match keeps no history (a base snapshot and the events since).
     pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
         let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch, self.lasting_hold_ms());
         self.copying.capture(now_ms, &mut self.game, &self.streams, progress)
     }
 
-    /// Records the match whole, from the base of its history on.
+    /// Starts recording the whole match, from its current base snapshot on.
     pub(crate) fn begin_recording(&mut self) {
         self.copying.begin_recording(&mut self.game);
     }
@@ -79,12 +79,13 @@ impl Room {
         self.copying.is_piece_due()
     }
 
-    /// None if the match is not recorded, or the room is not open: the match may yet turn out not to be ours.
+    /// Takes the buffered events out of the recording buffer, as pieces to be stored. `None` if the match is not recorded, or if the room
+    /// is not open yet, since this node may turn out not to own the match.
     pub(crate) fn cut_piece(&mut self) -> Option<Vec<RecordingPiece>> {
         self.life.is_open().then(|| self.copying.cut_piece(&mut self.game))?
     }
 
-    /// The room of a match that continues from its copy, in place of [`Room::new`] and [`Room::start`].
+    /// Creates the room for a match that continues from its replica. Replaces [`Room::new`] and [`Room::start`].
     pub fn rebuilt(now_ms: u64, rebuilt: Rebuilt, config: RoomConfig, out: &mut Vec<RoomEffect>) -> Self {
         let why = rebuilt.resumption();
         let (game, state, streams, failed_inputs) = rebuilt.into_parts();
@@ -143,7 +144,7 @@ impl Room {
         Ok(())
     }
 
-    /// Resumes a match that was made of its stored image, in place of [`Room::start`].
+    /// Resumes a match that was rebuilt from a stored snapshot of its memory. Replaces [`Room::start`].
     pub(crate) fn resume_from_image(&mut self) {
         self.life.resume(Resumption::Restored);
     }
@@ -153,9 +154,10 @@ impl Room {
         self.streams.replace(streams.into_iter().map(Stream::handed));
     }
 
-    /// The complete state for the next owner, as of now. From then on, the match must neither send nor take events
-    /// here. None if the match is over, if its `save` failed, or if it is a consistent zone, whose state would lack the code that waits
-    /// at an `await`: then it stays.
+    /// Saves the match's complete current state for its next owner. From then on, the match must neither send nor take events on this node.
+    ///
+    /// Returns `None`, and the match stays here, if it is over, if its `save` failed, or if it is a consistent zone. Such a zone's saved
+    /// state would lack the code that is suspended at an `await`.
     pub fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
         if !self.life.is_running() || self.game.part().is_consistent() {
             return None;
@@ -170,7 +172,7 @@ impl Room {
         })
     }
 
-    /// The match stays on this node, under this epoch.
+    /// Sets a new epoch for a match that stays on this node.
     pub(crate) fn set_epoch(&mut self, epoch: u64) {
         if std::mem::replace(&mut self.config.epoch, epoch) != epoch {
             // A gateway that learnt the new epoch before this room did has dropped frames of the old one.
@@ -210,13 +212,13 @@ impl Room {
         self.run_follow_ups(now_ms, out);
     }
 
-    /// Lets no grace period end for a while, because the players may find no node that takes them.
+    /// Prevents any grace period from ending for a while, because players may find no node that accepts their connection.
     pub(crate) fn hold_seats(&mut self, now_ms: u64) {
         // One player must not confirm outputs away that the others have missed.
         self.streams.keep_outputs_until(self.grace.hold(now_ms));
     }
 
-    /// Holds the seats until this time, if any, and has every copy and save of the match say so.
+    /// Holds absent players' seats until `until_ms`, if given, and records that in every replica and save of the match.
     pub(crate) fn continue_hold(&mut self, now_ms: u64, until_ms: Option<u64>) {
         let Some(until_ms) = until_ms.map(|until_ms| until_ms.min(now_ms + SEATS_HELD_MS)) else {
             return;
@@ -257,7 +259,7 @@ impl Room {
         }
     }
 
-    /// The upgrade of a match that has woken is done, or refused.
+    /// Lets a woken match continue, once its pending upgrade is done or refused.
     pub(crate) fn proceed(&mut self, now_ms: u64) {
         self.drowsiness.requested(now_ms);
         if !self.upgrade_watch.has_failed() {
@@ -265,7 +267,8 @@ impl Room {
         }
     }
 
-    /// Fails the match with this reason. Its last call has the reason `draining`, which every module knows.
+    /// Fails the match with `reason` because its node is stopping. The guest's final call gets the reason `draining`, which every module
+    /// understands.
     pub(crate) fn end_by_stop(&mut self, now_ms: u64, reason: &'static str, out: &mut Vec<RoomEffect>) {
         if self.life.end().is_none() {
             self.life.set_stop_reason(reason);
@@ -273,7 +276,7 @@ impl Room {
         }
     }
 
-    /// Puts another version of the module under the match, at this event boundary. The output of the new version is
+    /// Switches the match to another version of its module, between two events. The output of the new version is
     /// sent like any other.
     ///
     /// # Errors
@@ -316,7 +319,7 @@ impl Room {
         })
     }
 
-    /// Has another version load this state. The caller handles the results of that event.
+    /// Makes another version of the module load this state. The caller handles the results of that event.
     fn switch(&mut self, now_ms: u64, module: &Module, saved: Saved) -> Result<(), String> {
         if let Err(why) = self.game.upgrade(now_ms, module, saved, &mut self.applied) {
             std::mem::take(&mut self.applied);
@@ -337,12 +340,12 @@ impl Room {
         Ok(())
     }
 
-    /// The match keeps its version, whatever happens.
+    /// Ends the monitoring period after an upgrade, so that the match keeps its current version and is not rolled back.
     pub fn keep_version(&mut self, now_ms: u64) {
         self.end_watch(now_ms, UpgradeState::Kept, None);
     }
 
-    /// What a rollback is planned from; none if the match does not wait for one.
+    /// Collects the data from which a rollback is planned. `None` if the match is not waiting for a rollback.
     pub fn rollback(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<Rollback> {
         if !self.upgrade_watch.has_failed() {
             return None;
@@ -352,12 +355,12 @@ impl Room {
         (self.upgrade_watch).rollback(saved, self.game.encode_part(IncludeRing::No))
     }
 
-    /// Whether nothing has happened since the plan was made.
+    /// Whether a rollback plan is still valid, because nothing has happened since it was made.
     pub fn fits(&self, plan: &RollbackPlan) -> bool {
         self.upgrade_watch.has_failed() && !self.is_busy() && self.game.part().event_no() == plan.event_no
     }
 
-    /// Puts the old version under the match again, by a plan that [fits](Self::fits).
+    /// Switches the match back to its old version, using a plan that [fits](Self::fits).
     ///
     /// # Errors
     /// Why the match keeps the new version.
@@ -390,7 +393,7 @@ impl Room {
         Ok(())
     }
 
-    /// The match cannot be rolled back, and plays on under the new version.
+    /// Records that the match cannot be rolled back, and lets it continue under the new version.
     pub fn stay(&mut self, now_ms: u64, why: String, out: &mut Vec<RoomEffect>) {
         if self.upgrade_watch.has_failed() {
             let (level, version) = (LogLevel::Error, &self.config.version);

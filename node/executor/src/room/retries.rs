@@ -1,12 +1,12 @@
-//! What lets a failed call succeed the next time. Its random draws are undone with it, so a call that fails on one number would get that
-//! number again and again. The room has the generator skip them.
+//! Helps a failed guest call succeed next time, by skipping its random numbers and retrying its timer.
 //!
-//! A timer that repeats sets itself again in its call, and that is undone with the rest of the
-//! call. So the room sets it again. Whether it repeats is not known if the call failed before it came to that: then the
-//! timer is tried some more times, as a call that has not happened yet.
+//! Undoing a call also undoes its random draws, so a call that fails on one number would get that number again and again. The room makes
+//! the generator skip them.
 //!
-//! Pure. The pauses double, so that a timer which always fails does not use up the failures that a match
-//! may have.
+//! A repeating timer sets itself again during its call, which is undone too. So the room sets it again. If the call failed before that
+//! point, it is unknown whether the timer repeats. It is then retried a limited number of times, like a call that has not happened yet.
+//!
+//! Pure. The retry delay doubles, so that a timer which always fails does not use up the match's allowance of failures.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,13 +20,14 @@ use rookery_runtime::matches::part::HostPart;
 use super::effect::RoomEffect;
 use super::log::Log;
 
-/// The least pause after the first failure.
+/// The minimum delay before a timer is retried after its first failure.
 const PAUSE_MS: u64 = 100;
 
-/// How often the pause doubles, to 102 s. A timer that does not set itself again is dropped after so many tries.
+/// How often the retry delay of a failing timer doubles, up to 102 s. A timer that does not set itself again is dropped after this many
+/// tries.
 const TRIES_MAX: u32 = 10;
 
-/// The timers that were set again because their calls failed, and how often in a row that was.
+/// The timers that were set again because their calls failed, each with its number of consecutive failures.
 #[derive(Debug, Default)]
 pub(super) struct Retries(BTreeMap<u32, u32>);
 
@@ -53,7 +54,7 @@ impl Retries {
         })
     }
 
-    /// The timer of an event and when it is due again, if its call failed. The error is a timer that is given up.
+    /// If this event is a timer whose call failed, returns the timer's id and when to retry it. `Err(id)` means that the timer is given up.
     fn timer_to_retry(&mut self, part: &HostPart, applied: &Applied) -> Result<Option<(u32, u64)>, u32> {
         let Event::Timer { id } = applied.record.event else {
             return Ok(None);

@@ -1,7 +1,7 @@
-//! Saving a room to the store, as either the state that its `save` returns, or an image of its memory.
+//! Saves a room to the database, as either the state that the guest's `save` returns, or an image (a snapshot of guest memory).
 //!
-//! A state is small and any version can load it, so it is preferred. Images take its place while `save` fails, returns nothing or is
-//! slow, and one is added when the node stops. Pure: the room calls `save`, and this part decides when, and what is stored.
+//! A state is small and any module version can load it, so it is preferred. Images are used instead while `save` fails, returns nothing or
+//! is slow, and one is added when the node stops. Pure: the room calls `save`, and this part decides when, and what is stored.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -21,34 +21,36 @@ use self::repeats::Repeats;
 use super::config::RoomConfig;
 use super::effect::{RoomEffect, SavedImage, SavedState};
 
-/// A `save` that takes longer holds up its match for more than an image of some MiB does.
+/// The duration above which a guest's `save` counts as slow. It then blocks its match for longer than a memory snapshot of a few MiB does.
 const SLOW_SAVE: Duration = Duration::from_millis(25);
 
-/// A slow `save` that images do not replace gets at most this share of the match's time.
+/// A slow `save` that memory snapshots do not replace is followed by a pause of this many times its duration, which limits its share of the
+/// match's time.
 const TIME_PER_SAVE_TIME: u64 = 10;
 
-/// Images replace a slow `save` only if their size allows one this often.
+/// Memory snapshots replace a slow `save` only if they are small enough for the rate limit to allow one at this interval.
 const IMAGES_FOR_SLOW_SAVE_EVERY_MS: u64 = 4_000;
 
-/// When `save` is tried again after images have replaced it. Each try that fails is undone and logged, so the pause grows.
+/// The initial delay before `save` is tried again after memory snapshots have replaced it. The delay grows, because each failed try is
+/// undone and logged.
 const RETRY_FIRST_MS: u64 = 60_000;
 const RETRY_GROWTH: u64 = 4;
 const RETRY_MAX_MS: u64 = 3_600_000;
 
-/// A match whose last save took longer to reach the store counts as not being saved.
+/// If a match's last save took longer than this to reach the database, the match is reported as unsaved.
 const LATE_MS: u64 = 10_000;
 
-/// Of an error's text, for operators.
+/// The most characters of a `save` error that are shown to operators.
 const WHY_CHARS_MAX: usize = 400;
 
-/// What operators are told of a match that is to be saved.
+/// The health of a match's saves, as shown to operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SaveHealth {
-    /// Why the store lacks its recent events.
+    /// Why the database lacks the match's recent events. `None` if saving works.
     pub unsaved: Option<Arc<str>>,
-    /// Why images are stored in place of its state.
+    /// Why memory snapshots are stored instead of the state from the guest's `save`, if they are.
     pub as_images: Option<Arc<str>>,
-    /// What of the match has waited for long.
+    /// A description of something in the match that has been waiting for long, such as mail or a zone's write.
     pub waiting: Option<Arc<str>>,
 }
 
@@ -57,17 +59,17 @@ pub struct SaveHealth {
 struct SaveMode {
     health: SaveHealth,
     is_health_changed: bool,
-    /// Set while images are stored.
+    /// When to try the guest's `save` again. Set only while memory snapshots are stored instead.
     retry: Option<Retry>,
     began_ms: u64,
     /// Until when the match's seats are held, which each save notes for the next owner.
     seats_held_until_ms: Option<u64>,
 }
 
-/// When `save` is called again.
+/// When the guest's `save` is tried again, after memory snapshots have replaced it.
 #[derive(Debug, Clone, Copy)]
 struct Retry {
-    /// Any other version is asked at once.
+    /// The module version whose `save` was replaced by snapshots. The `save` of any other version is tried at once.
     digest: Digest,
     at_ms: u64,
     pause_ms: u64,
@@ -97,12 +99,12 @@ impl SaveMode {
     }
 }
 
-/// The saves of one match.
+/// The part of a room that schedules its saves and decides what is stored.
 #[derive(Debug)]
 pub(super) struct Saving {
-    /// None if the match is never saved.
+    /// When the match is saved. `None` if it never is.
     schedule: Option<SaveSchedule>,
-    /// None before the first save or hold of seats.
+    /// How the match is currently saved. `None` until the first save or hold of seats.
     mode: Option<Box<SaveMode>>,
     repeats: Repeats,
 }
@@ -111,12 +113,12 @@ pub(super) struct Saving {
 pub(super) struct SaveCall {
     /// The state, or why there is none.
     pub(super) state: Result<Bytes, String>,
-    /// Processor time.
+    /// The CPU time that the `save` call took.
     pub(super) took: Duration,
 }
 
 impl Saving {
-    /// The saves of a match of which the store has the events up to `saved_event`.
+    /// Creates the save state for a match whose events up to `saved_event` are already in the database.
     pub(super) fn new(part: &HostPart, config: &RoomConfig, saved_event: u64) -> Self {
         Self {
             schedule: (config.save_every_ms).map(|every_ms| SaveSchedule::new(every_ms, saved_event)),
@@ -130,7 +132,7 @@ impl Saving {
         self.schedule.as_ref()
     }
 
-    /// The same while the match runs. A consistent zone has its journal in place of saves.
+    /// The save schedule while the match runs. `None` if it is never saved, or is a consistent zone, which writes a journal instead.
     pub(super) fn running_schedule(&self, part: &HostPart) -> Option<&SaveSchedule> {
         self.schedule().filter(|_| !part.is_consistent())
     }
@@ -143,18 +145,18 @@ impl Saving {
         (self.mode.as_mut()).is_some_and(|mode| std::mem::take(&mut mode.is_health_changed))
     }
 
-    /// Whether images are stored in place of states.
+    /// Whether snapshots of guest memory are stored instead of the states that `save` returns.
     pub(super) fn uses_images(&self) -> bool {
         self.mode.as_ref().is_some_and(|mode| mode.retry.is_some())
     }
 
-    /// Whether `save` is not to be called for now, because images have replaced it.
+    /// Whether the guest's `save` should be skipped for now, because memory snapshots have replaced it.
     pub(super) fn skips_call(&self, now_ms: u64, part: &HostPart) -> bool {
         let retry = self.mode.as_ref().and_then(|mode| mode.retry);
         retry.is_some_and(|retry| retry.digest == part.start().digest && now_ms < retry.at_ms)
     }
 
-    /// Stores the state that `save` has returned, or an image in its place. No image is taken unless the room `is_running`.
+    /// Stores the state that `save` returned, or a memory snapshot instead. A snapshot is taken only if the room `is_running`.
     pub(super) fn store(
         &mut self,
         now_ms: u64,
@@ -232,7 +234,7 @@ impl Saving {
         self.repeats.save_began(part);
     }
 
-    /// No save begins before this time.
+    /// Postpones the next save until at least `at_ms`.
     pub(super) fn postpone_until(&mut self, at_ms: u64) {
         if let Some(schedule) = &mut self.schedule {
             schedule.postpone_until(at_ms);
@@ -245,7 +247,7 @@ impl Saving {
         }
     }
 
-    /// The current save has ended.
+    /// Records that the current save has finished. `written` is whether the database accepted it.
     pub(super) fn ended(&mut self, written: bool) {
         if let Some(schedule) = &mut self.schedule {
             schedule.ended(written);
@@ -253,7 +255,7 @@ impl Saving {
         }
     }
 
-    /// Notes for operators how the current save has ended.
+    /// Updates the save health that operators see, from the result of the current save.
     pub(super) fn note_health(&mut self, now_ms: u64, written: bool) {
         let Some(mode) = &mut self.mode else { return };
         let is_late = now_ms > mode.began_ms + LATE_MS;
@@ -264,14 +266,14 @@ impl Saving {
         });
     }
 
-    /// Has the match saved again, although nothing may have happened in it.
+    /// Forces another save, even if nothing has happened in the match, because the last one may be lost.
     pub(super) fn doubt(&mut self) {
         if let Some(schedule) = &mut self.schedule {
             schedule.doubt();
         }
     }
 
-    /// Has the store forget the effects that nobody can repeat, if that is due.
+    /// If it is time, tells the database to drop its deduplication records of effects that can no longer be repeated.
     pub(super) fn forget_effects(&mut self, part: &HostPart, out: &mut Vec<RoomEffect>) {
         let before = self
             .repeats
@@ -301,7 +303,8 @@ impl Saving {
     }
 }
 
-/// The image of a match, unless that is over. It becomes the base of the match's history, with which it shares its pages.
+/// Takes a snapshot of the guest's memory, unless the match is over. It also becomes the base of the match's history, with which it shares
+/// its pages.
 pub(super) fn take_image(game: &mut Match) -> Option<Image> {
     if !game.is_running() {
         return None;
@@ -310,7 +313,7 @@ pub(super) fn take_image(game: &mut Match) -> Option<Image> {
     game.history()?.image().cloned()
 }
 
-/// How long this image uses up the match's share of the store.
+/// How long the next save must wait after this memory snapshot, to stay within the match's rate limit for database writes.
 fn pause_ms(image: &Image, config: &RoomConfig) -> u64 {
     image.bytes() as u64 * 1_000 / config.image_bytes_per_s.max(1)
 }

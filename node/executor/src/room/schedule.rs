@@ -1,6 +1,6 @@
-//! When a room has something to do, and what it does then: deadlines, timers, the tick with its paced inputs, and saves.
+//! Computes a room's next wake-up, and runs what is due then: deadlines, timers, the tick with its paced inputs, and saves.
 //!
-//! Pure as the room is, except that it reads the processor time of `save`. That decides no event's outcome.
+//! Pure as the room is, except that it reads the CPU time of `save`. That decides no event's outcome.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,7 +17,7 @@ use super::saving::{self, SaveCall, SaveHealth};
 use super::{Room, RoomEffect};
 use crate::stream::Stream;
 
-/// How long a save waits for a match that is falling asleep.
+/// How long a periodic save is postponed when the match is about to fall asleep, which saves it anyway.
 const SLEEPS_WITHIN_MS: u64 = 20;
 
 impl Room {
@@ -30,7 +30,7 @@ impl Room {
         })
     }
 
-    /// Memory that a wake-up needs.
+    /// The memory regions that a wake-up will touch, for prefetching.
     pub fn regions(&mut self) -> [Region; 3] {
         self.game.regions()
     }
@@ -74,10 +74,11 @@ impl Room {
         due.into_iter().flatten().min()
     }
 
-    /// Does what is due: seats whose grace period is over, the end of an empty match, timers, a tick, a save. Of each kind that
-    /// may come in numbers, at least one is done, and more while there is time; the rest stays due. What concerns the players
-    /// comes before timers and the tick. The save comes last, and also after a tick that got the match throttled: that may happen
-    /// with every tick.
+    /// Runs what is due: expired grace periods, the end of an empty match, timers, a tick, a save. Where many of one kind are due, it
+    /// handles at least one, and more while `has_time` allows. The rest stays due.
+    ///
+    /// Work that concerns players comes before timers and the tick. The save comes last. It also runs after a tick that got the match
+    /// throttled, since that may happen on every tick.
     pub fn wake(&mut self, now_ms: u64, has_time: impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
         if !self.life.is_open() || self.is_throttled(now_ms) || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
@@ -146,8 +147,8 @@ impl Room {
         }
     }
 
-    /// Fires the timers that were due before a grace period or the empty time has ended, since a match may sleep through both.
-    /// Returns whether none is left.
+    /// Fires the timers that were due before a grace period or the empty-match timeout expired, since a sleeping match may have missed
+    /// both. Returns whether all of them were fired.
     fn ring_before_deadline(&mut self, now_ms: u64, has_time: &impl Fn() -> bool, out: &mut Vec<RoomEffect>) -> bool {
         while let Some(ends_ms) = self
             .grace
@@ -166,7 +167,7 @@ impl Room {
         true
     }
 
-    /// Timers, paced inputs and the tick.
+    /// Runs the timers that are due, and then the paced inputs and the tick.
     fn play_due(&mut self, now_ms: u64, has_time: &impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
         if !self.life.is_running() || !self.drain_follow_ups(now_ms, has_time, out) {
             return;
@@ -265,7 +266,7 @@ impl Room {
         }
     }
 
-    /// Whether the match is saved, and the store has not confirmed its last event.
+    /// Whether the match uses saves, and the database has not confirmed its latest event.
     pub(crate) fn has_unsaved_events(&self) -> bool {
         let (part, zone) = (self.game.part(), self.zone.as_ref());
         let saves = self.saving.running_schedule(part);
@@ -273,7 +274,8 @@ impl Room {
             || zone.is_some_and(|zone| zone.write_log.lacks_events(&self.game))
     }
 
-    /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
+    /// Stores a snapshot of guest memory before the node stops, unless the last save was one. Unlike a saved state, it includes what `save`
+    /// leaves out.
     pub(crate) fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {
             self.save_image(now_ms, out);
@@ -290,7 +292,7 @@ impl Room {
         (self.saving).store(now_ms, &mut self.game, &self.config, self.life.is_running(), call, out);
     }
 
-    /// Stores an image. Returns false if none can be taken.
+    /// Stores a snapshot of guest memory. Returns false if none can be taken.
     fn save_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
         let image = self.life.is_running().then(|| saving::take_image(&mut self.game));
         let Some(image) = image.flatten() else { return false };
@@ -313,17 +315,17 @@ impl Room {
         SaveCall { state, took }
     }
 
-    /// The current save has ended.
+    /// Records that the current save has finished. `written` is whether the database accepted it.
     pub fn saved(&mut self, written: bool) {
         self.saving.ended(written);
     }
 
-    /// Notes for operators how the current save has ended.
+    /// Updates the save health that operators see, from the result of the current save.
     pub(crate) fn note_saved(&mut self, now_ms: u64, written: bool) {
         self.saving.note_health(now_ms, written);
     }
 
-    /// The database has lost writes, so the match is saved again although nothing may have happened in it.
+    /// Forces another save because the database has lost writes, even if nothing has happened in the match.
     pub fn doubt_saves(&mut self) {
         self.saving.doubt();
         self.renew_write_log(self.game.part().is_consistent());

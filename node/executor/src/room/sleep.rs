@@ -1,7 +1,7 @@
-//! When a match may fall asleep, and what it stores then. docs/internals/sleep.md has the design.
+//! Decides when a match may fall asleep, and what it stores then. docs/internals/sleep.md has the design.
 //!
-//! Pure. The room only says that it is drowsy, and its node decides. Invariant: a match sleeps only while nothing of it is under way, so its
-//! saved state and the host's part are all of it, and all that it still waits for is a time.
+//! Pure. The room only reports that it is ready to sleep, and its node decides. Invariant: a match sleeps only while it has no work in
+//! progress. So its saved state and its host-side state (`HostPart`) are the whole match, and it waits for nothing but time.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,33 +14,34 @@ use rookery_runtime::wasm::Image;
 
 use super::{Awake, Room, RoomEffect, admission, saving};
 
-/// A match stays awake for what is due within its `sleepAfterMs`, between these bounds. The lower one is more than a sleeper is woken early.
+/// A match stays awake if something is due within its `sleepAfterMs`, clamped between this and `SOON_MAX_MS`. This lower bound exceeds the
+/// lead time with which a sleeping match is woken.
 const SOON_MIN_MS: u64 = 3_000;
 const SOON_MAX_MS: u64 = 60_000;
 
-/// How a match is to fall asleep.
+/// The options for putting a match to sleep.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Bedtime {
-    /// An operator has asked for it, so it waits for neither time nor players.
+    /// Whether an operator has ordered the sleep. The match then does not wait for its idle time, or for players to leave.
     pub is_ordered: bool,
-    /// The match wakes as if it had slept for so much longer.
+    /// Extra time to skip: the match wakes as if it had slept this much longer.
     pub skip_ms: u64,
-    /// `load` does not take what `save` returns.
+    /// Whether to store a memory snapshot, because the guest's `load` does not accept what its `save` returns.
     pub needs_image: bool,
 }
 
-/// A match that falls asleep.
+/// Everything that is stored of a match when it falls asleep.
 #[derive(Debug)]
 pub struct Sleeper {
     pub content: SleeperContent,
     pub part: HostPart,
-    /// The players whom quick play and queues lead back to it.
+    /// The players whom quick play and matchmaking queues lead back to this match.
     pub awaited: Vec<PlayerId>,
-    /// When it has something to do.
+    /// How long until the match must be woken for a timer or deadline. `None` if it has none.
     pub wakes_in_ms: Option<u64>,
 }
 
-/// What is stored of the match logic.
+/// The guest's stored state during sleep: what `save` returned, or a snapshot of its memory.
 #[derive(Debug)]
 pub enum SleeperContent {
     State(Bytes),
@@ -59,14 +60,15 @@ impl Sleeper {
 }
 
 impl Room {
-    /// Notes after a step whether anybody is there.
+    /// Records after a step whether any player is connected or anybody is watching, which keeps the match awake.
     pub(super) fn note_company(&mut self, now_ms: u64) {
         let is_attended = self.game.part().connected_count() > 0 || self.audience.has_watchers();
         self.drowsiness.note_start(now_ms, &self.game);
         self.drowsiness.note(now_ms, is_attended);
     }
 
-    /// Says that the match may fall asleep, if that is so. Returns whether it has said so for the first time in a row.
+    /// Emits `RoomEffect::Drowsy` if the match is ready to fall asleep. Returns whether that happened at the first check since it became
+    /// idle.
     pub(super) fn look_for_sleep(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
         let is_drowsy = self.drowsiness.take_look(now_ms) && self.what_is_under_way().is_none();
         out.extend(is_drowsy.then_some(RoomEffect::Drowsy));
@@ -115,12 +117,13 @@ impl Room {
         })
     }
 
-    /// The effect before which nobody can repeat any, once the store has this match as a sleeper.
+    /// The id before which no effect can be repeated, once the database has stored this match as sleeping.
     pub(crate) fn first_effect_after_sleep(&self) -> EffectId {
         saving::repeats::first_open(self.game.part())
     }
 
-    /// Takes all that is stored of the match while it sleeps. From then on it must take no event here, unless it is known not to sleep.
+    /// Captures the state that is stored while the match sleeps. From then on the match must take no event on this node, unless the sleep
+    /// is known to have failed.
     ///
     /// # Errors
     /// What keeps it awake.

@@ -1,7 +1,8 @@
-//! The streams from a match to its gateways, and how a gateway catches up on what it missed.
+//! Manages the output streams from a match to its gateways, and lets a gateway catch up on what it missed.
 //!
-//! Pure. Invariant: a gateway has one stream at most, that with its highest number. A gateway that reports a gap gets the missing outputs
-//! from the match's ring, or else its seats are reset. Steps of synced state are not kept for that: it gets a snapshot.
+//! Pure. Invariant: a gateway has at most one stream, the one with its highest number. A gateway that reports a gap gets the missing
+//! outputs from the match's ring buffer, or else its seats are reset. Steps of synced state are not kept for this purpose: the gateway gets
+//! a snapshot instead.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,16 +18,16 @@ use rookery_runtime::matches::part::HostPart;
 
 use crate::stream::Stream;
 
-/// Streams of one match at once: one for each node of the cluster, and some that are ending.
+/// The most streams that one match has at once: one for each node of the cluster, plus some that are closing.
 const STREAMS_MAX: usize = 1_024;
 
 /// The streams of one match. An index is valid until the next [`Streams::drop_idle`] or [`Streams::close`].
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     all: Vec<Stream>,
-    /// Until then the ring keeps what gateways have confirmed, too.
+    /// Until this time, the ring buffer also keeps outputs that gateways have already confirmed.
     keeps_outputs_until_ms: u64,
-    /// Of a mod's match: the [`Stream::weight`] of its frames since this was last taken.
+    /// For a mod's match, the traffic sent since this counter was last taken, as the sum of [`Stream::weight`] over its frames.
     pub(super) sent: u64,
 }
 
@@ -129,12 +130,13 @@ impl Streams {
         }
     }
 
-    /// Has the ring keep even confirmed outputs until this time, for clients that come back.
+    /// Makes the ring buffer keep even confirmed outputs until `until_ms`, for clients that reconnect.
     pub(super) fn keep_outputs_until(&mut self, until_ms: u64) {
         self.keeps_outputs_until_ms = self.keeps_outputs_until_ms.max(until_ms);
     }
 
-    /// Notes what a gateway has. Returns the `seq` up to which the ring may forget outputs, unless it keeps them for now.
+    /// Records that a gateway has received the outputs up to `last`. Returns the `seq` up to which the ring buffer may drop outputs, or
+    /// `None` while it must keep them all.
     pub(super) fn confirm(&mut self, now_ms: u64, from: &NodeLife, number: u64, last: u64) -> Option<u64> {
         if let Some(stream) = self.find_mut(from, number) {
             stream.confirm(last);
@@ -142,8 +144,8 @@ impl Streams {
         (now_ms >= self.keeps_outputs_until_ms).then(|| self.iter().filter_map(Stream::received).min().unwrap_or(0))
     }
 
-    /// Serves a stream again from `last` on, with the `failures` of each seat's inputs. Returns whether the ring had everything.
-    /// Otherwise the stream's seats get a reset, with the roster and the values.
+    /// Resends a stream from `last` on, together with each seat's failed inputs (`failures`). Returns whether the ring buffer had all the
+    /// outputs. If not, the stream's seats get a reset with the roster and the published values.
     pub(super) fn serve_or_reset<I: Iterator<Item = Item>>(
         &mut self,
         index: usize,

@@ -1,4 +1,4 @@
-//! A room that resumes from a saved or handed-over state: who is seated, which requests are repeated, and when it is
+//! Tests of a room that resumes from a saved or handed-over state: who is seated, which requests are repeated, and when it is
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod backfill;
@@ -59,7 +59,7 @@ fn config(epoch: u64) -> RoomConfig {
     }
 }
 
-/// Counts its messages and sends the count to everyone. Fails on `!` in a message, on a join with a context, and on
+/// A test module that counts its messages and sends the count to everyone. It traps on `!` in a message, on a join with a context, and on
 /// `save`.
 fn fragile() -> &'static Module {
     static FRAGILE: OnceLock<Module> = OnceLock::new();
@@ -120,7 +120,7 @@ fn say(room: &mut Room, now_ms: u64, from: &str, body: UpBody) -> Vec<RoomEffect
     out
 }
 
-/// Seats a player whose number is also the number of the connection. Returns the seat.
+/// Seats player `who` through the gateway `from`, and returns the seat. `who` is also used as the connection's number.
 fn join(room: &mut Room, from: &str, who: u64) -> Seat {
     say(room, 0, from, UpBody::Join(Box::new(join_request(from, who))));
     room.game().part().seat_of(player(who)).expect("there is room")
@@ -159,7 +159,7 @@ fn here(room: &mut Room, from: &str, seat: Seat, number: u64, who: u64) {
     say(room, 100, from, body);
 }
 
-/// The frames that each gateway gets now.
+/// Flushes the room, and returns each frame with the name of its gateway.
 fn frames(room: &mut Room) -> Vec<(NodeName, DownFrame)> {
     let mut frames = Vec::new();
     room.flush(|gateway, frame| {
@@ -176,7 +176,7 @@ fn saved(out: &[RoomEffect]) -> Option<SavedState> {
     })
 }
 
-/// The room of the next owner, made of the state that this one saves now.
+/// Saves the room now, and restores it from that state as the next owner would. Returns the new room and its effects.
 fn restored(room: &mut Room) -> (Room, Vec<RoomEffect>) {
     let mut out = Vec::new();
     room.save_now(0, &mut out);

@@ -1,7 +1,7 @@
-//! A match whose ticks take too long ticks less often, and says so.
+//! Lowers the tick rate of a match whose ticks take too long, and warns in its log.
 //!
-//! Pure. Missed ticks are never made up for. Here is what keeps the time between two ticks for the players' inputs, and what the author is
-//! told.
+//! Pure. Missed ticks are never made up. This file leaves time between two ticks for the players' inputs, and produces the messages for the
+//! module's author.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,36 +10,36 @@ use std::time::Duration;
 use rookery_protocol::peer::Budget;
 use rookery_runtime::matches::machine::LogLevel;
 
-/// After a tick, one of so many parts of its time is left to other events.
+/// After a tick, 1/`PAUSE_PARTS` of its duration is left to other events before the next tick may begin.
 const PAUSE_PARTS: u32 = 8;
 
-/// Ticks are counted for so long, and then judged.
+/// The window over which ticks are counted to decide whether a match ticks too slowly.
 const WINDOW_MS: u64 = 2_000;
 
-/// How often a match says that it is still slow.
+/// How often the warning about slow ticks is repeated in a match's log.
 const SAY_EVERY_MS: u64 = 60_000;
 
-/// The ticks of one match.
+/// Measures one match's tick rate and cost, and spaces out its slow ticks.
 #[derive(Debug, Default)]
 pub(super) struct TickPace {
     not_before_ms: u64,
-    /// When the first tick of this window began, how many began since, and their CPU time.
+    /// When the first tick of the current window began. `ticks` and `cpu_us` count the ticks since then, and their CPU time.
     from_ms: u64,
     ticks: u32,
     cpu_us: u64,
-    /// Of the last window: ticks a second, and the CPU time of one.
+    /// The last window's result: ticks per second, and the average CPU time of a tick in microseconds.
     last: Option<(u32, u32)>,
-    /// When it last said that it is slow, while it is.
+    /// When the slow-tick warning was last logged. `None` while the match is not slow.
     said_ms: Option<u64>,
 }
 
 impl TickPace {
-    /// A tick has ended now.
+    /// Records that a tick lasting `took` has just ended, and delays the next one by a fraction of that, to leave time for other events.
     pub(super) fn leave_room(&mut self, now_ms: u64, took: Duration) {
         self.not_before_ms = now_ms + (took / PAUSE_PARTS).as_millis() as u64;
     }
 
-    /// When a tick may begin that is due at this time.
+    /// The earliest time at which a tick that is due at `due_ms` may begin.
     pub(super) fn not_before(&self, due_ms: u64) -> u64 {
         due_ms.max(self.not_before_ms)
     }
@@ -82,7 +82,7 @@ impl TickPace {
         Some((LogLevel::Warn, line))
     }
 
-    /// The last window against what the manifest asks for.
+    /// The last window's tick cost and tick rate, each as a `Budget` against the manifest's rate `hz`.
     pub(super) fn budgets(&self, hz: u32) -> impl Iterator<Item = Budget> {
         let of = move |(rate, each_us): (u32, u32)| {
             [
@@ -98,7 +98,7 @@ impl TickPace {
 mod tests {
     use super::*;
 
-    /// Plays a match of 20 Hz whose ticks take so long, as its room does. Returns what it said.
+    /// Simulates a 20 Hz match whose ticks take `took_ms` each, as its room would run it. Returns the lines that it logged.
     fn play(pace: &mut TickPace, times: std::ops::Range<u64>, took_ms: u64, cpu_ms: u64) -> Vec<String> {
         let (mut now_ms, mut said) = (times.start, Vec::new());
         while now_ms < times.end {

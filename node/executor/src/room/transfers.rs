@@ -1,14 +1,16 @@
-//! How the connections of transferred players follow them, into this match and out of it. The players themselves travel by `mail`.
+//! Lets the connections of transferred players follow them, into this match and out of it. The players themselves are transferred by
+//! `mail`.
 //!
-//! Pure. Nothing here is part of the match, so all of it may be lost with the room.
+//! Pure. Nothing here is part of the match's state, so all of it may be lost with the room.
 //!
-//! A transfer: the player leaves with `Transferred`, and travels as a mail message. Their gateway gives the seat up and
-//! asks the old owner where the player is. The target seats the player by an event that remembers the message's number,
-//! so a message that arrives twice gets the same answer twice. With its receipt the old owner tells the gateway, which
-//! asks the target in the same way; the first answer there has the outputs that the seat missed. If no connection
-//! follows within 10 s the seat is away. From the first second on the target also notifies the connection itself, because
-//! the old owner may have died. A refused player gets their seat back, whatever the match logic says. The old owner
-//! remembers for two minutes where players went, and a match that finishes waits for players who may come back.
+//! In a transfer, the player leaves with `Transferred`, and is sent as a mail message. Their gateway gives up the seat and asks the old
+//! owner where the player is. The target seats the player with an event that records the message's number, so a duplicate message gets the
+//! same answer. Once the old owner has the receipt, it tells the gateway, which asks the target in the same way. The target's first answer
+//! includes the outputs that the seat missed.
+//!
+//! If no connection follows within 10 s, the seat is marked away. After the first second the target also notifies the connection itself,
+//! because the old owner may have died. A refused player gets their seat back, whatever the match logic says. The old owner remembers for
+//! two minutes where players went, and a finishing match waits for players who may come back.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,22 +22,23 @@ use rookery_runtime::matches::part::HostPart;
 
 use super::effect::RoomEffect;
 
-/// How long a player who has arrived may be without a connection before they count as away. The connection follows as
-/// soon as the match that they left has the receipt.
+/// How long a player who has arrived by transfer may be without a connection before they count as away. The connection follows as soon as
+/// the match that they left has the receipt.
 const CLAIMED_WITHIN_MS: u64 = 10_000;
 
 /// If a player's connection has not followed within this time, its node is told where the player is, and again after
 /// each such interval: the match that the player left may be gone.
 const NOTIFY_ARRIVAL_EVERY_MS: u64 = 1_000;
 
-/// Owners that are remembered of the matches that players were transferred to. When there are more, all are forgotten:
-/// whoever follows a player looks the match up.
+/// The most target matches of transfers whose owners are cached. The cache is cleared when it is full. A connection that follows a player
+/// then looks the match up itself.
 const ROUTES_MAX: usize = 1_024;
 
 /// The transfers of one match whose connections have not followed yet.
 #[derive(Debug, Default)]
 pub(super) struct Transfers {
-    /// Players who have arrived, and until when their connection may follow. Seat numbers rise, so the first entry is due first.
+    /// The seats of players who arrived by transfer, each with the deadline for their connection to follow. Seat numbers rise, so the first
+    /// entry is due first.
     expected: BTreeMap<Seat, u64>,
     /// Players who have arrived from another match and whose connection has not followed yet. `notify_at_ms` is when
     /// their nodes are told next.
@@ -49,10 +52,10 @@ pub(super) struct Transfers {
     refusals: BTreeMap<PlayerId, String>,
 }
 
-/// A player who has arrived.
+/// An incoming transfer whose player is seated, but whose connection has not followed yet.
 #[derive(Debug, Clone, Copy)]
 struct Incoming {
-    /// The match that they left.
+    /// The match that the player came from.
     from: MatchId,
     at_ms: u64,
 }
@@ -66,7 +69,8 @@ pub(super) struct WaitingConnection {
 }
 
 impl Transfers {
-    /// The player has arrived `from` another match or has come back, and their connection must follow.
+    /// Starts the deadline for a player's connection to follow them, after they arrived `from` another match or came back from a refused
+    /// transfer.
     pub(super) fn expect_connection(&mut self, now_ms: u64, part: &HostPart, player: PlayerId, from: Option<MatchId>) {
         let seat = part.seat_of(player);
         if let Some(seat) = seat.filter(|seat| part.seat(*seat).is_some_and(|seated| seated.is_unclaimed)) {
@@ -78,7 +82,7 @@ impl Transfers {
         }
     }
 
-    /// The seat's connection has followed.
+    /// Clears a seat's transfer state once the player's connection has followed.
     pub(super) fn claimed(&mut self, seat: Seat, player: PlayerId) {
         self.expected.remove(&seat);
         self.incoming.remove(&seat);
@@ -95,7 +99,8 @@ impl Transfers {
         self.waiting.remove(&player)
     }
 
-    /// Keeps the reason for the player's connection. It may never come, so all are forgotten when there are many.
+    /// Stores why a player's transfer was refused, until their connection asks. It may never ask, so all reasons are dropped when there are
+    /// too many.
     pub(super) fn note_refusal(&mut self, player: PlayerId, reason: String) {
         if self.refusals.len() >= ROUTES_MAX {
             self.refusals.clear();

@@ -1,8 +1,8 @@
-//! The time after an upgrade. If the new version keeps failing then, the room rests and asks to be rolled back, long before
-//! the failures would end the match. `rollback` finds the state for that.
+//! Monitors a match for a while after an upgrade. If the new version keeps failing, the room is throttled and requests a rollback, long
+//! before the failures would end the match. `rollback` finds the state to roll back to.
 //!
-//! Pure. The watch is no part of the match: it only decides on further events. A next owner continues it,
-//! without the events since the upgrade.
+//! Pure. The monitoring is not part of the match's state: it only decides on further events. A next owner continues it, but without the
+//! events since the upgrade.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,22 +17,22 @@ use rookery_runtime::wasm::Module;
 use crate::rollback::{Rollback, SinceUpgrade};
 use crate::trial::Portable;
 
-/// How long a match is watched.
+/// How long a match is monitored for failures after an upgrade.
 pub(super) const WATCHED_FOR_MS: u64 = 60_000;
 
-/// The new version has failed with this many failed calls, a fifth of those that end a match by default, or when they
-/// took this much processor time, half of what undoing may take.
+/// The number of failed calls after an upgrade that triggers a rollback: a fifth of those that end a match by default. Failures that cost
+/// `COST_MAX` of CPU time, half of what undoing may take, trigger it too.
 pub(super) const FAILURES_MAX: u32 = 10;
 const COST_MAX: Duration = Duration::from_millis(500);
 
-/// The most that is kept of the events since the upgrade. All matches of a node may be watched at once.
+/// The most bytes of events since an upgrade that are kept for a rollback. All matches of a node may be monitored at once.
 const SINCE_BYTES_MAX: usize = 1 << 20;
 
-/// The warnings of an upgrade that are kept for the operator, and the length of each.
+/// How many warnings from an upgrade are kept for the operator. `WARNING_BYTES_MAX` limits the length of each.
 const WARNINGS_MAX: usize = 4;
 const WARNING_BYTES_MAX: usize = 400;
 
-/// The last upgrade of a room, if it had one.
+/// A room's last upgrade, if it had one, and the monitoring for failures that follows it.
 #[derive(Default)]
 pub(super) struct UpgradeWatch(Option<Box<Upgraded>>);
 
@@ -42,25 +42,25 @@ struct Upgraded {
 }
 
 struct Watch {
-    /// Held, so that it stays compiled.
+    /// The previous module version, held so that it stays compiled for a rollback.
     _old: Option<Module>,
     since: Result<SinceUpgrade, &'static str>,
     failures: u32,
     cost: Duration,
-    /// The room has asked to be rolled back.
+    /// Whether the new version has failed often enough that the room has requested a rollback.
     has_failed: bool,
 }
 
-/// What the watch makes of an event.
+/// What the monitoring after an upgrade concludes from an event.
 pub(super) enum Finding {
-    /// The watch is to end in this state, for this reason.
+    /// The monitoring should end, with this upgrade state and reason.
     Ends(UpgradeState, Option<String>),
     /// The new version keeps failing.
     Failed,
 }
 
 impl UpgradeWatch {
-    /// Watches a match whose last event was its upgrade from `old`. `applied` has the results of that event.
+    /// Starts monitoring a match whose last event was its upgrade from `old`. `applied` has the results of that event.
     pub(super) fn begin(part: &HostPart, applied: &Applied, old: Module, before: Portable) -> Self {
         let warnings = (applied.log.iter())
             .filter(|(level, _)| matches!(level, LogLevel::Warn | LogLevel::Error))
@@ -76,12 +76,12 @@ impl UpgradeWatch {
         Self::new(last, Some(old), Ok(SinceUpgrade::new(before, part)))
     }
 
-    /// Continues the watch of an upgrade that a previous owner made.
+    /// Continues monitoring an upgrade that a previous owner made.
     pub(super) fn elsewhere(last: LastUpgrade) -> Self {
         Self::new(last, None, Err("the match has changed its node"))
     }
 
-    /// What a match keeps of its watch while it sleeps.
+    /// The upgrade record to store while the match sleeps. `None` if no upgrade is being monitored.
     pub(super) fn for_sleep(&self) -> Option<LastUpgrade> {
         let last = self.last().filter(|_| self.due_ms().is_some())?;
         Some(LastUpgrade {
@@ -90,7 +90,7 @@ impl UpgradeWatch {
         })
     }
 
-    /// Continues the watch of a match that has slept, with the time that it had left.
+    /// Continues monitoring the upgrade of a match that has slept, for the time that was left.
     pub(super) fn after_sleep(part: &HostPart) -> Option<Self> {
         let nap = part.nap()?;
         let mut last = nap.upgrade.clone()?;
@@ -113,13 +113,13 @@ impl UpgradeWatch {
         self.0.as_ref().map(|upgraded| &upgraded.last)
     }
 
-    /// Until when the match is watched; none if it is not.
+    /// When the monitoring after an upgrade ends. `None` if the match is not being monitored.
     pub(super) fn due_ms(&self) -> Option<u64> {
         let upgraded = self.0.as_ref().filter(|upgraded| upgraded.watch.is_some())?;
         Some(upgraded.last.at_ms.saturating_add(WATCHED_FOR_MS))
     }
 
-    /// Ends the watch. Returns whether there was one.
+    /// Ends the monitoring after an upgrade. Returns whether it was active.
     pub(super) fn end(&mut self, state: UpgradeState, why: Option<String>) -> bool {
         let Some(upgraded) = self.0.as_mut().filter(|upgraded| upgraded.watch.is_some()) else {
             return false;
@@ -128,7 +128,8 @@ impl UpgradeWatch {
         true
     }
 
-    /// Notes an event, if the match is watched.
+    /// Counts an event during the monitoring after an upgrade. Returns a finding if the monitoring should end, or the new version has
+    /// failed.
     pub(super) fn note(&mut self, part: &HostPart, applied: &Applied) -> Option<Finding> {
         let watch = self.0.as_mut()?.watch.as_mut()?;
         if let Some(given_up) = &applied.given_up {
@@ -152,14 +153,14 @@ impl UpgradeWatch {
         watch.has_failed.then_some(Finding::Failed)
     }
 
-    /// Why the match has not returned to its old version, if it has tried.
+    /// Why the match could not be rolled back to its old version, if that was tried.
     pub(super) fn why_not_returned(&self) -> Option<String> {
         let last = self.last().filter(|last| last.state == UpgradeState::Stuck)?;
         let (from, why) = (last.from, last.why.as_ref()?);
         Some(format!("it could not return to {from} after its upgrade: {why}"))
     }
 
-    /// Whether the match is watched, and a call has failed meanwhile.
+    /// Whether the match is being monitored after an upgrade, and a call has failed in that time.
     pub(super) fn has_failures(&self) -> bool {
         let watch = self.0.as_ref().and_then(|upgraded| upgraded.watch.as_ref());
         watch.is_some_and(|watch| watch.failures > 0)

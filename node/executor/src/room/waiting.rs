@@ -1,6 +1,6 @@
-//! Notices what has waited for long in a room, for operators: mail, transfers, a zone's writes, and leaves that keep trapping.
+//! Detects, for operators, what has been stuck in a room for long: mail, transfers, a zone's writes, and `leave` calls that keep trapping.
 //!
-//! Pure. It looks once a second while anything is outstanding, however much else happens.
+//! Pure. It checks once a second while anything is outstanding, however much else happens.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,7 +11,7 @@ use rookery_runtime::matches::part::HostPart;
 
 const LOOK_EVERY_MS: u64 = 1_000;
 
-/// A take-over or a restart of a node takes less.
+/// How long mail or a write must wait before it is reported as stuck. A take-over or a node restart takes less.
 const LONG_MS: u64 = 10_000;
 
 /// The most of a target's name that is shown.
@@ -27,7 +27,7 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// Something is outstanding.
+    /// Schedules a check for stuck work, because something is outstanding.
     pub(super) fn watch(&mut self, now_ms: u64) {
         self.look_at_ms.get_or_insert(now_ms + LOOK_EVERY_MS);
     }
@@ -36,7 +36,8 @@ impl Waiting {
         self.look_at_ms
     }
 
-    /// Looks, if that is due. Returns what waits, if nothing did before. `writing_since_ms` is about the zone's write that is under way.
+    /// Checks for stuck work, if a check is due. Returns a description if something is stuck and nothing was before. `writing_since_ms` is
+    /// when the zone's unconfirmed write began.
     pub(super) fn look(&mut self, now_ms: u64, part: &HostPart, writing_since_ms: Option<u64>) -> Option<Arc<str>> {
         self.look_at_ms.take_if(|at_ms| now_ms >= *at_ms)?;
         let mail = part.outbox().iter().find(|(_, effect)| effect.is_mail());

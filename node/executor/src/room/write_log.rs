@@ -1,8 +1,8 @@
-//! A zone's writes to the store, and the outputs that wait for them. docs/internals/worlds.md has the design.
+//! Sequences a zone's database writes, and holds back the outputs that must wait for them. docs/internals/worlds.md has the design.
 //!
-//! Pure. Invariants: one write is under way at a time, and it is repeated unchanged until the store has it. Nothing leaves a consistent
-//! zone before the store has the event that caused it. No receipt or traveller leaves any zone before the store has the places of those
-//! who have arrived. Requests to the store keep their order, and so does mail.
+//! Pure. Invariants: one write is in flight at a time, and it is retried unchanged until the database has it. Nothing leaves a consistent
+//! zone before the database has the event that caused it. No receipt or transfer leaves any zone before the database has the places of the
+//! players who have arrived (the rows that say which zone holds them). Database requests keep their order, and so does mail.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,11 +23,11 @@ use super::config::RoomConfig;
 use super::effect::{LogWrite, MatchEnd, RoomEffect};
 use super::mail::receipt_for;
 
-/// The pauses before a write is repeated. The first failure is often only a change of the epoch.
+/// The initial backoff before a zone's failed write is retried. It is short because the first failure is often only a change of epoch.
 const RETRY_FIRST_MS: u64 = 10;
 const RETRY_MAX_MS: u64 = 500;
 
-/// Beyond this many waiting outputs, those that their senders repeat are dropped.
+/// The limit on outputs that wait for a zone's write. Beyond it, those that will be resent anyway are dropped.
 const HELD_MAX: usize = 1_024;
 
 #[derive(Debug)]
@@ -38,7 +38,7 @@ struct UnderWay {
     retry_at_ms: Option<u64>,
 }
 
-/// The part of a room that only a zone has.
+/// A zone's sequence of database writes, and the outputs that wait for them. Only zones have one.
 #[derive(Debug, Default)]
 pub(super) struct WriteLog {
     pub(super) places: Places,
@@ -46,29 +46,29 @@ pub(super) struct WriteLog {
     under_way: Option<UnderWay>,
     /// How many writes were begun.
     begun: u64,
-    /// Each with the number of the write that it waits for.
+    /// Effects that are held back, each with the number of the database write that it waits for.
     held: VecDeque<(u64, RoomEffect)>,
     /// When the last write began.
     began_ms: u64,
     has_written_receipts: bool,
-    /// The next write does not wait for its time.
+    /// Whether the next write starts at once, instead of waiting for the save interval.
     is_hurried: bool,
-    /// The end of the match is on its way into the row, and the store takes no more writes.
+    /// Whether the match's end is being written to its row, after which the database accepts no more writes from the zone.
     is_closed: bool,
 }
 
 impl WriteLog {
-    /// How many writes the store has.
+    /// How many of the zone's writes the database has confirmed.
     fn confirmed(&self) -> u64 {
         self.begun - u64::from(self.under_way.is_some())
     }
 
-    /// Counts the time that an event took. A restore takes as long.
+    /// Records the time that an event took, as an estimate of how long a restore would need to replay it.
     pub(super) fn played(&mut self, took: std::time::Duration) {
         self.journal.played(took);
     }
 
-    /// Takes the effects that have to wait out of a step's, and puts those before them whose write the store has.
+    /// Removes from a step's `effects` those that must wait for a database write. Prepends earlier ones whose write is now confirmed.
     pub(super) fn hold(&mut self, game: &mut Match, effects: &mut Vec<RoomEffect>) {
         self.journal.bound(game);
         if effects.is_empty() && self.held.front().is_none_or(|(number, _)| *number > self.confirmed()) {
@@ -119,7 +119,7 @@ impl WriteLog {
         Some(own.max(behind))
     }
 
-    /// Has the next write made at once, also one that waits to be repeated.
+    /// Makes the next write start at once, also if it is a retry that is backing off.
     pub(super) fn hurry(&mut self) {
         self.is_hurried = true;
         if let Some(under_way) = &mut self.under_way {
@@ -127,7 +127,7 @@ impl WriteLog {
         }
     }
 
-    /// When [`WriteLog::take_write`] has something, unless an event comes before.
+    /// When [`WriteLog::take_write`] will next return a write, unless an event comes first.
     pub(super) fn due_ms(&self, game: &Match, config: &RoomConfig) -> Option<u64> {
         if self.is_closed {
             return None;
@@ -145,7 +145,7 @@ impl WriteLog {
         }
     }
 
-    /// The write that is due, for the first time or again.
+    /// Takes the zone's next database write if it is due, whether new or a retry.
     pub(super) fn take_write(
         &mut self,
         now_ms: u64,
@@ -182,7 +182,8 @@ impl WriteLog {
         Some(write)
     }
 
-    /// Takes the store's answer: the players whose places the zone has not got, or none if the write has to be repeated.
+    /// Handles the database's answer to a write. `lost` lists the players that the zone failed to claim, or is `None` if the write must be
+    /// retried.
     pub(super) fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         match (lost, &mut self.under_way) {
             (Some(lost), Some(under_way)) => {
@@ -197,23 +198,23 @@ impl WriteLog {
         }
     }
 
-    /// Whether the zone has events that the store has not confirmed.
+    /// Whether the zone has events that the database has not confirmed.
     pub(super) fn lacks_events(&self, game: &Match) -> bool {
         let is_writing = (self.under_way.as_ref()).is_some_and(|under_way| under_way.write.journal.is_some());
         is_writing || self.journal.lacks_events(game)
     }
 
-    /// Since when the write that is under way has waited for the store.
+    /// When the write in flight began, if there is one.
     pub(super) fn unconfirmed_since_ms(&self) -> Option<u64> {
         self.under_way.as_ref().map(|under_way| under_way.since_ms)
     }
 
-    /// Whether nothing waits for the store, and the store has all places as they are.
+    /// Whether nothing waits for the database, and its rows of which players this zone holds are up to date.
     pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
         self.under_way.is_none() && self.held.is_empty() && self.places.is_settled(part)
     }
 
-    /// Whether outputs wait.
+    /// Whether any outputs are held back for a database write.
     pub(super) fn is_holding(&self) -> bool {
         !self.held.is_empty()
     }

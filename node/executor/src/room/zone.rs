@@ -1,6 +1,7 @@
-//! Connects a zone to its world: it seats players by their places, has the writes of `write_log` made, and calls leaves again that have trapped.
+//! Connects a zone to its world: seats players once the database assigns them to the zone, drives the writes of `write_log`, and retries
+//! `leave` calls that trapped.
 //!
-//! Pure, as the room is. None of this concerns a match that is no zone.
+//! Pure, as the room is. None of this applies to a match that is not a zone.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,38 +24,40 @@ use super::config::ZoneRules;
 use super::write_log::{Claimed, Waiter, WriteLog};
 use super::{LogWrite, Room, RoomEffect, mail};
 
-/// The reason of a kick that gives up a player's `leave`, which keeps trapping.
+/// The kick reason that makes a zone stop retrying a player's `leave` call that keeps trapping.
 pub(super) const ABANDON: &str = "abandon";
 
 /// The reason with which a player loses a seat because they have one in another zone.
 const ELSEWHERE: &str = "elsewhere";
 
-/// Why a traveller from outside is refused.
+/// The refusal reason for a transfer from outside the world whose player is already in the world.
 pub(super) const SEATED_ALREADY: &str = "the player is in this world already";
 
-/// The pause after a `leave` has trapped, before the next one that is owed is tried. Each try is undone and logged.
+/// The delay after a `leave` call has trapped, before the next pending one is retried. Each failed try is undone and logged.
 const LEAVE_AGAIN_MS: u64 = 1_000;
 
-/// When more travellers from outside wait for their second claim, all are forgotten.
+/// The most transfers from outside the world that are remembered as awaiting a second claim. All are forgotten when there are more.
 const DOUBTED_MAX: usize = 1_024;
 
-/// What a room has if it is a zone.
+/// The extra state of a room whose match is a zone.
 #[derive(Debug, Default)]
 pub(super) struct Zone {
     pub(super) write_log: WriteLog,
     leave_again_ms: Option<u64>,
-    /// The seat whose `leave` was tried last. They take turns.
+    /// The seat whose trapped `leave` call was retried last. Seats are retried in round-robin order.
     left_again: Seat,
-    /// Transfers that get their numbers when their players' arrivals are written, and the mail behind them.
+    /// Postponed `Addressed` events: transfers that get their mail numbers only once their players' arrivals are in the database, and the
+    /// mail queued behind them.
     unaddressed: Vec<(Option<PlayerId>, Event)>,
-    /// Travellers from outside whose first claim has failed. The zone that they left a moment ago may not have freed their place yet.
+    /// Players transferring in from outside the world whose first claim failed. They get a second try, because the zone that they just left
+    /// may not have freed them yet.
     doubted: BTreeSet<PlayerId>,
-    /// The guest cannot be rebuilt. The room does nothing more, and the zone is restored from the store.
+    /// Whether the guest cannot be rebuilt. The room then does nothing more, and the zone is restored from the database.
     is_given_up: bool,
 }
 
 impl Zone {
-    /// Whether no write is under way or due, but that of the journal.
+    /// Whether the zone has no database write in flight or due, apart from its journal.
     pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
         !self.is_given_up && self.write_log.is_settled(part)
     }
@@ -65,20 +68,20 @@ impl Zone {
     }
 }
 
-/// What a zone does with a transfer that has come.
+/// How a zone handles an incoming transfer.
 pub(super) enum TransferVerdict {
-    /// From a zone of its world, or back from where this zone has sent them.
+    /// Admit the player without a claim: they come from a zone of the same world, or back from the match to which this zone sent them.
     OfWorld,
-    /// From outside, with a place.
+    /// Admit the player: they come from outside the world, and this zone has claimed them in the database.
     Claimed,
     Waits,
-    /// From outside, and the player has a place in the world.
+    /// Refuse the player: they come from outside the world, but the database already assigns them to a zone in it.
     Refused,
 }
 
 impl Room {
-    /// Takes the effects of a step out that must wait for the store, and adds those that have waited long enough. Every step's effects
-    /// pass here.
+    /// Removes from a step's `effects` those that must wait for a database write, and adds earlier ones whose write is confirmed. Every
+    /// step's effects pass through here.
     pub fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
         self.note_company(now_ms);
         if self.mail.has_mail(self.game.part()) {
@@ -104,7 +107,7 @@ impl Room {
         }
     }
 
-    /// The write of a zone that is due. Its result goes to [`Room::written`].
+    /// Takes a zone's next database write, if one is due. Its result goes to [`Room::written`].
     pub(crate) fn take_write(&mut self, now_ms: u64) -> Option<Arc<LogWrite>> {
         let held_until_ms = self.lasting_hold_ms();
         let zone = self
@@ -117,14 +120,15 @@ impl Room {
         Some(write)
     }
 
-    /// The store has answered a write: with the players whose places the zone has not got, or with none if it does not have the write.
+    /// Handles the database's answer to a zone's write. `lost` lists the players that the zone failed to claim, or is `None` if the write
+    /// failed.
     pub fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         if let Some(zone) = &mut self.zone {
             zone.write_log.written(now_ms, lost);
         }
     }
 
-    /// Follows the settings of the zone's world.
+    /// Applies the current settings of the zone's world.
     pub(crate) fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
         (self.config.empty_after_ms, self.config.may_stay_empty) = (rules.empty_after_ms, rules.may_stay_empty);
         self.grace.follow(&self.game, &self.config);
@@ -145,7 +149,7 @@ impl Room {
             || rules.is_consistent && !self.game.part().is_consistent()
     }
 
-    /// Has the zone's places written anew, and its base.
+    /// Schedules a rewrite of the zone's base snapshot, and of the rows that assign players to it.
     pub(super) fn renew_write_log(&mut self, is_certain: bool) {
         if let Some(zone) = &mut self.zone {
             self.game.end_storing();
@@ -176,7 +180,7 @@ impl Room {
         needs_place(self.game.part().start().name.as_deref().unwrap_or_default())
     }
 
-    /// The refusal of a join that has to pass the entry of the world first.
+    /// Returns a refusal if a join to this zone must first go through the world's entry, which checks where the player is.
     pub(super) fn check_ticket(&mut self, request: &JoinRequest) -> Option<Refusal> {
         let (places, part) = (&mut self.zone.as_mut()?.write_log.places, self.game.part());
         let player = request.player;
@@ -191,7 +195,8 @@ impl Room {
         (!passes).then(|| self.needs_place())
     }
 
-    /// Whether a join that has passed the gates may be seated now. If not, it is answered now or when the store has.
+    /// Whether a join that has passed the gates may be seated now. If not, it is either refused at once, or answered when the database has
+    /// replied to the zone's claim on the player.
     pub(super) fn claim_for_join(&mut self, index: usize, request: &JoinRequest) -> bool {
         let (Some(zone), PlaceTicket::Free { version }) = (&mut self.zone, request.terms.place) else {
             return true;
@@ -213,7 +218,7 @@ impl Room {
         claimed == Claimed::Yes
     }
 
-    /// A join was offered to the match logic.
+    /// Updates the zone's record of which players it holds, after a join was offered to the match logic.
     pub(super) fn note_joined(&mut self, request: &JoinRequest) {
         let Some(zone) = &mut self.zone else { return };
         match request.terms.place {
@@ -269,7 +274,7 @@ impl Room {
         }
     }
 
-    /// A traveller from outside has not got their place. The second time they are refused.
+    /// Handles a failed claim for a player who is transferring in from outside the world. The transfer is refused on the second failure.
     fn doubt_traveller(&mut self, now_ms: u64, from: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
         let (Some(zone), MailBody::Player(traveller)) = (&mut self.zone, &message.body) else {
             return;
@@ -301,7 +306,8 @@ impl Room {
             .left(player, part, world != self.config.kin.world.as_deref());
     }
 
-    /// Frees the places in a consistent zone that has ended. Its row stays live until its last mail has arrived.
+    /// Frees all players of a consistent zone that has ended, so that they can enter other zones. The match's row stays live until its last
+    /// mail has arrived.
     pub(super) fn note_ended(&mut self) {
         let part = self.game.part();
         if let Some(zone) = self.zone.as_mut().filter(|_| part.have_all_left()) {
@@ -310,8 +316,9 @@ impl Room {
         }
     }
 
-    /// Keeps the event that numbers a transfer, if the store lacks the arrival of its player, and those of later mail. So the next owner knows that it has a
-    /// player whose transfer has no number, and that the place of any other is written.
+    /// Postpones the `Addressed` event that numbers a transfer while the database lacks that player's arrival, and those of later mail too.
+    /// Returns whether it was postponed. So a next owner knows that it still has any player whose transfer is unnumbered, and that every
+    /// other player's arrival is written.
     pub(super) fn postpone_address(&mut self, effect: EffectId, event: &Event) -> bool {
         let part = self.game.part();
         let Some(zone) = self.zone.as_mut().filter(|_| part.is_consistent()) else {
@@ -327,7 +334,7 @@ impl Room {
         waits
     }
 
-    /// Gives up the leaves of this player that keep trapping. Returns whether there were any.
+    /// Stops retrying this player's `leave` calls that keep trapping. Returns whether there were any.
     pub(super) fn abandon_leave(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) -> bool {
         let owed = self.game.part().owed_leaves().find(|(_, owed, _)| *owed == player);
         let Some((seat, ..)) = owed else { return false };
@@ -340,7 +347,7 @@ impl Room {
         true
     }
 
-    /// Whether outputs wait for the store.
+    /// Whether any outputs are held back for a zone's database write.
     pub(crate) fn is_holding(&self) -> bool {
         self.zone.as_ref().is_some_and(|zone| zone.write_log.is_holding())
     }
@@ -360,7 +367,8 @@ impl Room {
         due.into_iter().flatten().min().filter(|_| !zone.is_given_up)
     }
 
-    /// Answers those who have waited for places, removes players who are elsewhere, and calls leaves again.
+    /// Runs a zone's due work: answers joins and transfers whose claims are decided, removes players who belong to another zone, and
+    /// retries trapped `leave` calls.
     pub(super) fn wake_zone(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let writing_since_ms = self
             .zone

@@ -1,5 +1,6 @@
-//! Writes images into the store, in the order in which they come and at most at `matches.image_rate`. They have a queue of their own, so
-//! that no state waits behind them. A match has one save in progress, so when images come faster, each match is saved less often.
+//! Writes snapshots of guest memory (images) to the database, in order of arrival and at most at `matches.image_rate`. They have their own
+//! queue, so that no saved state waits behind them. A match has one save in progress, so when images come faster than that rate, each match
+//! is saved less often.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 use super::{GROUP_BYTES_MAX, Progress, Writer};
 use crate::executor::ImageToSave;
 
-/// Images in one transaction. Each is a statement of its own.
+/// The most memory snapshots written in one transaction. Each is a separate statement.
 const GROUP_LEN_MAX: usize = 32;
 
 impl ImageToSave {

@@ -1,5 +1,5 @@
-//! Notes in the store that this node still runs, for as long as a saved match waits for a timer. After a crash the match's clock continues
-//! from the last note, and not from its last save, which may be a day old.
+//! Periodically records in the database that this node is still running, as long as a saved match waits for a timer. After a crash the
+//! match's clock continues from the last such record, not from its last save, which may be a day old.
 
 use std::sync::atomic::Ordering;
 
@@ -7,7 +7,8 @@ use tokio::time::MissedTickBehavior;
 
 use super::{Progress, Writer};
 
-/// The part of `matches.store_every` between two notes. The rest is for the write.
+/// The interval at which the node records that it is still running, as a fraction of `matches.store_every`. The rest is left for the write
+/// itself.
 const SHARE_OF_INTERVAL: f64 = 0.75;
 
 pub(super) async fn run<F>(writer: &Writer<F>, progress: &Progress) {

@@ -1,5 +1,5 @@
-//! Makes the writes of zones. Players wait for them, so none waits for a group to fill or for `matches.image_rate`. A zone has one at a time
-//! and repeats it itself.
+//! Performs zones' database writes. Players wait for them, so no write waits for a batch to fill or for `matches.image_rate`. A zone has
+//! one write at a time, and retries it itself.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use tokio::sync::{Semaphore, mpsc};
 use super::{GROUP_BYTES_MAX, GROUP_LEN_MAX, Progress, Writer};
 use crate::room::{JournalWrite, LogWrite};
 
-/// Transactions at the same time, of each kind. The rest of the node needs connections too.
+/// The most concurrent transactions that append zones' event records. The other kinds of write have their own limits. The rest of the node
+/// needs database connections too.
 const RECORDS_AT_ONCE: usize = 2;
 const OTHERS_AT_ONCE: usize = 3;
 const BASES_AT_ONCE: usize = 2;
@@ -89,7 +90,8 @@ impl<F: Fn(MatchId)> Writer<F> {
         lost.err()
     }
 
-    /// `answer` is none if the store has not answered, and has none if it has refused the epoch.
+    /// Reports the result of a write to its zone. `answer` is `None` if the database did not answer, and `Some(None)` if it refused the
+    /// epoch.
     fn report_zone(&self, write: &ZoneWrite, answer: Option<Option<Vec<PlayerId>>>) {
         let outcome = match &answer {
             Some(Some(_)) => SaveOutcome::Written,
@@ -110,7 +112,7 @@ impl<F: Fn(MatchId)> Writer<F> {
     }
 }
 
-/// A write as the store takes it.
+/// Encodes a zone's write for the database.
 pub fn encode(id: MatchId, epoch: u64, write: &LogWrite) -> ZoneWrite {
     let piece = write.journal.clone().map(|journal| match journal {
         JournalWrite::Base { last, room } => JournalPiece {

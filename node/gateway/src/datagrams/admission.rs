@@ -1,8 +1,8 @@
-//! Tickets, and the room for connections that have shown none yet.
+//! Issues WebTransport tickets, and limits the connections that have not presented one yet.
 //!
-//! Invariants: a ticket is redeemed at most once, and not after its time. Strangers cannot take a player's room: an address has two places for
-//! each ticket that was given to it, whatever the others do. One ends when the ticket is redeemed. The other lasts the ticket's whole time,
-//! because Firefox first opens a speculative connection, which it neither uses nor closes.
+//! Invariants: a ticket is redeemed at most once, and not after it expires. Other clients cannot crowd a player out: an address gets two
+//! connection slots for each ticket issued to it, whatever others do. One slot ends when the ticket is redeemed. The other lasts for the
+//! ticket's whole lifetime, because Firefox first opens a speculative connection, which it neither uses nor closes.
 //!
 //! Pure.
 
@@ -14,32 +14,33 @@ use std::time::{Duration, Instant};
 
 const TICKET_LASTS: Duration = Duration::from_secs(10);
 
-/// The most tickets of that time. Further sessions stay on their sockets.
+/// The most tickets issued within `TICKET_LASTS`. Further sessions stay on their WebSockets.
 const TICKETS_MAX: usize = 100_000;
 
-/// The places for connections from addresses without a ticket, of one address and of all. They are also for players whose datagrams come
-/// from another address than their socket.
+/// How many pending connections one address may have without a ticket. `STRANGERS_MAX` is the limit for all addresses. These slots also
+/// serve players whose datagrams come from a different address than their WebSocket.
 const STRANGERS_OF_ADDRESS_MAX: usize = 16;
 const STRANGERS_MAX: usize = 512;
 
-/// With so many connections under way a new one must prove its address, which costs it a round trip. It is half of the places of an
-/// address, so forged packets cannot take them all.
+/// With this many connections pending, a new one must validate its address, which costs it a round trip. It is half of one address's slots,
+/// so spoofed packets cannot take them all.
 const UNPROVEN_MAX: usize = STRANGERS_OF_ADDRESS_MAX / 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It has a place until [`Admission::leave`].
+    /// The connection is admitted, and holds a slot until [`Admission::leave`].
     Admit,
     ProveAddress,
     Refuse,
 }
 
-/// `T` is what a ticket opens.
+/// Tracks WebTransport tickets, and the connections that have not presented one yet. `T` is the value that a ticket redeems.
 #[derive(Debug)]
 pub(super) struct Admission<T> {
-    /// Hashed with a secret key, so the time of a look-up tells nothing about the tickets.
+    /// The unredeemed tickets, each with its client's address and its value. They are hashed with a secret key, so look-up timing reveals
+    /// nothing about them.
     tickets: HashMap<u128, (IpAddr, T)>,
-    /// All tickets of the last [`TICKET_LASTS`], with their ends and their addresses.
+    /// All tickets issued in the last [`TICKET_LASTS`], with their expiry times and addresses.
     issued: VecDeque<(Instant, u128, IpAddr)>,
     addresses: BTreeMap<IpAddr, Address>,
     pending: usize,
@@ -47,7 +48,7 @@ pub(super) struct Admission<T> {
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Address {
-    /// The places that its tickets give it.
+    /// The number of connection slots that this address has from its tickets.
     places: usize,
     pending: usize,
 }
@@ -64,7 +65,7 @@ impl<T> Default for Admission<T> {
 }
 
 impl<T> Admission<T> {
-    /// Notes a ticket for the client at `peer`. None if there are too many.
+    /// Registers a ticket for the client at `peer`. `None` if too many tickets are outstanding.
     pub(super) fn issue(&mut self, now: Instant, ticket: u128, peer: IpAddr, opens: T) -> Option<()> {
         self.expire(now);
         (self.issued.len() < TICKETS_MAX).then(|| {
@@ -79,7 +80,8 @@ impl<T> Admission<T> {
         self.remove(ticket)
     }
 
-    /// Decides about a new connection. `is_proven` says that its sender has received a packet at that address.
+    /// Decides whether to admit a new connection. `is_proven` means that its source address is validated: the sender has received a packet
+    /// there.
     pub(super) fn arrive(&mut self, now: Instant, peer: IpAddr, is_proven: bool) -> Verdict {
         self.expire(now);
         let Address { places, pending } = *self.addresses.get(&network_of(peer)).unwrap_or(&Address::default());
@@ -96,7 +98,7 @@ impl<T> Admission<T> {
         }
     }
 
-    /// An admitted connection has shown its ticket, or is gone.
+    /// Frees an admitted connection's slot, once it has presented its ticket or is gone.
     pub(super) fn leave(&mut self, peer: IpAddr) {
         self.pending -= 1;
         self.change(peer, |address| address.pending -= 1);
@@ -125,7 +127,7 @@ impl<T> Admission<T> {
     }
 }
 
-/// One subscriber has a whole /64 of IPv6.
+/// The key under which an address is limited: the IPv4 address itself, or the IPv6 /64 network, since one subscriber has a whole /64.
 pub(crate) fn network_of(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),

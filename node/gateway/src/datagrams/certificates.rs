@@ -1,8 +1,8 @@
-//! The certificate for WebTransport: the operator's while it is valid for the advertised host, or else one of the node's own.
+//! Chooses the certificate for WebTransport: the operator's while it is valid for the advertised host, or else a self-signed one.
 //!
-//! Browsers accept a certificate by its hash if it is ECDSA and lasts at most 14 days. The node has two: the one that it shows, and the next.
-//! An offer names both, so it stays good across a change. They are renewed when they are asked for, which also holds after a sleep or a jump
-//! of the clock.
+//! Browsers accept a certificate by its hash if it is ECDSA and lasts at most 14 days. The node has two self-signed ones: the current one,
+//! and the next. An offer names both, so it stays valid across a rotation. They are renewed on demand, which also works after a system
+//! sleep or a clock jump.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,10 +20,11 @@ use crate::tls::CertificateResolver;
 
 const DAY_S: u64 = 24 * 60 * 60;
 
-/// For so long a certificate is shown.
+/// How long each self-signed certificate is served before the next replaces it, in seconds.
 const SHOWN_FOR_S: u64 = 5 * DAY_S;
 
-/// It is valid for so long before and after that, for players whose clocks are wrong: 13 days in all.
+/// How long a self-signed certificate is valid before and after the period in which it is served, for players whose clocks are wrong. That
+/// makes 13 days in all.
 const MARGIN_S: u64 = 4 * DAY_S;
 
 #[derive(Debug)]
@@ -37,12 +38,12 @@ pub(super) struct Certificates {
 struct Own {
     key: Arc<CertifiedKey>,
     hash: String,
-    /// In Unix seconds.
+    /// The period in which this certificate is served, in Unix seconds.
     shown: Range<u64>,
 }
 
 impl Certificates {
-    /// `address` is the `host:port` of the offers.
+    /// Creates the self-signed certificates for `address`, the `host:port` that is offered to clients.
     pub(super) fn new(address: &str, of_operator: Option<Arc<CertificateResolver>>) -> anyhow::Result<Self> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());

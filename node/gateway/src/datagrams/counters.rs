@@ -2,38 +2,38 @@
 
 use prometheus::{IntCounter, IntGauge};
 
-/// The metrics that the listener moves. They are declared and exported elsewhere.
+/// The metrics that the WebTransport listener updates. They are declared and exported elsewhere.
 #[derive(Debug, Clone)]
 pub struct Counters {
-    /// `rookery_sessions_by_transport{transport="datagrams"}`
+    /// Sessions that currently use datagrams: `rookery_sessions_by_transport{transport="datagrams"}`.
     pub sessions: IntGauge,
-    /// `rookery_datagrams_total`, in and out
+    /// Datagrams from and to clients, in that order: `rookery_datagrams_total`.
     pub datagrams: [IntCounter; 2],
-    /// `rookery_datagrams_lost_total`, in and out
+    /// Lost datagrams from and to clients, in that order: `rookery_datagrams_lost_total`.
     pub lost: [IntCounter; 2],
-    /// `rookery_datagram_repairs_total`
+    /// Frames resent over the WebSocket because their datagrams were not confirmed in time: `rookery_datagram_repairs_total`.
     pub repairs: IntCounter,
-    /// `rookery_datagram_oversized_total`
+    /// Frames sent over the WebSocket because they were too large or too many for datagrams: `rookery_datagram_oversized_total`.
     pub oversized: IntCounter,
-    /// `rookery_datagram_fallbacks_total`
+    /// Times that a session fell back to its WebSocket because its datagrams got no answer: `rookery_datagram_fallbacks_total`.
     pub fallbacks: IntCounter,
-    /// `rookery_datagram_offers_total`
+    /// WebTransport tickets offered to sessions: `rookery_datagram_offers_total`.
     pub offers: IntCounter,
-    /// `rookery_datagram_connections_total`, by [`Outcome`]
+    /// WebTransport connections, indexed by [`Outcome`]: `rookery_datagram_connections_total`.
     pub connections: [IntCounter; 4],
-    /// `rookery_datagram_unused_connections_total`
+    /// WebTransport connections that ended before they asked for a session: `rookery_datagram_unused_connections_total`.
     pub unused: IntCounter,
 }
 
-/// What became of a connection.
+/// The outcome of a WebTransport connection, as a metric label.
 #[derive(Debug, Clone, Copy)]
 pub enum Outcome {
     Opened,
-    /// It asked for a session without a valid ticket.
+    /// The connection asked for a session without a valid ticket.
     NoTicket,
-    /// Too many had shown none yet.
+    /// The connection was refused because too many others had not presented a ticket yet.
     TurnedAway,
-    /// It was open, and then sent too much or broke the format.
+    /// The connection was closed after opening, because it sent too much or sent a malformed datagram.
     Expelled,
 }
 

@@ -1,7 +1,8 @@
-//! A socket's second way. The outbox sends through its sequencer and the intake receives through it, so both see the frames that a socket
-//! alone would carry. It knows neither of them: `task` ties the three together.
+//! The datagram path (`Link`) that a client has in addition to its WebSocket. The outbox sends through its sequencer and the intake
+//! receives through it, so both see the same frames as with a WebSocket alone. The link depends on neither of them: `task` connects the
+//! three.
 //!
-//! Locks are taken in the order intake, outbox, link. A link outlives its QUIC connection, because the socket's frames stay numbered.
+//! Locks are taken in the order intake, outbox, link. A link outlives its QUIC connection, because the WebSocket's frames stay numbered.
 
 pub(crate) mod task;
 
@@ -21,7 +22,7 @@ pub(crate) struct Link {
     state: Mutex<State>,
     datagrams: Datagrams,
     began: Instant,
-    /// A flush needs the task before it would wake.
+    /// Notified when a flush needs the link's task to wake earlier than planned.
     sooner: Notify,
     counters: Arc<Counters>,
 }
@@ -29,9 +30,9 @@ pub(crate) struct Link {
 #[derive(Debug, Default)]
 struct State {
     sequencer: Sequencer,
-    /// When the task wakes.
+    /// When the link's task will next wake, in milliseconds since the link began.
     wake_ms: u64,
-    /// The transport under which the session is counted.
+    /// The transport under which the session is currently counted in the metrics.
     counted: Transport,
 }
 
@@ -61,7 +62,7 @@ impl Link {
         }
     }
 
-    /// Sends these frames and whatever else is due. What has to take the socket is given to `socket`.
+    /// Sends these frames and whatever else is due. Frames that must go over the WebSocket instead of datagrams are passed to `socket`.
     pub(crate) fn flush(&self, frames: impl Iterator<Item = Bytes>, socket: impl FnMut(&[u8])) {
         let (state, datagrams) = (&mut *self.state.lock(), &self.datagrams);
         frames.for_each(|frame| state.sequencer.push(frame));
@@ -73,7 +74,7 @@ impl Link {
         }
     }
 
-    /// Leaves all frames to the socket from the next flush on, the unconfirmed ones too.
+    /// Sends all frames over the WebSocket from the next flush on, including those whose datagrams are unconfirmed.
     pub(crate) fn leave_to_socket(&self) {
         let state = &mut *self.state.lock();
         state.sequencer.close();

@@ -5,7 +5,7 @@ use super::*;
 
 const DEFAULT: Duration = Duration::from_millis(4);
 
-/// A poller, window by window.
+/// A simulated socket poller, which the test advances one measurement window at a time.
 struct Poller {
     gather: Gather,
     now: Duration,
@@ -21,7 +21,8 @@ impl Poller {
         }
     }
 
-    /// Returns the pause after such a window, in milliseconds.
+    /// Simulates one measurement window with these sockets, events and CPU load. Returns the resulting pause between polls, in
+    /// milliseconds.
     fn window(&mut self, sockets: usize, events_each: u32, load: u32) -> u128 {
         for mut socket in vec![LastSeen::default(); sockets] {
             (0..events_each).for_each(|_| self.gather.note_event(&mut socket));
@@ -94,12 +95,12 @@ fn one_quiet_window_ends_it_but_a_few_players_less_do_not() {
     assert_eq!([150, 0].map(|sockets| poller.window(sockets, 3, 100)), [4, 0]);
 }
 
-/// A node whose load depends on the pause.
+/// A model of a node whose CPU load depends on the pause between socket polls.
 #[derive(Debug)]
 struct Node {
-    /// The load without a pause, which may be more than there is.
+    /// The CPU load with no pause between polls. It may exceed the node's capacity.
     demand: f64,
-    /// The share of it that an endless pause saves.
+    /// The fraction of `demand` that an infinitely long pause between polls would save.
     saving: f64,
 }
 

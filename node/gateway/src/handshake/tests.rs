@@ -2,7 +2,7 @@ use axum::http::HeaderValue;
 
 use super::*;
 
-/// The headers of the example in the WebSocket standard, and these.
+/// Returns the headers of the example handshake in the WebSocket standard, plus `more`.
 fn headers(more: &[(&'static str, &'static str)]) -> HeaderMap {
     let standard = [
         ("connection", "keep-alive, Upgrade"),

@@ -1,5 +1,5 @@
-//! The frames of a client that has datagrams beside its socket. Repeats end in the link's sequencer, so the limits count each frame once,
-//! whichever way it came.
+//! Receives the frames of a client that uses datagrams in addition to its WebSocket. The link's sequencer drops duplicates, so the rate
+//! limits count each frame once, whichever way it came.
 
 use std::sync::Arc;
 
@@ -28,7 +28,8 @@ impl<H: SessionHost> Intake<H> {
         })
     }
 
-    /// Takes a datagram. While the socket would not be read it is dropped, and the client falls back to the socket, where it has to wait.
+    /// Handles a datagram from the client. It is dropped while reading from the WebSocket is paused. The client then falls back to the
+    /// WebSocket, where it has to wait.
     pub(crate) fn datagram(&mut self, now: Instant, datagram: &Bytes) -> Result<(), Damaged> {
         let is_read = self.session.is_some()
             && self.paused_until.is_none_or(|until| until <= now)

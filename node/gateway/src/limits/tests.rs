@@ -79,7 +79,7 @@ fn the_twentieth_bad_frame_in_a_minute_is_one_too_many() {
 }
 
 proptest! {
-    /// No interval admits more than the burst and what the rate adds. A client that waits as long as it is told is
+    /// In any interval, the limiter admits at most the burst plus what the rate adds. A client that waits for the returned retry delay is
     /// admitted.
     #[test]
     fn no_stretch_admits_more_than_it_may(

@@ -204,7 +204,7 @@ fn a_gone_socket_swallows_everything() {
 }
 
 proptest! {
-    /// Compares with a simple model: a list from which an older value is removed when a newer one comes.
+    /// Compares the outbox with a simple model: a list in which a newer value of a key removes the older one.
     #[test]
     fn frames_leave_as_the_model_says(steps in proptest::collection::vec((0..5_u8, any::<bool>()), 0..300)) {
         let fixture = Fixture::new(OutboxLimits { frames: 1000, bytes: 1 << 20, keyed_frames: 4, keyed_bytes: 1 << 20 });

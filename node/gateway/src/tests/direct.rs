@@ -1,4 +1,4 @@
-//! Reading passes between the poller and the socket's task, and a client notices nothing of it.
+//! Tests that a client notices nothing when the reading of its socket is handed between the poller and the socket's own task.
 
 use rand::{RngExt, SeedableRng};
 use tokio_tungstenite::tungstenite::protocol::frame::coding::Control;
@@ -25,7 +25,7 @@ pub(super) fn whole(payload: &[u8]) -> Vec<u8> {
     frame(OpCode::Data(Data::Text), true, payload)
 }
 
-/// Asks until the poller reads, which it does once the socket's task has gone to sleep.
+/// Sends requests until the poller reads one directly, which it does once the socket's task has gone to sleep.
 pub(super) async fn until_read_directly(gateway: &mut Gateway, stream: &mut (impl AsyncWrite + Unpin)) {
     for _ in 0..100 {
         stream.write_all(&whole(&request(WHO_READS, 0))).await.unwrap();

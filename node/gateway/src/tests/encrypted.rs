@@ -1,4 +1,4 @@
-//! Sockets with TLS: the poller reads them and writers write them, however records and frames are cut.
+//! Tests that the poller reads TLS sockets and the writers write them correctly, however TLS records and WebSocket frames are split.
 
 use std::io::Write as _;
 
@@ -80,7 +80,7 @@ async fn send_raw(stream: &mut Stream, bytes: &[u8]) {
     stream.get_mut().0.write_all(bytes).await.unwrap();
 }
 
-/// Reads to the end, which is an error without `close_notify`.
+/// Reads the stream to its end. Fails if the stream ends without a TLS `close_notify`.
 async fn rest(stream: &mut Stream) -> std::io::Result<Vec<u8>> {
     let mut rest = Vec::new();
     timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.unwrap()?;

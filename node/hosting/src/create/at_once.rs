@@ -1,11 +1,11 @@
-//! Creating a match with one write instead of two: its row says `running` from the beginning.
+//! A fast path that creates a match with one database write instead of two: its row says `running` from the start.
 //!
-//! That is for a match that begins on this node, would end with it, and that nobody can find before its creator knows its id. No node
-//! looks for such a row to start it. Invariant: if the match does not start, its row ends. This needs a store that keeps the order of
-//! writes, or the row could appear after its end was written.
+//! It applies to a match that starts on this node, would end with this node, and that nobody can find before its creator knows its id. No
+//! node scans for such a row to start it. Invariant: if the match does not start, its row is marked as over. This needs a database that
+//! keeps the order of writes, or the row could appear after its end was written.
 //!
-//! Far from the database the round trip is worth more, and every unnamed match that begins here takes this way. If its row does appear
-//! late, the audit finds it within seconds.
+//! With a high latency to the database the saved round trip matters more, so every unnamed match that starts here takes this path. If its
+//! row does appear late, the audit finds it within seconds.
 
 use std::sync::Arc;
 
@@ -69,7 +69,8 @@ impl Matches {
     }
 }
 
-/// Ends the row when it is dropped unsettled, also if the creator's task is cancelled.
+/// A guard for creating a match. If it is dropped before the match is known to run, it marks the match's row as over, even if the creator's
+/// task was cancelled.
 struct Attempt<'a> {
     matches: &'a Arc<Matches>,
     match_id: MatchId,

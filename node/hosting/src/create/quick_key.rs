@@ -1,6 +1,7 @@
-//! Frees the key of `match.quick` as soon as its match takes no more players, in a cluster that spans a distance.
+//! Frees a match's unique `match.quick` key as soon as the match takes no more players, in a cluster with high latency between nodes.
 //!
-//! This only saves time. Otherwise the next caller finds the key taken, tries the match, and frees the key, which takes five round trips.
+//! This is only an optimization. Without it, the next caller finds the key taken, tries the match and frees the key, which takes five round
+//! trips.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use rookery_store::MatchRow;
 
 use crate::matches::Matches;
 
-/// Less than the round trip in which the next caller lists the matches of other regions.
+/// How often the match is checked for whether it still takes players. It is shorter than the round trip in which the next `match.quick`
+/// caller lists other regions' matches.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 impl Matches {

@@ -1,25 +1,26 @@
-//! Decides which watchers of a list share an answer, and which answers are kept. It gathers nothing itself.
+//! Caches match lists for the clients that poll them: decides which requests share an answer, and which answers are kept. It gathers no
+//! list itself.
 //!
-//! Time is cut into periods, and an answer is good until the end of the period in which it was first asked for. Clients poll more often
-//! than periods end, so one watcher causes one answer in each period, and so does a crowd. If an answer's life began with its request, a
-//! crowd would renew it the moment it ends and a few watchers some time later, and the crowd would cost more.
+//! Time is divided into fixed periods, and an answer is valid until the end of the period in which it was first requested. Clients poll
+//! more often than periods end, so one client causes one answer per period, and so does a crowd. If an answer expired a fixed time after
+//! its request, a crowd would renew it at once and a few clients only later, so the crowd would cost more.
 //!
-//! Invariant: at most [`ANSWERS_MAX`] answers and [`BYTES_MAX`] bytes are kept. The answer that was not asked for longest goes first, so
-//! invented queries do not displace a list that many watch.
+//! Invariant: at most [`ANSWERS_MAX`] answers and [`BYTES_MAX`] bytes are kept. The least recently used answer is evicted first, so made-up
+//! queries do not displace a list that many clients watch.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// Clients poll every 1.5 s. The rest is for timers that are late and for jitter.
+/// The period for which a match list is cached. Clients poll every 1.5 s, and the rest allows for late timers and jitter.
 const PERIOD_MS: u64 = 2000;
-/// A game has a list for each mode and region. Answers are searched one by one, the one that was used last first.
+/// The most cached answers, enough for a list for each mode and region of a game. They are searched linearly, most recently used first.
 const ANSWERS_MAX: usize = 1024;
-/// A page of 100 matches with a small label takes 30 KiB, and the largest possible page 5 MiB.
+/// The size limit of the cache of match lists. A page of 100 matches with a small label takes 30 KiB, and the largest possible page 5 MiB.
 const BYTES_MAX: usize = 16 << 20;
 
-/// Names an answer for [`SharedAnswers::grow`].
+/// Identifies a cached answer for [`SharedAnswers::grow`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AnswerNumber(u64);
 
@@ -27,7 +28,7 @@ pub(crate) struct AnswerNumber(u64);
 #[derive(Debug, Default)]
 pub(crate) struct SharedAnswers<Q, A> {
     period: u64,
-    /// The one that was used last comes first.
+    /// The cached answers, most recently used first.
     kept: VecDeque<Kept<Q, A>>,
     bytes: usize,
     last_number: u64,
@@ -35,7 +36,7 @@ pub(crate) struct SharedAnswers<Q, A> {
 
 #[derive(Debug)]
 struct Kept<Q, A> {
-    /// Spares the comparison of long queries that differ only at their end.
+    /// The query's hash, which avoids comparing long queries that differ only at their end.
     hash: u64,
     query: Q,
     answer: A,
@@ -44,7 +45,7 @@ struct Kept<Q, A> {
 }
 
 impl<Q: Clone + Eq + Hash, A: Clone + Default> SharedAnswers<Q, A> {
-    /// Returns this period's answer to a query, which is a new and empty one for the first who asks.
+    /// Returns the cached answer to a query for the current period. The first caller gets a new, empty one.
     pub(crate) fn share(&mut self, now_ms: u64, query: &Q, query_bytes: usize) -> (A, AnswerNumber) {
         if now_ms / PERIOD_MS > self.period {
             self.period = now_ms / PERIOD_MS;
@@ -102,7 +103,8 @@ mod tests {
 
     const POLL_MS: u64 = 1500;
 
-    /// How many answers watchers cause in a minute. Each begins at a time of its own, and each of its polls is up to 400 ms late.
+    /// Simulates `watchers` clients that poll a list for a minute, and returns how many answers they cause. Each starts at a random time,
+    /// and each poll is up to 400 ms late.
     fn answers_for(watchers: usize, rng: &mut StdRng) -> usize {
         let mut polls = Vec::new();
         for _ in 0..watchers {

@@ -1,4 +1,5 @@
-//! The one way for a match's trouble: into the ledger, the metric, the match's log and the node's.
+//! The single entry point for a match's errors and warnings ("trouble"). It updates the trouble counts, the metric, the match's log and the
+//! node's log.
 
 use std::sync::Arc;
 
@@ -11,10 +12,11 @@ use rookery_protocol::{MatchId, PlayerId};
 use super::trouble_counts::example_of;
 use super::{LOOK_EVERY, Logs, Waiting};
 
-/// The kind of the entry that marks a successful upgrade among a match's trouble. Its count is 0, and it is never shown.
+/// The kind of the marker entry that records a successful upgrade among a match's errors and warnings. Its count is 0, and it is never
+/// shown.
 const UPGRADED: &str = "upgraded";
 
-/// Adds up the entries of a match's trouble, without the failed upgrades that a successful one has followed.
+/// Sums a match's error and warning counts, leaving out failed upgrades that a successful one has followed.
 pub fn current_trouble(entries: impl IntoIterator<Item = Trouble>) -> Vec<Trouble> {
     let (upgrades, mut entries): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.kind == UPGRADED);
     let upgraded_us = upgrades.iter().map(|entry| entry.first_us).max();
@@ -23,7 +25,7 @@ pub fn current_trouble(entries: impl IntoIterator<Item = Trouble>) -> Vec<Troubl
 }
 
 impl Logs {
-    /// Notes that a match has got another version, which settles its failed upgrades.
+    /// Records that a match was upgraded successfully, so that its earlier failed upgrades are no longer reported.
     pub(crate) fn note_upgrade(&self, match_id: MatchId) {
         let entry = Trouble {
             kind: UPGRADED.into(),
@@ -72,7 +74,7 @@ impl Logs {
         }
     }
 
-    /// Moves a match's counts into its log. Further trouble is counted afresh.
+    /// Moves a match's error and warning counts into its log. Later ones are counted from zero.
     pub(crate) fn close_trouble_counts(&self, match_id: MatchId) {
         let mut waiting = self.waiting.lock();
         for entry in waiting.trouble_counts.close(match_id) {
@@ -87,7 +89,7 @@ impl Logs {
         }
     }
 
-    /// Closes the ledgers of matches that have left this node, or never began on it.
+    /// Starts a task that moves error and warning counts into the logs of matches that have left this node, or never started on it.
     pub(crate) fn follow(self: &Arc<Self>, executor: Executor) {
         let logs = Arc::clone(self);
         self.context.spawn(async move {
@@ -110,7 +112,7 @@ impl Logs {
         waiting.add_for(match_id, line, visitor, self.bytes_max() as usize);
     }
 
-    /// The counts of a match that the store may lack, to be [`merged`](super::merged) with those that it has.
+    /// A match's error and warning counts that the database may lack, to be [`merged`](super::merged) with those that it has.
     pub fn trouble_of(&self, match_id: MatchId) -> Vec<Trouble> {
         let waiting = self.waiting.lock();
         let lines = waiting.by_match.get(&match_id).into_iter().flat_map(|own| &own.lines);
@@ -123,7 +125,7 @@ impl Logs {
             .collect()
     }
 
-    /// The counts of each module since this node started, with those examples that the store may lack.
+    /// Each module's error and warning counts since this node started, with the examples that the database may lack.
     pub fn trouble_of_modules(&self) -> Vec<ModuleTrouble> {
         let mut all = self.waiting.lock().trouble_counts.of_modules();
         for ModuleTrouble { match_id, trouble, .. } in &mut all {

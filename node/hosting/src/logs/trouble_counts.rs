@@ -1,20 +1,23 @@
-//! Counts the trouble of this node's matches, by match and by module. Pure.
+//! Counts the errors and warnings ("trouble") of this node's matches, by match and by module. Pure.
 //!
-//! A match's counts outlast its stay on a node as lines of its log, so they are kept and erased as the log is. Such a line has the whole count
-//! since `first_us`, and a later one with the same time replaces it. A module's counts have no example, which could be a player's text.
+//! A match's counts are stored as lines of its log, so they outlast its stay on a node, and are kept and erased with the log. Such a line
+//! has the total count since `first_us`, and a later one with the same `first_us` replaces it. A module's counts have no example, which
+//! could contain a player's text.
 //!
-//! Invariant: the counts of a kind add up to its occurrences, however many places there are.
+//! Invariant: the counts of a kind add up to its occurrences, however many code locations they come from.
 
 use std::collections::BTreeMap;
 
 use rookery_protocol::MatchId;
 use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble};
 
-/// The places of one kind. Trouble at further ones is counted without a place.
+/// The most code locations that are counted separately for one kind of a match's errors. Errors at further ones are counted without a
+/// location.
 const MATCH_PLACES_MAX: usize = 8;
 const MODULE_PLACES_MAX: usize = 128;
 
-/// The modules that have counts, as many as `limits.modules` allows by default. Removed modules would otherwise stay for good.
+/// The most modules for which error counts are kept: as many as `limits.modules` allows by default. Without a limit, removed modules would
+/// stay forever.
 const MODULES_MAX: usize = 1_000;
 
 const EXAMPLE_BYTES_MAX: usize = 1_000;
@@ -26,16 +29,17 @@ pub(super) struct TroubleCounts {
     last_us: u64,
 }
 
-/// The counts of one module.
+/// The error and warning counts of one module.
 #[derive(Debug, Default)]
 struct Sums {
-    /// Each with the match that has had it last.
+    /// The module's counts, each with the match in which that error or warning last occurred.
     counts: Vec<(MatchId, Trouble)>,
     last_us: u64,
 }
 
 impl TroubleCounts {
-    /// Returns the match's entry, and whether its count has gained a digit. A visitor's example is not kept: no erasure would reach it here.
+    /// Counts an error or warning. Returns the match's entry, and whether its count has gained a decimal digit. An example from a visitor
+    /// (a spectator or a refused player) is not kept, because an erasure of their data would not reach it here.
     pub(super) fn count(
         &mut self,
         (match_id, module): (MatchId, &str),
@@ -104,7 +108,8 @@ impl TroubleCounts {
     }
 }
 
-/// The index of the entry that counts this trouble, or the length if there is none yet. The trouble loses its place if its kind has too many.
+/// The index of the entry that counts `new`, or the number of entries if there is none yet. Clears the location of `new` if its kind
+/// already has `places_max` of them.
 fn index_for<'a>(new: &mut Trouble, entries: impl Iterator<Item = &'a Trouble> + Clone, places_max: usize) -> usize {
     let mut of_kind = entries.clone().filter(|entry| entry.kind == new.kind);
     if of_kind.clone().count() >= places_max && !of_kind.any(|entry| entry.place == new.place) {
@@ -117,7 +122,7 @@ pub(super) fn example_of(Occurrence { example, .. }: &Occurrence) -> String {
     example[..example.floor_char_boundary(EXAMPLE_BYTES_MAX)].into()
 }
 
-/// Adds up the counts of one match, as its nodes and its log have them. The oldest trouble is first.
+/// Sums one match's error and warning counts from its nodes and its log, oldest first.
 pub fn merged(counts: impl IntoIterator<Item = Trouble>) -> Vec<Trouble> {
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|trouble| (trouble.first_us, std::cmp::Reverse(trouble.count)));

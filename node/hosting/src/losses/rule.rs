@@ -1,4 +1,4 @@
-//! Decides what a stop loses of one match. Pure.
+//! Decides what is lost of one match when its node stops. Pure.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -6,9 +6,9 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Loss {
     Match,
-    /// It continues from an earlier save.
+    /// The match's last events are lost, and it continues from an earlier save.
     LastEvents,
-    /// It is over, and the store lacks its result and its last commits.
+    /// The match is over, but the database lacks its result and its last commits.
     End,
 }
 
@@ -25,18 +25,18 @@ impl Loss {
 /// A match's state on the node that stops.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Held {
-    /// It does not run here. It may be arriving.
+    /// The match does not run on this node. It may be arriving.
     No,
-    /// Its copy is to take over, and waits for the store or for room.
+    /// This node has the match's replica and should take over, but is waiting for the database or for capacity.
     AsCopy,
     Running {
         is_saved: bool,
         has_unsaved_events: bool,
         has_backup: bool,
     },
-    /// It is over, and its end is not confirmed.
+    /// The match is over, but the database has not confirmed its end.
     Ending,
-    /// The stop has ended it, because it was not parked.
+    /// The node's stop has ended the match, because it was not parked.
     GivenUp,
 }
 
@@ -45,20 +45,20 @@ pub(super) enum Held {
 pub(super) enum Row {
     /// The store did not answer.
     Unknown,
-    /// It is parked, asleep, another node's, not started yet, or has ended in order.
+    /// The match is safe: it is parked, asleep, owned by another node, not started yet, or has ended normally.
     Settled,
-    /// It is lost, or has failed because it was not parked.
+    /// The match is marked as lost, or has failed because it was not parked.
     Lost,
-    /// It runs on the stopping node, or that has its only copy. A backup counts only if its node is ready.
+    /// The match runs on the stopping node, or that node has its only replica. A backup counts only if its node is ready.
     Ours { is_saved: bool, has_backup: bool },
 }
 
-/// One match of a node that stops.
+/// The facts about one match of a stopping node, from which its loss is decided.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Case {
     pub(super) held: Held,
     pub(super) row: Row,
-    /// Parking is on.
+    /// Whether parking is enabled (`matches.parked_for` is not zero).
     pub(super) parks: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Carries the number of matches that a stop has lost to the node's next life. Nobody reads the metrics of a node in its last second.
+//! Passes the number of matches lost in a node's stop to its next run, through a file, so that the metrics include them. Nobody scrapes a
+//! node's metrics in its last second.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Keeps a mod's mail and transfers among its own matches, before anything leaves the sender. To the mod, any other match does not exist.
+//! Restricts a mod's mail and transfers to its own matches, before anything leaves the sender. To the mod, any other match does not exist.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use rookery_protocol::peer::{MailBody, MailMessage};
 
 use super::{MailRouter, ROUTES_MAX};
 
-/// Charges a look-up of a match, unless the modder is in debt. The sender then tries again later.
+/// Charges a modder's operations quota for looking up a match. Returns false if the modder is over quota. The sender then retries later.
 pub(super) fn pays_for_look_up(of: &Mod) -> bool {
     let may = of.modder().rest(&[Quota::Operations]).is_none();
     of.modder().charge(Quota::Operations, u64::from(may));
@@ -74,7 +74,7 @@ impl MailRouter {
         self.matches.executor.target_gone(from, to, Absence::Gone);
     }
 
-    /// Finds the match that a mod means by a name: one of its own, or else with the grant any.
+    /// Resolves a match name for a mod: first among its own matches and then, if it has the `mail` grant, among all others.
     pub(super) fn find_for(&self, of: Mod, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         self.spawn(async move {

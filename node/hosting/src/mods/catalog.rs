@@ -1,4 +1,4 @@
-//! The request `module.list`. All who ask within two seconds get pages of one list, so a crowd costs the other nodes one question.
+//! Serves the request `module.list`. The list is cached for two seconds, so many requests cost the other nodes only one query.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,11 +16,11 @@ use crate::matches::Matches;
 
 const FRESH_FOR: Duration = Duration::from_secs(2);
 
-/// The default and the largest length of a page. The longest texts make a mod 2.7 KB.
+/// The default number of mods in a page. `PAGE_LEN_MAX` is the largest. With the longest texts, one mod takes 2.7 KB.
 const PAGE_LEN: u32 = 100;
 const PAGE_LEN_MAX: u32 = 200;
 
-/// A page ends early beyond this, so that it fits a session's outbox.
+/// The size limit of a page of mods, so that it fits into a session's outbox.
 const PAGE_BYTES_MAX: usize = 128 << 10;
 
 #[boxed]
@@ -84,7 +84,7 @@ impl Matches {
         Arc::clone(&known.insert(Listed { at, changes, modules }).modules)
     }
 
-    /// The players who are connected to this node's matches of each mod.
+    /// For each mod, the number of players connected to its matches on this node.
     pub fn mod_players(&self) -> Vec<(String, u32)> {
         let mut players = BTreeMap::<String, u32>::new();
         for (_, of, count) in self.context.mods().running() {

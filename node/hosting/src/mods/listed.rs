@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use rookery_protocol::client::ListedModule;
 
-/// The last list, with the most players first.
+/// The cached list of mods, sorted by player count, highest first.
 #[derive(Default)]
 pub(crate) struct Catalog(pub(super) tokio::sync::Mutex<Option<Listed>>);
 

@@ -21,24 +21,24 @@ use crate::modules::mod_code::invalid;
 use crate::modules::{hash, refusal_of_boards, unavailable};
 use crate::upgrading::Care;
 
-/// What a manifest of a mod may ask for.
+/// The most schedules that a mod's manifest may declare.
 const SCHEDULES_MAX: usize = 8;
 const MANIFEST_BYTES_MAX: usize = 64 << 10;
 
-/// The keys of `extra` that players see, and their most characters.
+/// The keys of a manifest's `extra` that are shown to players, each with its maximum length in characters.
 const TEXTS: [(&str, usize); 3] = [("title", 64), ("author", 64), ("description", 500)];
 
-/// For so long a request upgrades matches, waits for them to end, or deletes data. Proxies often give up after a minute.
+/// How long one request may spend on upgrading matches, waiting for them to end, or deleting data. Proxies often time out after a minute.
 const WORK_FOR: Duration = Duration::from_secs(15);
 
-/// The pause between two looks at the rows of a mod's matches.
+/// The interval for polling the database rows of a mod's matches.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// The rows that one look of an upgrade reads, and the matches that are named when they do not end.
+/// The most match rows that one round of a mod's upgrade reads. `NAMED_MAX` limits how many matches are named when they do not end.
 const ROWS_MAX: u32 = 256;
 const NAMED_MAX: u32 = 20;
 
-/// A version that has just been stored.
+/// A version of a mod that has just been published.
 #[derive(Debug, Clone)]
 pub struct PublishedMod {
     pub name: String,
@@ -123,13 +123,13 @@ impl Matches {
         })
     }
 
-    /// Has all nodes look the name up again.
+    /// Makes all nodes drop their cached version of this mod's name, and look it up again.
     fn announce_mod(&self, name: &str) {
         self.modules.forget(name);
         let _ = self.context.cluster().broadcast(MODULES_GROUP, &name.to_owned().into());
     }
 
-    /// Why the game's own client cannot play the mod.
+    /// Checks a mod's manifest against the base module (`mods.base`). Returns why the game's own client could not play the mod, if so.
     async fn misfit(&self, manifest: &Manifest) -> Result<Option<String>, Refusal> {
         let Some(name) = self
             .context
@@ -155,8 +155,8 @@ impl Matches {
         Ok(misfit.map(|misfit| format!("it does not fit {name}: {misfit}")))
     }
 
-    /// Moves the live matches of a mod to this version, one after the other, until the rows have no other. Returns how many it has
-    /// moved, and why others stay.
+    /// Upgrades a mod's live matches to this version, one after the other, until the database shows none on another version. Returns how
+    /// many it has upgraded, and why any others were not.
     pub async fn upgrade_mod(&self, published: &PublishedMod) -> (u64, Vec<String>) {
         let (began, mut upgraded, mut refusals) =
             (Instant::now(), BTreeSet::new(), BTreeMap::<MatchId, Refusal>::new());
@@ -202,7 +202,7 @@ impl Matches {
         }
     }
 
-    /// Waits for so long that the matches of these mods end. Returns some of those whose rows are still live.
+    /// Waits up to `within` for the matches of these mods to end. Returns some of those whose rows are still live.
     ///
     /// # Errors
     /// `unavailable`.
@@ -284,7 +284,7 @@ fn check_not_suspended(name: &str, suspension: Option<String>) -> Result<(), Ref
     Err(Refusal::new(ErrorCode::Forbidden, message).with("reason", "suspended"))
 }
 
-/// What a module of the game may have, and a mod may not.
+/// Lists the reasons why a module may not be published as a mod, which has stricter rules than the game's own modules.
 fn faults_of(module: &Module, modder: &Modder) -> Vec<String> {
     let (manifest, memory) = (module.manifest(), modder.limit(Quota::MatchMemory));
     let mut faults = Vec::from_iter(module.lacks_images().map(|reason| reason.remedy()));
@@ -330,7 +330,7 @@ fn faults_of(module: &Module, modder: &Modder) -> Vec<String> {
     faults
 }
 
-/// Control characters, and those that reverse the text that follows them.
+/// Whether a character is a control character, a line or paragraph separator, or one that changes the direction of the following text.
 fn is_unprintable(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -350,7 +350,7 @@ fn texts_of(manifest: &Manifest, modder: &str) -> ModTexts {
     }
 }
 
-/// What the manifest asks for, and the mod does not get.
+/// Lists warnings about features that a mod's manifest asks for, but the mod does not get.
 fn warnings_of(module: &Module, modder: &Modder) -> Vec<String> {
     let wanted = [
         (

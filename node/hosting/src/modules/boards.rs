@@ -31,7 +31,7 @@ impl Modules {
     /// it runs any match, whose commit would be refused. The current version's definition is preferred, then the newest.
     ///
     /// # Errors
-    /// The store's.
+    /// The database's error.
     pub async fn add_missing_boards(&self) -> Result<(), StoreError> {
         let mut modules = self.inner.store.list_modules().await?;
         modules.sort_by_key(|module| (module.is_head, module.published_at_ms));

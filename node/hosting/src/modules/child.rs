@@ -1,4 +1,5 @@
-//! Compiles a mod in a process of its own, which can be killed and whose memory goes with it. The code reaches the node through the cache on disk.
+//! Compiles a mod in a child process, which can be killed and whose memory is freed with it. The compiled code reaches the node through the
+//! cache on disk.
 
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -13,15 +14,16 @@ use crate::capacity::machine::memory_used;
 /// The hidden command of this program that calls [`serve`].
 pub const COMMAND: &str = "compile-mod";
 
-/// Below the threads of mods' matches.
+/// The nice value for compiling a mod: a lower priority than the threads of mods' matches.
 const NICE: i32 = 15;
 
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// An answer must fit the pipe, since it is read only after the process has ended.
+/// The most characters of a compile error in the child's answer. The answer must fit into the pipe, since it is read only after the process
+/// has ended.
 const REASON_CHARS_MAX: usize = 900;
 
-/// The child's argument, as JSON. The mod comes on its standard input.
+/// The settings for the child process that compiles a mod, passed as a JSON argument. The mod itself comes on its standard input.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Order {
     pub(super) cache_dir: PathBuf,
@@ -39,7 +41,8 @@ pub(super) enum NotCompiled {
 }
 
 impl Order {
-    /// The engine of mods, the same in the node and in the child. It ignores branch hints, with which a module can make compiling slow.
+    /// Creates the WebAssembly engine for mods, with the same settings in the node and in the child process. It ignores branch hints, with
+    /// which a module can make compiling slow.
     pub(super) fn engine(&self) -> Result<Engine, NotCompiled> {
         let caches = EngineConfig {
             cache_dir: Some(self.cache_dir.clone()),
@@ -50,7 +53,7 @@ impl Order {
         engine.map_err(|error| NotCompiled::Unavailable(error.to_string()))
     }
 
-    /// Blocks until the child has ended.
+    /// Compiles a mod in a child process, and blocks until that has ended.
     pub(super) fn run(&self, envelope: &[u8]) -> Result<(), NotCompiled> {
         let failed =
             |error: io::Error| NotCompiled::Unavailable(format!("the process that compiles mods has failed: {error}"));
@@ -101,10 +104,10 @@ impl From<ModuleError> for NotCompiled {
     }
 }
 
-/// The child's side. It ends the process.
+/// The entry point of the child process that compiles a mod. It exits the process when done.
 ///
 /// # Errors
-/// The order or the mod cannot be read.
+/// The settings in `order`, or the mod, cannot be read.
 pub fn serve(order: &str) -> io::Result<std::convert::Infallible> {
     let (order, began, mut envelope) = (serde_json::from_str::<Order>(order)?, Instant::now(), Vec::new());
     io::stdin().read_to_end(&mut envelope)?;

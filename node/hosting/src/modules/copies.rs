@@ -1,7 +1,7 @@
-//! The files in which a node on PostgreSQL keeps the versions that it uses, as they were published. Compiled code cannot be turned back
-//! into a component, and memory would not outlast a restart.
+//! Keeps the module versions that a node uses as files, exactly as published, so that it can restore them if PostgreSQL loses them.
+//! Compiled code cannot be turned back into a component, and memory would not outlast a restart.
 //!
-//! Nodes may share the folder, so the time of a file says when one of them last used it.
+//! Nodes may share the folder, so a file's modification time records when any of them last used it.
 
 use std::fs::{self, File};
 use std::io;
@@ -15,7 +15,7 @@ use rookery_runtime::wasm::module::Hashed;
 use rookery_store::ModuleCopy;
 use tokio::task::spawn_blocking;
 
-/// Without a folder nothing is kept. Cheap to clone.
+/// The folder with this node's copies of published modules. Until a folder is set, nothing is kept. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Copies {
     dir: Arc<OnceLock<PathBuf>>,
@@ -37,7 +37,7 @@ impl Copies {
         .await;
     }
 
-    /// None if the file is gone or damaged.
+    /// Reads the copy of a module version. `None` if the file is gone or damaged.
     pub(super) async fn read(&self, digest: Digest) -> Option<ModuleCopy> {
         self.in_dir("the copy of a module cannot be read", move |dir| {
             let bytes = fs::read(dir.join(digest.to_string()))?;

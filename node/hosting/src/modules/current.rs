@@ -1,4 +1,5 @@
-//! What a module's name means on this node. `serving` has the rule; this file gives it the store's rows and the compiled code.
+//! Resolves a module's name to the version that this node currently serves. `serving` has the rule, and this file supplies it with the
+//! database's rows and the compiled code.
 
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
@@ -11,7 +12,8 @@ use super::serving::{Code, Replaced, Version};
 use super::{Modules, Published};
 use crate::declared::Declared;
 
-/// A component of this size has a package with WebAssembly or a whole interpreter, and takes many seconds to compile.
+/// The size from which a component counts as slow to compile. Such a component contains a package with WebAssembly or a whole interpreter,
+/// and takes many seconds.
 const SLOW_BYTES: u64 = 5 << 20;
 
 #[boxed]
@@ -65,14 +67,16 @@ impl Modules {
         self.resolve(name).await.is_ok() && self.inner.serving.lock().awaited(name) == Some(digest)
     }
 
-    /// Whether this node has yet to compile a version that no new match should wait for, even if it is a module's first.
+    /// Whether this node has yet to compile a version that is so large that no new match should wait for it, even if it is the module's
+    /// first version.
     pub(crate) async fn lacks_slow(&self, name: &str, digest: Digest) -> bool {
         !is_mod(name)
             && self.code(digest) == Code::Missing
             && (self.resolve_newest(&format!("{name}@{digest}")).await).is_ok_and(|it| it.row.bytes >= SLOW_BYTES)
     }
 
-    /// Another node uses this version, so an announcement may be on its way: the name is looked up again if it means another one here.
+    /// Drops the cached version of `name` unless it is `digest`. Another node uses that version, so the announcement of its publication may
+    /// still be on its way.
     pub(crate) fn expect(&self, name: &str, digest: Digest) {
         let mut heads = self.heads();
         if heads.get(name).is_some_and(|(cached, _)| cached.row.digest != digest) {
@@ -80,7 +84,7 @@ impl Modules {
         }
     }
 
-    /// The names of which this node serves an older version than the newest.
+    /// The module names for which this node serves an older version than the newest.
     pub fn outdated(&self) -> Vec<String> {
         self.inner.serving.lock().outdated()
     }
@@ -93,12 +97,12 @@ impl Modules {
         self.inner.serving.lock().set_spreading(name, is_spreading);
     }
 
-    /// No version stands in for the one that the name means next.
+    /// Forgets which version this node serves for `name`, so that the newest is used at once, even before it is compiled.
     pub fn serve_newest(&self, name: &str) {
         self.inner.serving.lock().retain(|other| other != name);
     }
 
-    /// Takes the newest version of a name, and returns the one to serve.
+    /// Given the newest version of a module, returns the version that this node should serve.
     pub(super) fn choose(&self, newest: &ModuleRow) -> Digest {
         let version = Version {
             digest: newest.digest,

@@ -1,5 +1,5 @@
-//! Keeps the cached versions of names valid for as long as the pulse shows no publication, on a node that is far from the database.
-//! There, reading a name again would add a round trip to a sign-in, a call or a new match.
+//! Extends the validity of the cache of module versions for as long as the change poll shows no new publication, on a node with a high
+//! latency to the database. There, reading a name again would add a round trip to a sign-in, a call or a new match.
 
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -13,7 +13,8 @@ use super::Modules;
 
 #[boxed]
 impl Modules {
-    /// Runs until the node stops.
+    /// Keeps the cached versions of module names valid while nothing new is published, if the database is distant. Runs until the node
+    /// stops.
     pub async fn confirm_heads(self) {
         let (store, mut seen) = (&self.inner.store, None);
         loop {

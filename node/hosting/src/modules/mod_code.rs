@@ -1,4 +1,4 @@
-//! The compiled code of mods on this node. It has an engine, caches and a queue of its own, so mods neither push out the game's modules nor
+//! The compiled code of mods on this node. It has its own engine, caches and queue, so mods neither evict the game's modules nor
 //! delay their compiling. A mod is compiled by its first use here, and dropped a minute after its last.
 //!
 //! Invariant: this process compiles nothing of a mod that a child process has not compiled within its limits before.
@@ -25,7 +25,7 @@ use super::{UNUSABLE, beside_matches, blocking, hash, unavailable};
 
 const IDLE_FOR: Duration = Duration::from_secs(60);
 
-/// The most mods in memory that nothing uses.
+/// The most unused mods that are kept in memory.
 const IDLE_MAX: usize = 32;
 
 /// How long a mod that cannot be used here is not tried again.
@@ -39,16 +39,16 @@ pub(crate) struct ModCode {
     copies: Copies,
     metrics: Arc<Metrics>,
     order: Order,
-    /// Made by the first mod.
+    /// The WebAssembly engine for mods, created when the first mod is compiled.
     engine: OnceLock<Engine>,
-    /// With the time of the last use, or of the refusal.
+    /// The mods that are loaded or were refused, by digest, each with the time of its last use or of the refusal.
     loaded: Mutex<HashMap<Digest, (Cell, Instant)>>,
-    /// One child at a time. Of all publications only one waits for it, so that players come first.
+    /// Allows one compiling child process at a time. Only one publication at a time waits for this lock, so that players come first.
     compiling: Arc<tokio::sync::Mutex<()>>,
     publishing: tokio::sync::Mutex<()>,
-    /// What the child has now. Its code may be in the cache before it has passed.
+    /// The digest of the mod that the child process is compiling. Its code may be in the cache before it has passed the child's limits.
     in_child: Arc<Mutex<Option<Digest>>>,
-    /// One mod at a time is read from the store, or from the cache.
+    /// Allows one mod at a time to be read from the database or from the cache.
     reading: tokio::sync::Mutex<()>,
 }
 
@@ -142,7 +142,8 @@ impl ModCode {
         module
     }
 
-    /// `read` is called only when it is the mod's turn, so that those who wait hold no bytes.
+    /// Compiles a mod in a child process unless its code is cached, and then loads it. `read` fetches its bytes only when it is this mod's
+    /// turn, so that waiting callers hold none.
     async fn compile(
         &self,
         modder: &Arc<Modder>,

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::Digest;
 
-/// The pause after the first failed attempt. It doubles with each further one, up to the maximum.
+/// The retry delay after the first failed attempt to compile a module. It doubles with each further one, up to `RETRY_MS_MAX`.
 const RETRY_MS: u64 = 1_000;
 const RETRY_MS_MAX: u64 = 300_000;
 
@@ -23,7 +23,7 @@ pub struct Head {
     pub published_at_ms: u64,
 }
 
-/// The outcome of an attempt.
+/// The outcome of an attempt to compile a module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     Ready,
@@ -36,7 +36,7 @@ pub enum Outcome {
 #[derive(Debug, Clone, Copy)]
 struct Failure {
     tries: u32,
-    /// When to retry; none if that is hopeless.
+    /// When to retry compiling. `None` if no retry can succeed.
     again_ms: Option<u64>,
 }
 
@@ -44,14 +44,14 @@ struct Failure {
 #[derive(Debug)]
 pub(crate) struct PrecompileQueue {
     bytes_max: u64,
-    /// The modules for which there is room, newest first.
+    /// The modules that fit into the size limit for precompiling, newest first.
     wanted: Vec<Digest>,
     ready: BTreeSet<Digest>,
     failed: BTreeMap<Digest, Failure>,
 }
 
 impl PrecompileQueue {
-    /// `bytes_max` is the total size of the components.
+    /// Creates an empty queue. `bytes_max` limits the total size of the components that are kept compiled.
     pub(crate) fn new(bytes_max: u64) -> Self {
         Self {
             bytes_max,
@@ -61,8 +61,8 @@ impl PrecompileQueue {
         }
     }
 
-    /// Sets which modules are published and trusted, and which of them are compiled already. The newest get the room
-    /// first.
+    /// Sets which modules are published and trusted, and which of them are compiled already. The newest are first to be fitted into the
+    /// size limit.
     pub(crate) fn published(&mut self, mut heads: Vec<Head>, is_ready: impl Fn(&Digest) -> bool) {
         heads.sort_by_key(|head| (std::cmp::Reverse(head.published_at_ms), head.digest));
         let mut room = self.bytes_max;

@@ -1,7 +1,7 @@
-//! Writes the versions again that live matches use and the database has lost, from this node's `copies`. It does not rely on a loss having
-//! been noticed.
+//! Restores module versions that live matches use and the database has lost, from this node's files (`copies`). It does not rely on the
+//! loss having been noticed.
 //!
-//! Invariant: a name never comes to mean another version by this, and a version that no live match names stays away.
+//! Invariant: this never changes which version a name refers to, and a version that no live match uses is not restored.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -13,26 +13,29 @@ use rookery_store::{Gate, StoreError};
 
 use super::Modules;
 
-/// How often the copies are compared with the database: while it is in doubt, and otherwise.
+/// How often this node's module copies are compared with the database after a suspected failover or lost writes. At other times
+/// `ANYWAY_EVERY` applies.
 const SOON: Duration = Duration::from_secs(2);
 const ANYWAY_EVERY: Duration = Duration::from_secs(60);
 
-/// How long after another server has answered a row may still come to name a lost version: nodes cache what a name means.
+/// How long after a suspected database failover a new match's row may still name a lost module version, because nodes cache what a name
+/// refers to.
 const DOUBTED_FOR: Duration = Duration::from_secs(30);
 
-/// How long a copy outlasts its module in memory, and a start of the node.
+/// How long a module's file is kept after the module has left memory, and after the node has started.
 const KEPT_FOR: Duration = Duration::from_secs(10 * 60);
 
 #[boxed]
 impl Modules {
-    /// Keeps a copy of each version in this folder from now on. SQLite needs none, since it goes back only as a whole.
+    /// Keeps a copy of each module version in this folder from now on. With SQLite none is needed, since that database is only ever rolled
+    /// back as a whole.
     pub fn keep_copies_in(&self, dir: PathBuf) {
         if self.inner.store.gate().is_some() {
             self.inner.copies.set_dir(dir);
         }
     }
 
-    /// Runs until the node stops.
+    /// Periodically restores the module versions that live matches use and the database has lost. Runs until the node stops.
     pub async fn rewrite_lost(self) {
         let (store, began) = (&self.inner.store, Instant::now());
         if store.gate().is_none() {
@@ -63,7 +66,8 @@ impl Modules {
         }
     }
 
-    /// False if the database cannot tell yet what it lacks.
+    /// Restores the module versions that live matches use and the database lacks. Returns false if the database cannot tell yet what it
+    /// lacks.
     async fn rewrite_missing(&self, idle_for: Option<Duration>) -> Result<bool, StoreError> {
         let (store, this) = (&self.inner.store, self.clone());
         let is_in_use = move |digest: &Digest| {

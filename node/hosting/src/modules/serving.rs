@@ -1,7 +1,7 @@
-//! Which version of each name this node serves: the one that it had, until the newer one is compiled here.
+//! Decides which version of each module this node serves: it keeps the previous one until the newer one is compiled here.
 //!
-//! Pure. Invariant: a version stands in only for one that was first published later, and that this node has never compiled. So a rollback
-//! holds at once, and a module's first version is waited for.
+//! Pure. Invariant: a version substitutes only for one that was first published later, and that this node has never compiled. So a rollback
+//! takes effect at once, and a module's first version is waited for.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -9,13 +9,14 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::Digest;
 
-/// For this long after this node has changed to a version, new matches keep the one before while another node lacks the new one.
+/// For this long after this node has switched to a new module version, new matches keep using the previous one while another node lacks the
+/// new one.
 const OVERLAP_MS: u64 = 120_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Version {
     pub(super) digest: Digest,
-    /// When it was first published.
+    /// When this version was first published.
     pub(super) published_at_ms: u64,
 }
 
@@ -27,30 +28,30 @@ pub(super) enum Code {
     Missing,
 }
 
-/// The version that a name meant on this node until a short while ago.
+/// The version that a module name referred to on this node until recently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Replaced {
     pub(crate) digest: Digest,
-    /// This node has published its successor, and waits for the others to compile that.
+    /// Whether this node has published the newer version, and is waiting for the other nodes to compile it.
     pub(crate) is_spreading: bool,
 }
 
 #[derive(Debug)]
 struct Name {
     current: Version,
-    /// The newer version for which `current` stands in.
+    /// The newer version that is not compiled here yet, and in whose place `current` is served.
     awaited: Option<Digest>,
-    /// The version before `current`, and until when it counts.
+    /// The version that was served before `current`, and until when new matches may still use it.
     before: Option<(Digest, u64)>,
     is_spreading: bool,
 }
 
-/// By the modules' names, whose number is bounded by `limits.modules`.
+/// Which version this node serves, by module name. The number of names is bounded by `limits.modules`.
 #[derive(Debug, Default)]
 pub(super) struct Serving(BTreeMap<String, Name>);
 
 impl Serving {
-    /// Takes the newest version of a name, and returns the one to serve.
+    /// Given the newest version of a module, returns the version that this node should serve.
     pub(super) fn choose(&mut self, now_ms: u64, name: &str, newest: Version, code: impl Fn(Digest) -> Code) -> Digest {
         let Some(known) = self.0.get_mut(name) else {
             let first = Name {
@@ -88,7 +89,7 @@ impl Serving {
         self.0.get(name)?.awaited
     }
 
-    /// The names of which an older version is served.
+    /// The module names for which an older version than the newest is served.
     pub(super) fn outdated(&self) -> Vec<String> {
         let outdated = self.0.iter().filter(|(_, known)| known.awaited.is_some());
         outdated.map(|(name, _)| name.clone()).collect()
@@ -111,7 +112,8 @@ impl Serving {
         needed.flatten().collect()
     }
 
-    /// This node begins or ends to wait for the others. From the end on, it does not go back to the version before.
+    /// Sets whether this node is waiting for the other nodes to compile a module's new version. Once it stops waiting, it no longer falls
+    /// back to the previous version.
     pub(super) fn set_spreading(&mut self, name: &str, is_spreading: bool) {
         if let Some(known) = self.0.get_mut(name) {
             known.is_spreading = is_spreading;
@@ -119,7 +121,7 @@ impl Serving {
         }
     }
 
-    /// Forgets the other names: their next version has no stand-in.
+    /// Forgets the module names that `is_kept` rejects. Their next version is then served at once, with no older one in its place.
     pub(super) fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
         self.0.retain(|name, _| is_kept(name));
     }

@@ -17,14 +17,15 @@ use rookery_store::Watched;
 use super::precompile::{Head, Outcome, PrecompileQueue};
 use super::{Modules, Purpose, unavailable};
 
-/// How often the task asks the pulse for new publications. It might miss an announcement, because the other nodes may
-/// not know yet that this node is a member of the group.
+/// How often the task checks the change poll for new publications. It might miss an announcement, because the other nodes may not know yet
+/// that this node is a member of the group.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the list of publications is read even if nothing is new, to drop modules that no match uses any more.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 
-/// Modules that a starting node compiles side by side. No match runs yet, and scripts wait for the one that compiles their engine.
+/// How many modules a starting node compiles in parallel. No match runs yet, and script modules wait for the one that compiles their shared
+/// engine.
 const IN_USE_AT_ONCE: usize = 4;
 
 /// Compiles the modules of the cluster's matches that are awake, the most used first, so that this node can be given any of them at once. `progress`
@@ -122,7 +123,8 @@ async fn look(modules: &Modules, ahead: &mut PrecompileQueue) -> Result<(), Erro
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Then {
     Wait,
-    /// Something was announced meanwhile, or a version is ready to replace another. That comes before what is still to be compiled.
+    /// Read the list of publications again before compiling more, because something was announced meanwhile, or a version is ready to
+    /// replace another.
     LookAgain,
 }
 

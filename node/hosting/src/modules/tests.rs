@@ -1,4 +1,4 @@
-//! Which modules may be published, and which may run: with a real store and a real engine.
+//! Tests which modules may be published and which may run, with a real database and a real engine.
 
 use rookery_base::share::{self, Shares};
 use rookery_config::LimitsSection;
@@ -59,7 +59,7 @@ impl World {
         Modules::new(engine.unwrap(), store, rules, Metrics::new())
     }
 
-    /// Changes the store directly, past all checks of a node.
+    /// Runs SQL directly on the database, bypassing all checks of a node.
     async fn tamper(&self, sql: &str) {
         let mut connection = sqlx::SqliteConnection::connect(&self.url()).await.unwrap();
         let sql = sqlx::AssertSqlSafe(sql.to_owned());
@@ -85,7 +85,7 @@ fn signature(key: &SigningKey, component: &Bytes) -> Option<String> {
     Some(key.sign(&digest_of(component)).to_string())
 }
 
-/// The code, and the detail `reason` if there is one.
+/// Returns a refusal's error code, and its `reason` detail if it has one.
 fn why<T: std::fmt::Debug>(refused: Result<T, Refusal>) -> (ErrorCode, String) {
     let refusal = refused.unwrap_err();
     let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());

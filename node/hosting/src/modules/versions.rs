@@ -1,4 +1,4 @@
-//! The versions of one module as operators name them, and taking a name back to an earlier one.
+//! Resolves the ways in which operators name a module's version, and rolls a module back to an earlier version.
 
 use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -6,12 +6,12 @@ use rookery_store::ModuleRow;
 
 use super::{Modules, Published, boards, unavailable};
 
-/// The shortest beginning of a digest that stands for it.
+/// The shortest digest prefix that is accepted in place of a full digest.
 const SHORT_DIGEST_MIN: usize = 6;
 
 #[boxed]
 impl Modules {
-    /// The version of a module with this digest, with a digest that begins so, or with this `version` in its manifest.
+    /// Finds the version of a module that `wanted` names: a digest, a prefix of one, or the `version` in its manifest.
     ///
     /// # Errors
     /// `module.not_found`, `bad_message` (several fit), and those of [`Modules::resolve`].
@@ -42,8 +42,8 @@ impl Modules {
         }
     }
 
-    /// Makes a name mean an earlier version again: the one that is named, or the one that it meant before. Returns the
-    /// version that it meant so far, and that one.
+    /// Rolls a module back to the version `to`, or else to its previous version. Returns the version that was current so far, and the one
+    /// that is current now.
     ///
     /// # Errors
     /// `module.not_found` (also if there is no earlier version), `module.unsigned`, `module.invalid` (a leaderboard of

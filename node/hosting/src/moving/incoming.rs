@@ -1,4 +1,4 @@
-//! Matches that are being moved to this node: their pieces, until they are complete.
+//! Collects the pieces of matches that are being moved to this node, until each match's state is complete.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 /// A match is dropped if its next piece does not come within this time.
 const PIECE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Matches that may be moved to this node at the same time.
+/// The maximum number of matches that may be moving to this node at the same time.
 const INCOMING_MAX: usize = 64;
 
 /// The maximum size of a match's state: its memory is bounded by `limits.match_memory`, and the result of `save` by 16
@@ -31,7 +31,7 @@ struct Arriving {
 }
 
 impl Incoming {
-    /// Takes the next piece. Returns the complete state with the last one.
+    /// Appends the next piece of an incoming match's state. Returns the complete state once the last piece has arrived.
     pub(super) fn take(
         &self,
         key: (MatchId, u64),

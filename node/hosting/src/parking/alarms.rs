@@ -1,6 +1,7 @@
-//! Wakes sleeping matches for their timers, grace periods and ends, and keeps the number of sleepers.
+//! Wakes sleeping matches when their timers, grace periods or ends are due, and updates the count of sleeping matches.
 //!
-//! An idle node only looks at the pulse. Each node wakes its own share, a little early, so that the match's own clock decides the moment.
+//! An idle node only watches the shared change poll. Each node wakes its own share of the matches a little early, so that the match's own
+//! clock decides the exact moment.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,32 +16,35 @@ use super::resume::may_resume;
 use super::wake::{Cause, wakers};
 use crate::matches::Matches;
 
-/// A little more than the time between two pulses.
+/// How far ahead of their due time sleeping matches are listed for waking. It is a little more than the interval of the change poll.
 const EARLY_MS: u64 = 1_000;
 
-/// A node also wakes the sleepers of others in its region that are this late, and after three times as long those of other regions.
+/// When a sleeping match assigned to another node of this region is this overdue, this node wakes it too. For other regions it waits three
+/// times as long.
 const LEFT_AFTER_MS: i64 = 10_000;
 
 const LISTED_AT_ONCE: u32 = 1_024;
 
-/// Matches that wake together also run their timers together, which delays the other matches of their threads.
+/// How many sleeping matches are woken in one batch when the node is behind. It is small because they then run their timers together, which
+/// delays other matches on their threads.
 const BATCH_LEN: usize = 4;
 
-/// So many wake one by one, if none of them is late.
+/// Up to this many due matches are woken one by one instead of in batches, if none of them is late.
 const SINGLY_MAX: usize = 256;
 
-/// How long before its time a match begins to wake, at the latest.
+/// A sleeping match starts waking at least this long before it is due.
 const WAKING_MS: i64 = 50;
 
-/// The time over which the matches of one listing wake, and the longest pause between two of them.
+/// The period over which the wake-ups of one list of due matches are spread. `GAP_MAX` is the longest pause between two of them.
 const SPREAD_OVER: Duration = Duration::from_millis(EARLY_MS / 2);
 const GAP_MAX: Duration = Duration::from_millis(12);
 
-/// Batches that are under way at once, and more for each millisecond to the database.
+/// How many batches of matches are woken concurrently, plus one for each millisecond of latency to the database.
 const BATCHES: usize = 2;
 const BATCHES_MAX: usize = 32;
 
-/// The pauses between two counts: the usual one, and the least after this node has changed the number. A count reads all sleepers.
+/// The usual interval between two counts of the sleeping matches, each of which reads all of them. `COUNT_AFTER_CHANGE` is the shortest,
+/// used after this node has changed their number.
 const COUNT_EVERY: Duration = Duration::from_secs(60);
 const COUNT_AFTER_CHANGE: Duration = Duration::from_secs(2);
 const PAUSE_FOR_EACH: Duration = Duration::from_micros(500);
@@ -83,7 +87,8 @@ fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<DueSleeper> {
     due
 }
 
-/// Returns how many of them have woken. They are spread over the time that they have left, since live matches would feel a burst.
+/// Wakes the due matches and returns how many have woken. The wake-ups are spread over the remaining time, since a burst would delay
+/// running matches.
 async fn wake(matches: &Arc<Matches>, due: &[DueSleeper]) -> usize {
     let is_behind = due.len() > SINGLY_MAX || due.iter().any(|due| due.late_ms > 0);
     let (batches, began) = (due.chunks(if is_behind { BATCH_LEN } else { 1 }), Instant::now());
@@ -105,7 +110,7 @@ async fn wake(matches: &Arc<Matches>, due: &[DueSleeper]) -> usize {
     outcomes.iter().flatten().count()
 }
 
-/// Keeps the gauges of sleepers, and sees to the upgrades that they are owed, until the node stops.
+/// Updates the gauges of sleeping matches and retries their pending upgrades, until the node stops.
 #[boxed]
 pub async fn count_sleepers(matches: Arc<Matches>) {
     loop {

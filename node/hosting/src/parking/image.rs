@@ -1,4 +1,4 @@
-//! What the store keeps of a parked match. Later versions read it, so it may change only as messages between nodes may.
+//! The stored form of a parked match. Later releases read it, so it follows the same compatibility rules as messages between nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ pub(super) fn encode(SuspendedMatch { room, inputs, .. }: SuspendedMatch) -> Byt
 }
 
 impl ParkedRoom {
-    /// The memory that it takes while it is rebuilt: the instance, and its state once more.
+    /// The memory needed while the match is rebuilt: its instance, plus a second copy of its state.
     pub(super) fn rebuild_bytes(&self) -> u64 {
         2 * match self {
             Self::Snapshot(snapshot) => Image::instance_bytes(&snapshot.image),
@@ -61,7 +61,8 @@ impl ParkedRoom {
         }
     }
 
-    /// Drops the streams of all other gateways. Their seats wait for their players.
+    /// Drops the match's output streams to the gateways that `keeps` rejects. The seats behind those streams wait for their players to
+    /// return.
     pub(super) fn keep_gateways(&mut self, keeps: impl Fn(&NodeLife) -> bool) {
         match self {
             Self::Snapshot(snapshot) => {
@@ -73,7 +74,8 @@ impl ParkedRoom {
         }
     }
 
-    /// Makes a match whose own clock continues where it stopped, and whose wall clock shows `unix_ms`. This takes milliseconds.
+    /// Rebuilds the parked match. Its match clock continues where it stopped, and its wall clock is set to `unix_ms`. This takes
+    /// milliseconds.
     pub(super) fn rebuild(self, module: &Module, unix_ms: u64) -> Result<Origin, RebuildError> {
         let dated = |part: HostPart, unix_ms| {
             let incarnation = part.start().incarnation;

@@ -1,11 +1,13 @@
-//! The stored form of a sleeper that needs no image: the length of its state, the state and the host's part, in one zstd frame.
+//! The stored form of a sleeping match that needs no memory snapshot. One zstd frame holds the length of its saved state, the state, and
+//! its `HostPart` (seats, timers and the like).
 
 use std::io::{self, ErrorKind};
 
 use bytes::Bytes;
 use zstd::bulk::{Compressor, Decompressor};
 
-/// The names and usual values of a part, which are half of a small game. It is part of the stored format: never change it.
+/// The zstd dictionary: the field names and usual values of a `HostPart`, which make up half of a small game's data. It is part of the
+/// stored format: never change it.
 const DICTIONARY: &[u8] = b"\
     {\"rookery.fields\":1,\"timeouts\":1,\"fields\":[\"tree\",\"\x01\xde\x00\x1b\xa5start\xde\x00\x13\xa8match_id\
     \xa0\xa6module\xa0\xa6digest\xa0\xa5codec\xa4json\xaadurability\xa6stored\xa7tick_hz\x00\xabmin_players\x02\xabm\
@@ -25,7 +27,7 @@ const DICTIONARY: &[u8] = b"\
 
 const LEVEL: i32 = 3;
 
-/// More than any state and part have. A damaged frame may state any length.
+/// An upper bound on the unpacked size, above that of any real match. It is needed because a damaged zstd frame may claim any length.
 const BYTES_MAX: u64 = 1 << 30;
 
 pub(super) fn pack(state: &[u8], part: &[u8]) -> io::Result<Bytes> {
@@ -35,13 +37,13 @@ pub(super) fn pack(state: &[u8], part: &[u8]) -> io::Result<Bytes> {
     Ok(compressor.compress(&whole)?.into())
 }
 
-/// How large state and part are together.
+/// The uncompressed size of a packed match (saved state and `HostPart` together), as stated by its zstd frame.
 pub(super) fn unpacked_bytes(packed: &[u8]) -> io::Result<u64> {
     let stated = zstd::zstd_safe::get_frame_content_size(packed).ok().flatten();
     stated.filter(|bytes| *bytes <= BYTES_MAX).ok_or_else(damaged)
 }
 
-/// Returns the state and the part.
+/// Decompresses a packed match into its saved state and its encoded `HostPart`.
 pub(super) fn unpack(packed: &[u8]) -> io::Result<(Bytes, Bytes)> {
     let capacity = unpacked_bytes(packed)? as usize;
     let whole = Bytes::from(Decompressor::with_dictionary(DICTIONARY)?.decompress(packed, capacity)?);

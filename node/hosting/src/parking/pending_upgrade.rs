@@ -1,6 +1,6 @@
-//! Makes up for the upgrade of a sleeper whose node failed between waking and upgrading it.
+//! Retries the upgrade of a sleeping match whose node failed between waking and upgrading it.
 //!
-//! Invariant: the store notes the upgrade as owed before the match is claimed, and until the upgrade has an outcome.
+//! Invariant: the database records the upgrade as pending from before the match is claimed until the upgrade has an outcome.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::matches::Matches;
 use crate::modules::unavailable;
 use crate::upgrading::Care;
 
-/// For so long an upgrade is left to the node that wakes its match.
+/// How long a pending upgrade is left to the node that wakes its match, before it is retried.
 const OVERDUE_MS: u64 = 2_000;
 
 const AT_ONCE: usize = 8;
@@ -23,14 +23,14 @@ pub(super) async fn owe_upgrade(matches: &Matches, row: &MatchRow) -> Result<(),
     noted.map_err(|error| unavailable(&error))
 }
 
-/// If this fails, the upgrade is tried once more.
+/// Records in the database that a match's upgrade is no longer pending. If this write fails, the upgrade is tried once more.
 pub(super) async fn settle_upgrade(matches: &Matches, id: MatchId) {
     if let Err(error) = matches.context.store().settle_upgrade(id).await {
         tracing::debug!(target = %id, %error, "the outcome of an upgrade is not noted");
     }
 }
 
-/// Tries the overdue upgrades of this node's matches, and of those that sleep.
+/// Retries the overdue pending upgrades of this node's matches and of sleeping matches.
 pub(super) async fn make_up_for_upgrades(matches: &Arc<Matches>) {
     let pending_upgrade = matches.context.store().pending_upgrades(OVERDUE_MS).await;
     let making_up = |pending_upgrade: PendingUpgrade| async move {
@@ -45,7 +45,7 @@ pub(super) async fn make_up_for_upgrades(matches: &Arc<Matches>) {
         .await;
 }
 
-/// Returns false if it is not this node's turn.
+/// Retries one pending upgrade. Returns `false` if another node owns the match, or this node is still waking it.
 async fn make_up_for(matches: &Arc<Matches>, pending_upgrade: PendingUpgrade) -> Result<bool, Refusal> {
     let row = matches.context.store().read_match(pending_upgrade.id).await;
     let row = row.map_err(|error| unavailable(&error))?;

@@ -1,6 +1,7 @@
-//! Which parked matches a node resumes, and in which order.
+//! Decides which parked matches a node resumes, and in which order.
 //!
-//! Pure. Nodes that see the same members divide the matches alike, without a message. That only saves work: the store decides.
+//! It does no IO. Nodes that see the same members divide the matches the same way, without exchanging messages. That only avoids duplicate
+//! work: the database decides who gets a match.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,11 +12,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use rookery_protocol::{MatchId, NodeName};
 use rookery_store::ParkedEntry;
 
-/// A batch is one transaction. It is closed when it has this many matches or bytes.
+/// The maximum number of matches in a batch, which is one transaction. `BATCH_BYTES_MAX` bounds its size.
 const BATCH_LEN_MAX: usize = 64;
 const BATCH_BYTES_MAX: u64 = 8 << 20;
 
-/// Batches that are under way at once. They bound the memory, and hide the round trips to a far database.
+/// The maximum number of batches in flight. The limit bounds memory, while the overlap hides round trips to a distant database.
 pub(super) const BATCHES_MAX: usize = 4;
 
 pub(super) fn is_full(len: usize, bytes: u64) -> bool {
@@ -29,19 +30,19 @@ pub(super) struct Taker {
     pub(super) region: Option<String>,
 }
 
-/// What one node does next.
+/// The parked matches that this node resumes next, and those that it asks other nodes to resume.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) own: Vec<MatchId>,
-    /// Matches that are awaited here, and that other nodes should resume first.
+    /// Matches that a request on this node is waiting for but that are assigned to other nodes. Those nodes are asked to resume them first.
     pub(super) hints: Vec<(NodeName, MatchId)>,
 }
 
-/// One pass through the parked matches.
+/// The parked matches that remain in one round of resuming, in order of priority.
 #[derive(Debug)]
 pub(super) struct Queue {
     waiting: BTreeMap<MatchId, ParkedEntry>,
-    /// The next one is last.
+    /// The matches in reverse order of priority: the next to resume is at the end.
     order: Vec<MatchId>,
 }
 
@@ -54,7 +55,8 @@ impl Queue {
         }
     }
 
-    /// Takes the awaited matches, and then those with most players. Without `takers`, all are this node's own.
+    /// Returns the next batch: first the matches that requests are waiting for, then those with the most players. If `takers` is empty,
+    /// this node takes them all.
     pub(super) fn next(&mut self, local: &NodeName, takers: &[Taker], awaited: &mut BTreeSet<MatchId>) -> Batch {
         let (mut batch, mut bytes) = (Batch::default(), 0);
         while !is_full(batch.own.len(), bytes) {
@@ -77,7 +79,7 @@ impl Queue {
     }
 }
 
-/// Rendezvous hashing, within the match's region if that has a node.
+/// Chooses the node that resumes a match, by rendezvous hashing. Nodes in the match's region are preferred.
 pub(super) fn taker_of<'a>(id: MatchId, region: &Option<String>, takers: &'a [Taker]) -> Option<&'a NodeName> {
     let rank = |taker: &&Taker| {
         let mut hasher = DefaultHasher::new();

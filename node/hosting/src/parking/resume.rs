@@ -1,4 +1,5 @@
-//! Resumes parked matches: the driver of `queue`. No lease is waited for, since their last owner has given them up itself.
+//! Resumes parked matches, in the order that `queue` decides. It waits for no lease to expire, since the last owner gave the matches up
+//! voluntarily.
 //!
 //! Invariant: a match is rebuilt before it is claimed, so one that this node cannot run now stays parked.
 
@@ -30,34 +31,37 @@ use crate::losses::shortfall;
 use crate::matches::Matches;
 use crate::modules::Purpose;
 
-/// How long a batch waits for the code of its mods.
+/// How long a batch of parked matches waits for the modules of mods to load.
 const MODS_WITHIN: Duration = Duration::from_millis(100);
 use crate::under_way::Mark;
 
-/// How often the list is read while matches are parked.
+/// How often the list of parked matches is read while it is not empty.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// The pauses between two tries of matches that no node resumes. Each try reads their images.
+/// The backoff between attempts at parked matches that no node manages to resume. Each attempt reads their stored snapshots.
 const TRY_AGAIN: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
 
-/// A match's clock runs from when it is rebuilt. If its claim takes longer than this, it is rebuilt again.
+/// If claiming a rebuilt match in the database takes longer than this, the match is rebuilt again, because its clock has been running since
+/// the rebuild.
 const CLAIMED_WITHIN: Duration = Duration::from_secs(2);
 
 const READY_POLL: Duration = Duration::from_millis(25);
 
-/// Nodes that start together have met this long after the first two did.
+/// How long a starting node waits for more peers after it has found one. Nodes that start together have all found each other by then.
 const MET_WITHIN: Duration = Duration::from_millis(500);
 
-/// When the number of parked matches stays the same for this long, a node also takes the shares of the others.
+/// When the number of parked matches stays the same for this long, a node also resumes the matches assigned to other nodes.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
 
-/// After this time a gateway may have stopped repeating that a socket has closed, so it must report its seats anew.
+/// A match that was parked for this long loses its streams to gateways, which must report their seats again. By then a gateway may have
+/// stopped resending that a socket has closed.
 const STREAMS_KEPT_MS: u64 = 10_000;
 
 const LISTED_AT_ONCE: u32 = 4_096;
 const DISCARDED_AT_ONCE: usize = 64;
 
-/// Further matches for which somebody waits keep their place in the order.
+/// The maximum number of parked matches that are resumed early because a request waits for them. Further ones keep their place in the
+/// queue.
 const AWAITED_MAX: usize = 1_024;
 
 /// Resumes this node's share of the parked matches, until the node stops.
@@ -108,7 +112,7 @@ pub async fn resume_parked(matches: Arc<Matches>) {
 
 #[boxed]
 impl Matches {
-    /// Has a match resumed before the others, if it is parked.
+    /// Moves a match to the front of the queue for resuming, if it is parked.
     pub fn hurry_parked(&self, row: &MatchRow) {
         if row.is_parked() {
             let mut awaited = self.awaited_parked.lock();
@@ -118,10 +122,10 @@ impl Matches {
         }
     }
 
-    /// Ends a parked match that no node can run, and so without its last call. Returns whether it was still parked.
+    /// Ends a parked match that no node can run, without making the final call to its match logic. Returns whether it was still parked.
     ///
     /// # Errors
-    /// The store's.
+    /// Any error of the database.
     pub async fn end_parked(
         &self,
         row: &MatchRow,
@@ -183,7 +187,7 @@ fn takers(matches: &Matches) -> Vec<Taker> {
     })
 }
 
-/// Those of these members that have room.
+/// Returns the cluster members that pass `is_able` and have not announced that they are full.
 pub(super) fn takers_among(matches: &Matches, is_able: impl Fn(&rookery_gossip::Member) -> bool) -> Vec<Taker> {
     let members = matches.context.cluster().members().borrow().clone();
     let able = members
@@ -198,7 +202,7 @@ pub(super) fn takers_among(matches: &Matches, is_able: impl Fn(&rookery_gossip::
     .collect()
 }
 
-/// Returns how many matches it has resumed.
+/// Resumes the parked matches assigned to this node, or all of them with `takes_all`. Returns how many it has resumed.
 async fn resume_share(matches: &Arc<Matches>, mut queue: Queue, takes_all: bool) -> usize {
     let (mut batches, mut resumed, began) = (JoinSet::new(), 0, Instant::now());
     loop {
@@ -248,7 +252,7 @@ struct Claim {
     parked: ParkedImage,
     module: Module,
     rebuilt_at: Instant,
-    /// The inputs of a match that is on its thread, or why its image is of no use.
+    /// The parked inputs of the match, once it is rebuilt and on its thread. The error says why its snapshot is unusable.
     rebuilt: Result<Vec<UpBody>, Refusal>,
 }
 
@@ -292,7 +296,7 @@ async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>, is_stalled: bool
     Ok(join_all(Vec::from_iter(openings)).await.len())
 }
 
-/// The swap by which this node takes a match that has no owner, and the row after it.
+/// Builds the compare-and-swap by which this node takes over a match that has no owner, and the match's row as it will be afterwards.
 pub(super) fn takeover_of(matches: &Matches, row: &MatchRow) -> (Swap<NodeLife>, MatchRow) {
     let to = Configuration {
         epoch: row.configuration.epoch + 1,
@@ -307,8 +311,8 @@ pub(super) fn takeover_of(matches: &Matches, row: &MatchRow) -> (Swap<NodeLife>,
     (Swap { from, to }, ours)
 }
 
-/// Claims matches that wait on this node's threads, and drops those that it does not get. Returns the rows of the others, and marks
-/// that are to be held until those are released.
+/// Claims in the database the matches that are rebuilt on this node's threads, and drops those that it does not get. Returns the rows of
+/// the claimed matches, and in-progress marks that the caller must hold until it has opened them.
 pub(super) async fn claim(
     matches: &Matches,
     swaps: &[(MatchId, &Swap<NodeLife>)],
@@ -332,8 +336,10 @@ pub(super) async fn claim(
     rows.map(|_| (ours, marks))
 }
 
+/// Rebuilds a parked match on this node, so that it is ready to be claimed.
+///
 /// # Errors
-/// Why this node cannot run the match now.
+/// This node cannot run the match now.
 async fn prepare(
     matches: &Matches,
     module: Result<Module, Refusal>,
@@ -372,14 +378,15 @@ async fn prepare(
     Err(refusal)
 }
 
-/// A node that does not park still resumes what others have parked.
+/// Whether a match without saves has been parked for longer than `matches.parked_for`. If this node has parking turned off, the default
+/// limit applies, since it still resumes what others have parked.
 fn is_expired(matches: &Matches, parked: &ParkedImage) -> bool {
     let bound = Some(matches.context.config().matches.parked_for).filter(|bound| !bound.is_zero());
     let bound = bound.unwrap_or_else(|| MatchesSection::default().parked_for);
     !parked.row.is_saved() && Duration::from_millis(parked.age_ms) >= bound
 }
 
-/// Returns the inputs that were parked with the match.
+/// Rebuilds a parked match and hands it to its executor thread. Returns the inputs that were parked with it.
 async fn put_on_thread(
     matches: &Matches,
     ours: &MatchRow,

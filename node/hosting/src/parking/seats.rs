@@ -12,7 +12,7 @@ use crate::modules::Published;
 
 #[boxed]
 impl Matches {
-    /// False if the match's version is known not to sleep.
+    /// Whether a match may be asleep. `false` only if its module version is known never to sleep.
     pub async fn may_sleep(&self, row: &MatchRow) -> bool {
         let version = self.version_of(row).await;
         !version.is_ok_and(|version| version.manifest.sleep_after_ms().is_none())

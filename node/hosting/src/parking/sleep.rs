@@ -1,7 +1,7 @@
-//! Puts the matches to sleep whose rooms say that they are drowsy, and those that an operator names.
+//! Puts matches to sleep when their rooms report them as idle, or when an operator asks.
 //!
-//! Invariants: a match is frozen from when its state is taken until it is known whether it sleeps. A state is stored only if a copy has
-//! loaded it, and otherwise an image is.
+//! Invariants: a match is frozen from when its state is captured until it is known whether it sleeps. A saved state is stored only if a
+//! trial instance has loaded it. Otherwise a memory snapshot is stored.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,14 +27,15 @@ use crate::matches::Matches;
 use crate::modules::beside_matches;
 use crate::moving::settle;
 
-/// Matches that are taken for one transaction, and for how long. All of them are frozen until the last is encoded, and a join waits.
+/// The maximum number of matches put to sleep in one transaction. `FROZEN_FOR` bounds the time to collect them, because all stay frozen
+/// until the last is encoded, and joins wait meanwhile.
 const BATCH_LEN_MAX: usize = 16;
 const FROZEN_FOR: Duration = Duration::from_millis(30);
 
-/// Transactions that are under way at once.
+/// The maximum number of concurrent transactions that put matches to sleep.
 const BATCHES_MAX: usize = 2;
 
-/// Puts the matches to sleep that are named here, until the node stops.
+/// Puts to sleep the matches whose ids arrive on `drowsy`, until the node stops.
 #[boxed]
 pub async fn put_to_sleep(matches: Arc<Matches>, mut drowsy: mpsc::Receiver<MatchId>) {
     let mut batches = JoinSet::new();
@@ -53,7 +54,7 @@ pub async fn put_to_sleep(matches: Arc<Matches>, mut drowsy: mpsc::Receiver<Matc
 
 #[boxed]
 impl Matches {
-    /// What keeps all matches of this node awake.
+    /// The reason why no match of this node can be put to sleep now, if there is one.
     pub fn why_none_sleeps(&self) -> Option<String> {
         if !*self.context.store().up().borrow() {
             Some("the database does not answer".into())
@@ -117,7 +118,7 @@ async fn sleep_batch(matches: Arc<Matches>, ids: Vec<MatchId>) {
     write(&matches, batch).await;
 }
 
-/// Freezes a match, and encodes it. None if it is not here, or somebody else is changing it.
+/// Freezes a match and encodes it for sleep. `None` if it is not on this node, or another task is changing it.
 async fn take(matches: &Matches, id: MatchId, mut bedtime: Bedtime) -> Option<Result<Sleep, Awake>> {
     if matches.waking.contains(id) {
         return Some(Err(Awake::Changing));
@@ -155,10 +156,10 @@ async fn take(matches: &Matches, id: MatchId, mut bedtime: Bedtime) -> Option<Re
     }
 }
 
-/// Takes milliseconds.
+/// Encodes a frozen match for the database, and checks that a trial instance can load its saved state. This takes milliseconds.
 ///
 /// # Errors
-/// Why a copy does not load the state.
+/// Why the trial instance does not load the state.
 fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configuration) -> Result<Sleep, String> {
     let (players, part) = (sleeper.players(), sleeper.part);
     let (id, epoch, event, label) = (
@@ -199,7 +200,8 @@ fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configurat
     })
 }
 
-/// Writes frozen matches, and has each dropped or go on. Returns how many are known to sleep.
+/// Writes a batch of frozen matches to the database. Each is then dropped if it now sleeps, or continues to run. Returns how many are known
+/// to sleep.
 async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
     if batch.is_empty() {
         return 0;

@@ -1,7 +1,7 @@
-//! What becomes of the matches of a node that stops: they are suspended, and parked while there is time. The others continue from their
-//! backups or their saves, or get their last call.
+//! Suspends the matches of a stopping node, and parks as many as time allows. The others continue from their backups or saves, or are ended
+//! with a final call to their match logic.
 //!
-//! Invariant: a match that may be parked is never ended here, since it would come back after its last call.
+//! Invariant: a match that may have been parked is never ended here, since it would resume after its final call.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -29,60 +29,63 @@ use crate::matches::Matches;
 use crate::moving::ready_life;
 use crate::takeover::{hand_back_around, last_saves};
 
-/// The last quarter of the time, and at most this much, is left to the writes under way and to last calls.
+/// Caps the time reserved at the end of a node's stop for writes in flight and for matches' final calls. The reserve is a quarter of the
+/// available time, up to this.
 const RESERVE_MAX: Duration = Duration::from_millis(2_500);
 
-/// The other batches wait for their turn here and not in the store, so that it is known which were never sent.
+/// How many batches of parked matches are sent to the database at once. The rest queue here and not in the database layer, so that it is
+/// known which were never sent.
 const SENT_AT_ONCE: usize = 2;
 
-/// Both databases refuse a value of 1 GB.
+/// The size of the largest match that can be parked. SQLite and PostgreSQL both refuse a value of 1 GB.
 const IMAGE_BYTES_MAX: u64 = 512 << 20;
 
-/// How long matches that are moving here are waited for, and at most half of the time. Their senders may not know yet that this node stops.
+/// How long a stopping node waits for matches that are being moved to it, but at most half of the time that it has. Their senders may not
+/// know yet that it is stopping.
 const ARRIVALS_WITHIN: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
-/// A match with the number of its people.
+/// A suspended match, with its id and the number of people in it.
 type Taken = (MatchId, u32, Box<SuspendedMatch>);
 
-/// What became of one match of a batch.
+/// The outcome of the attempt to park one match.
 enum Written {
     Parked {
         epoch: u64,
     },
-    /// Its row has changed: it has got another backup, or another owner.
+    /// The match was not parked because its row has changed: it has a new backup or a new owner.
     Outdated,
     Refused,
 }
 
-/// One stop of a node.
+/// The state of a node's shutdown, during which its matches are parked or ended.
 pub struct Stop {
     matches: Arc<Matches>,
     tally: Arc<Tally>,
     parks: bool,
-    /// Only a drain waits for a store that is away.
+    /// Whether parking waits through a database outage. Only a drain does.
     is_patient: bool,
     deadline: Instant,
-    /// No write begins after this.
+    /// The deadline for starting writes of parked matches.
     writes_until: Instant,
     parked: u64,
-    /// Matches whose write has no answer.
+    /// Matches that may or may not be parked, because the database has not answered their write.
     in_doubt: BTreeSet<MatchId>,
-    /// Matches of which nothing can be kept.
+    /// Matches that cannot be parked, because their module can neither be snapshotted nor save its state.
     stateless: BTreeSet<MatchId>,
-    /// Matches that the store does not take.
+    /// Matches that were not parked because they are too large or the database did not accept them.
     refused: BTreeSet<MatchId>,
 }
 
 #[boxed]
 impl Stop {
-    /// Nodes that are told to stop together know of each other after this time.
+    /// The time within which nodes that are stopped together learn of each other's stop.
     pub const TOGETHER_WITHIN: Duration = Duration::from_millis(300);
 
-    /// Whether a stop would park now.
+    /// Whether this node would park its matches if it stopped now.
     pub fn parks(matches: &Matches) -> bool {
         !matches.context.config().matches.parked_for.is_zero() && !matches.fence.is_sealed()
     }
@@ -119,10 +122,10 @@ impl Stop {
         }
     }
 
-    /// Parks the matches, ends those that cannot continue, and hands the others back.
+    /// Parks the matches, ends those that cannot continue, and gives up the rest so that other nodes can take them over.
     ///
     /// # Errors
-    /// The store's, if the node's lease could not be ended.
+    /// A database error, if the node's lease could not be ended.
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let matches = Arc::clone(&self.matches);
         self.park().await;
@@ -155,7 +158,7 @@ impl Stop {
         }
     }
 
-    /// Later rounds find the matches that were arriving, or whose rows were changing.
+    /// Parks matches in repeated rounds. Later rounds pick up the matches that were still moving to this node, or whose rows were changing.
     async fn park_in_rounds(&mut self) {
         let (matches, mut retry) = (Arc::clone(&self.matches), RETRY);
         let (mut seen, began) = (BTreeSet::new(), Instant::now());
@@ -267,14 +270,14 @@ impl Stop {
         batch
     }
 
-    /// Whether a match continues without being parked.
+    /// Whether a match can continue without being parked, from a save or on a ready backup.
     fn survives(&self, listing: &Listing) -> bool {
         let is_ready =
             |backup: &rookery_protocol::NodeLife| ready_life(&self.matches, &backup.name).as_ref() == Ok(backup);
         listing.is_saved || listing.backup.as_ref().is_some_and(is_ready)
     }
 
-    /// Returns how many matches it has ended.
+    /// Ends the matches that are not parked and cannot continue from a save or a backup. Returns how many it has ended.
     async fn end_the_rest(&self) -> usize {
         if self.matches.fence.is_sealed() {
             return 0;
@@ -300,7 +303,7 @@ impl Stop {
     }
 }
 
-/// Writes one batch, and returns the matches whose outcome is known.
+/// Writes one batch of parked matches to the database, and returns the outcome of each match for which it is known.
 async fn write(
     matches: Arc<Matches>,
     batch: Vec<Taken>,

@@ -21,13 +21,13 @@ use crate::matches::Matches;
 use crate::modules::{Purpose, unavailable};
 use crate::upgrading::Care;
 
-/// A state that any version may try to load.
+/// A match's saved state, which, unlike a memory snapshot, any version of its module may try to load.
 struct Portable {
-    /// The version that has saved it, if that is known.
+    /// The module version that saved the state, if known.
     by: Option<String>,
     state: Bytes,
     part: Bytes,
-    /// The risk that the operator accepts with `--force`.
+    /// The drawback of continuing from this state, if any. The operator must accept it with `--force`.
     risk: Option<&'static str>,
 }
 
@@ -108,7 +108,7 @@ impl Matches {
         Ok(())
     }
 
-    /// The state from which the match would continue under another version.
+    /// Finds a saved state from which the match could continue under another version of its module.
     async fn portable(&self, row: &MatchRow) -> Result<Option<Portable>, Refusal> {
         let store = self.context.store();
         if row.is_sleeping() {
@@ -146,7 +146,7 @@ impl Matches {
     }
 }
 
-/// Whether the row says that no node plays the match, although one has.
+/// Whether the row shows a match that has run before but is on no node now: it is parked, asleep or waiting to be restarted.
 fn is_at_rest(row: &MatchRow) -> bool {
     row.is_parked() || row.is_sleeping() || (row.status == MatchStatus::Starting && row.incarnation > 0)
 }

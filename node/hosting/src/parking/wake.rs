@@ -1,7 +1,7 @@
 //! Wakes sleeping matches: on the node that `queue` chooses for each, or on this one if that fails.
 //!
-//! Invariants: a match is loaded before it is claimed, so one that cannot run stays asleep with its state. A node wakes a match once at a
-//! time, however many ask. An upgrade that was ordered comes before any timer or request.
+//! Invariants: a match is loaded before it is claimed, so one that cannot run stays asleep with its state. Concurrent requests on one node
+//! to wake a match share one attempt. An upgrade that was ordered comes before any timer or request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,29 +36,30 @@ use crate::upgrading::{Care, upgrade};
 /// How long another node may take to wake a match, before this one tries.
 const WOKEN_THERE_WITHIN: Duration = Duration::from_secs(2);
 
-/// A match may fall asleep again between its waking and the next look at its row.
+/// How many times a request tries to wake a match. The match may fall asleep again between its waking and the next read of its row.
 const TRIES: u32 = 3;
 
 /// How long the timers and requests of a match wait for its upgrade, whose version may have to be compiled.
 const UPGRADED_WITHIN: Duration = Duration::from_secs(10);
 
-/// An upgrade meets a match that is getting its backup, or a database that is away. The pauses grow, to a minute in all.
+/// How many times the upgrade of a woken match is tried. It can fail while the match is getting its backup or the database is down. The
+/// pauses grow, and add up to a minute.
 const UPGRADE_TRIES: u32 = 35;
 
-/// How often a request looks for the owner of a match.
+/// How many times a request looks up the owner of a match before it gives up.
 const ASKS_MAX: u32 = 3;
 
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// Who waits for a match to wake.
+/// Why a match is being woken, which sets the priority of the work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cause {
     Request,
-    /// Nobody, so running matches go first.
+    /// A timer of the match is due. No request is waiting, so running matches have priority.
     Alarm,
 }
 
-/// The turn to wake one match.
+/// This node's exclusive claim to wake one match. It reports the result to all who wait, and is released when dropped.
 struct Turn {
     matches: Arc<Matches>,
     id: MatchId,
@@ -106,7 +107,8 @@ impl Matches {
         self.wake_these(&[id], Cause::Request).await.remove(0)
     }
 
-    /// Returns whether another node has woken the match.
+    /// Asks the node that is assigned to a sleeping match to wake it, unless that is this node. Returns whether another node has woken the
+    /// match.
     async fn wake_elsewhere(&self, id: MatchId, home: Option<String>) -> Result<bool, Refusal> {
         let (wakers, local) = (wakers(self), &self.context.local().name);
         let region = match home.is_none() && wakers.windows(2).any(|pair| pair[0].region != pair[1].region) {
@@ -184,7 +186,7 @@ impl Matches {
         Ok(PeerAnswer::NotHere)
     }
 
-    /// The host's part of a sleeping match, which stays asleep.
+    /// Reads the `HostPart` (seats, timers and the like) of a sleeping match, without waking it.
     ///
     /// # Errors
     /// `unavailable`, `internal`.
@@ -200,7 +202,7 @@ impl Matches {
         tokio::task::spawn_blocking(decode).await.map_err(|_| not_now())?
     }
 
-    /// Refuses a player another match of a module that sleeps, if they have as many sleepers as they may.
+    /// Checks that a player is below `limits.sleeping_per_player` before they get another match of a module that can sleep.
     ///
     /// # Errors
     /// `match.too_many`, `unavailable`.
@@ -218,7 +220,8 @@ impl Matches {
         Err(Refusal::new(ErrorCode::MatchTooMany, message).with("sleeping", count))
     }
 
-    /// Takes the lasting seats in this node's matches from a player who is banned or erased. Others end with the player's sessions.
+    /// Kicks a banned or erased player from this node's matches that keep seats across sessions. Other seats end with the player's
+    /// sessions.
     pub async fn unseat_barred(&self, change: &PlayerAccess) {
         for seat in self.executor.seats_of(&[change.player]).seats {
             if self
@@ -246,7 +249,8 @@ impl Matches {
         }
     }
 
-    /// Has the sleepers of those among these players woken who are barred: a match that was falling asleep has missed their kick.
+    /// Schedules a wake-up for the sleeping matches of those `players` who are banned or erased. A match that was just falling asleep has
+    /// missed their kick.
     pub(super) async fn rouse_for_barred(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         for change in self.context.store().barred_among(players).await? {
             if self.why_barred(&change).is_some() {
@@ -257,7 +261,7 @@ impl Matches {
     }
 }
 
-/// The nodes that wake matches.
+/// The nodes that can wake matches: those that are ready, not full, and run this release or a later one.
 pub(super) fn wakers(matches: &Matches) -> Vec<Taker> {
     takers_among(matches, |member| member.state == MemberState::Ready)
 }
@@ -319,14 +323,14 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
     matches.waking.note_change();
 }
 
-/// What the store has of a sleeper.
+/// The stored form of a sleeping match: a packed saved state or a memory snapshot.
 pub(super) enum Stored {
     Packed(Bytes),
     Image { image: Bytes, part: Bytes },
 }
 
 impl Stored {
-    /// Returns the match logic, and the encoded part.
+    /// Decodes the stored match into the guest's saved state or memory snapshot, and the still encoded `HostPart`.
     fn open(self) -> Result<(SleeperContent, Bytes), Refusal> {
         Ok(match self {
             Self::Packed(packed) => {
@@ -365,7 +369,7 @@ pub(super) async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Re
     }
 }
 
-/// Puts a sleeper on its thread, and returns who has a seat in it. None if it has woken meanwhile.
+/// Loads a sleeping match onto its executor thread, and returns its seated players. `None` if it has woken meanwhile.
 async fn load(
     matches: &Arc<Matches>,
     ours: &MatchRow,
@@ -432,7 +436,7 @@ async fn load(
     Ok(Some(players))
 }
 
-/// Reports why a match did not wake, unless that passes by itself. Returns what the caller is told.
+/// Logs and stores why a match did not wake, unless the failure is transient. Returns the error for the caller.
 async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, refusal: Refusal) -> Refusal {
     if refusal.code == ErrorCode::Unavailable {
         return refusal;
@@ -463,7 +467,8 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, ref
     }
 }
 
-/// Does what has waited for a match to wake: its upgrade, and bans and erasures of its players. It does not sleep meanwhile.
+/// Applies what was deferred while a match slept: its upgrade, and bans and erasures of its players. The match cannot fall asleep
+/// meanwhile.
 async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
     let (matches, id) = (&turn.matches, turn.id);
     if let Some((digest, is_forced)) = upgrade {

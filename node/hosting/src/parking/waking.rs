@@ -1,4 +1,4 @@
-//! What a node is waking at the moment.
+//! Tracks the matches that this node is currently waking.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::Refusal;
 use tokio::sync::{Notify, watch};
 
-/// Ok if the match no longer sleeps under the epoch that was read.
+/// The result of waking a match. `Ok` means that it no longer sleeps under the epoch that was read from its row.
 pub(super) type Woken = Result<(), Refusal>;
 
 /// The matches that this node is waking, or upgrading after that.
@@ -22,7 +22,7 @@ impl Waking {
         self.by_id.lock().contains_key(&id)
     }
 
-    /// The number of sleepers has changed.
+    /// Signals that the number of sleeping matches has changed, so that they are recounted.
     pub(crate) fn note_change(&self) {
         self.changed.notify_one();
     }

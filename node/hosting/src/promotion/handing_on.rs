@@ -1,7 +1,7 @@
-//! A match that this node has taken over and has no room to run. Its copy is kept until there is room here, or on another node.
+//! Holds the backup copy of a match that this node has taken over but has no room to run, until this or another node has room.
 //!
-//! It goes there by an ordinary move, with the machine of an owner (`rookery_ownership::owner`) that executes nothing: the copy's image is
-//! the snapshot, and its journal the events.
+//! The match goes to another node by an ordinary move. That uses an owner's state machine (`rookery_ownership::owner`) which executes
+//! nothing: it sends the copy's image as the snapshot, and the copy's journal as the events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,12 @@ use tokio::time::Instant;
 use crate::matches::Matches;
 use crate::replication::{CopyImage, Promotion};
 
-/// How often a kept copy looks for room and reads its row, and how often its machine is woken while it is handed on.
+/// How often the node checks for room to run a held copy, and rereads the match's row. `MOVING_EVERY` is the shorter interval while the
+/// copy is moving to another node.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const MOVING_EVERY: Duration = Duration::from_millis(100);
 
-/// A copy and the machine of its owner.
+/// A match that was taken over but is not running yet: its backup copy, and the owner's state machine that can move it.
 struct Unstarted<'a> {
     matches: &'a Matches,
     promotion: &'a Promotion,
@@ -39,7 +40,8 @@ struct Unstarted<'a> {
 }
 
 impl Matches {
-    /// Returns true when this node has room for the match, with the row as it is then; false when the match is not this node's any more.
+    /// Holds a match's backup copy until this node has room to run it, or passes it to another node. Returns `true` when there is room,
+    /// with `promotion.row` updated, and `false` when this node no longer owns the match.
     pub(super) async fn keep_or_hand_on(self: &Arc<Self>, promotion: &mut Promotion) -> bool {
         let (match_id, Some(image)) = (promotion.row.id, promotion.copy.image.clone()) else {
             return false;
@@ -117,7 +119,7 @@ impl Unstarted<'_> {
         others.choose(&mut rand::rng()).filter(|_| !self.machine.is_swapping())
     }
 
-    /// Reads the row, and gives the machine what comes within this time.
+    /// Requests the match's row, and feeds the owner's state machine the inputs that arrive within `time`.
     async fn run_for(&mut self, time: Duration) {
         let until = Instant::now() + time;
         self.matches.replicator.ask_row(self.promotion.row.id, None);

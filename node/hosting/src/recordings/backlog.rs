@@ -1,6 +1,8 @@
-//! The pieces of whole recordings that wait for the store, and what each recorded match of this node is to do with its tape.
+//! Queues the pieces of whole-match recordings until they are written to the database, and decides what each recorded match does with its
+//! recording buffer.
 //!
-//! Pure. Invariants: what waits is bounded. After a piece was dropped, the next one of its match that is taken begins a chapter.
+//! It does no IO. Invariants: the queue is bounded. After a piece is dropped, the next accepted piece of that match starts a new chapter,
+//! with a snapshot.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -9,10 +11,10 @@ use std::collections::{BTreeMap, VecDeque};
 use rookery_executor::executor::RecordingOrder;
 use rookery_protocol::MatchId;
 
-/// What may wait, plus one piece. It bridges an outage of the store; after that the recordings get gaps.
+/// The size limit of the queue, which one piece may exceed. The queue bridges a database outage; once it is full, the recordings get gaps.
 const BYTES_MAX: usize = 64 << 20;
 
-/// What one transaction writes, plus one piece.
+/// The size limit of the pieces written in one transaction. The last piece may exceed it.
 const BATCH_BYTES: usize = 1 << 20;
 const BATCH_LEN_MAX: usize = 500;
 
@@ -28,9 +30,9 @@ pub(super) struct Entry<P> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Flow {
     Taken,
-    /// A piece was dropped.
+    /// A piece of the recording was dropped, so only a piece with a snapshot is accepted next.
     Broken,
-    /// The store takes no more of this recording.
+    /// The database accepts no more of this recording.
     Closed,
 }
 
@@ -39,7 +41,7 @@ pub(super) struct Backlog<P> {
     flows: BTreeMap<MatchId, Flow>,
     waiting: VecDeque<Entry<P>>,
     bytes: usize,
-    /// How many pieces have left.
+    /// How many pieces have left the queue so far.
     done: u64,
 }
 
@@ -53,7 +55,8 @@ impl<P: Clone> Backlog<P> {
         }
     }
 
-    /// Returns whether the recording breaks off here.
+    /// Queues a piece, or drops it if the queue is full or its recording cannot continue with it. Returns whether a new gap in the
+    /// recording starts here.
     pub(super) fn add(&mut self, entry: Entry<P>) -> bool {
         let flow = self.flows.entry(entry.match_id).or_insert(Flow::Taken);
         if *flow == Flow::Closed || *flow == Flow::Broken && !entry.has_base {
@@ -67,7 +70,7 @@ impl<P: Clone> Backlog<P> {
         false
     }
 
-    /// The store will never take a piece of this match. Returns whether its recording breaks off here.
+    /// Records that the database has permanently refused a piece of this match. Returns whether a new gap in its recording starts here.
     pub(super) fn refused(&mut self, match_id: MatchId) -> bool {
         let flow = self.flows.get_mut(&match_id).filter(|flow| **flow == Flow::Taken);
         flow.map(|flow| *flow = Flow::Broken).is_some()
@@ -77,7 +80,7 @@ impl<P: Clone> Backlog<P> {
         self.flows.entry(match_id).and_modify(|flow| *flow = Flow::Closed);
     }
 
-    /// The match has left the node. Its pieces still wait.
+    /// Forgets a match that has left this node. Its queued pieces are still written.
     pub(super) fn forget(&mut self, match_id: MatchId) {
         self.flows.remove(&match_id);
     }
@@ -99,7 +102,7 @@ impl<P: Clone> Backlog<P> {
         self.bytes
     }
 
-    /// The oldest pieces. They stay until they are [done](Self::finish).
+    /// Returns the oldest pieces, for one transaction. They stay queued until they are [done](Self::finish).
     pub(super) fn batch(&self) -> Vec<Entry<P>> {
         let mut bytes = 0;
         let fits = |entry: &&Entry<P>| {
@@ -115,14 +118,15 @@ impl<P: Clone> Backlog<P> {
             .collect()
     }
 
-    /// Drops the oldest pieces. Returns how many have left so far.
+    /// Removes the `count` oldest pieces from the queue. Returns how many have been removed in total.
     pub(super) fn finish(&mut self, count: usize) -> u64 {
         self.bytes -= self.waiting.drain(..count).map(|entry| entry.bytes).sum::<usize>();
         self.done += count as u64;
         self.done
     }
 
-    /// How many pieces will have left when the last one that `is_wanted` has; 0 if none waits.
+    /// The value that `done` will reach once all queued pieces of the matches selected by `is_wanted` have left the queue. 0 if none is
+    /// queued.
     pub(super) fn done_after(&self, is_wanted: impl Fn(MatchId) -> bool) -> u64 {
         let last = self.waiting.iter().rposition(|entry| is_wanted(entry.match_id));
         last.map_or(0, |index| self.done + index as u64 + 1)

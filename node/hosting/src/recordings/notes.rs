@@ -1,4 +1,5 @@
-//! Performs a match's requests `mark` and `keep_recording`. The match gets no answer, so what goes wrong is its trouble.
+//! Performs a match's `mark` and `keep_recording` requests. The match gets no answer, so failures are reported among its errors and
+//! warnings.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::logs::Logs;
 
 const DAY_MS: f64 = 86_400_000.0;
 
-/// A request about a recording that is ready to be performed.
+/// A match's `mark` or `keep_recording` request, ready to be performed.
 #[derive(Debug)]
 pub struct RecordingNote {
     note: Result<Note, Rejection>,
@@ -27,7 +28,7 @@ pub struct RecordingNote {
 
 #[boxed]
 impl RecordingNote {
-    /// None if it is another effect.
+    /// Parses an effect as a `mark` or `keep_recording` request. `None` for any other effect.
     pub fn of(wanted: &EffectOf) -> Option<Self> {
         let Effect::Backend { json, .. } = &wanted.effect else {
             return None;
@@ -48,7 +49,7 @@ impl RecordingNote {
         }
     }
 
-    /// It may be repeated, also by the match's next owner.
+    /// Performs the request. It is safe to repeat, also on the match's next owner.
     pub async fn perform(
         &self,
         context: &NodeContext,

@@ -1,5 +1,5 @@
-//! Gathers all that there is of a match's recording, on any node: the pieces in the store, those that nodes have yet to write, and the
-//! match's last moments. A match that is not recorded whole has only these.
+//! Gathers a match's recording on any node: the pieces in the database, those that nodes have yet to write, and the match's most recent
+//! events. A match that is not recorded whole has only the most recent events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,25 +19,27 @@ use crate::modules::unavailable;
 
 const ASK_WITHIN: Duration = WRITTEN_WITHIN.saturating_add(Duration::from_millis(500));
 
-/// For how long after a match's start its first piece is expected, and how soon a viewer should ask for it again.
+/// How long after a match's start the first piece of its recording is still expected. Until then, viewers are told to retry after
+/// `FIRST_PIECE_RETRY_MS`.
 const FIRST_PIECE_WITHIN_MS: u64 = 30_000;
 const FIRST_PIECE_RETRY_MS: u64 = 300;
 
 const ABSENT: &str = "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)";
 
-/// About how much one statement reads, and as much again for each millisecond to the database. Sockets wait while a page is copied.
+/// About how many bytes of a recording one statement reads, plus as much again for each millisecond of latency to the database. Sockets are
+/// delayed while a page is copied.
 const PAGE_BYTES: u64 = 512 << 10;
 
-/// Decoding the pieces of a long match takes long enough for live ones to feel it.
+/// The nice value of the thread that decodes recordings. At normal priority, decoding a long match would delay running ones.
 const DECODING_NICE: i32 = 10;
 
-/// What was read of the store. The next reading goes on from it.
+/// The pieces of a recording that have been read from the database so far. The next read continues from here.
 #[derive(Debug, Clone, Default)]
 pub struct Stored {
-    /// None if the match has no whole recording.
+    /// The database's entry for the recording. `None` if the match is not recorded whole.
     pub recorded: Option<RecordedMatch>,
     pieces: Vec<Arc<Piece>>,
-    /// The number of the last one.
+    /// The number of the last piece that was read.
     read: u64,
 }
 
@@ -54,7 +56,7 @@ impl Stored {
     }
 }
 
-/// Returns a match's recording, which has a chapter.
+/// Returns a match's recording, which has at least one chapter.
 ///
 /// # Errors
 /// `match.not_found` if there is no recording, `match.closed` if the match cannot be recorded, `unavailable`.
@@ -100,8 +102,8 @@ pub async fn read(matches: &Matches, row: &MatchRow, mut stored: Stored) -> Resu
     }
 }
 
-/// Returns what the store has of a match's whole recording, which has a chapter. It is for players: no node is asked, and no refusal has
-/// the match's id.
+/// Returns the part of a whole-match recording that is in the database, with at least one chapter. It serves players, so no other node is
+/// asked and no error contains the match's id.
 ///
 /// # Errors
 /// `match.not_found` if there is no recording. `unavailable`, with `retry_ms` if the first piece is yet to come.
@@ -139,7 +141,7 @@ pub async fn read_stored(
     ))
 }
 
-/// None if the match ought to be recorded, or its version cannot be looked up.
+/// Explains why a match is not selected for recording. `None` if it is selected, or its version cannot be looked up.
 async fn why_unrecorded(matches: &Matches, row: &MatchRow) -> Option<String> {
     let (config, module) = (matches.context.config(), &row.module);
     if let Some(is_selected) = config.selects_for_recording(module, row.id) {
@@ -163,7 +165,7 @@ async fn recent(matches: &Matches, row: &MatchRow) -> Result<Arc<Piece>, Refusal
     read.await.map_err(|_| lost())?
 }
 
-/// Reads the pieces that have come since the last time.
+/// Reads from the database the pieces that were added since `stored` was last updated.
 async fn read_store(matches: &Matches, row: &MatchRow, stored: &mut Stored) -> Result<(), Refusal> {
     let store = matches.context.store();
     let recorded = store.recorded_matches(&[row.id]).await;

@@ -1,6 +1,7 @@
-//! Brings the whole recordings of this node's matches into the store, and deletes old ones. `backlog` has the rules of the queue.
+//! Writes the whole-match recordings of this node's matches to the database, and deletes old ones. `backlog` has the rules of the queue.
 //!
-//! No match waits for it. What waits here is lost with the node; a backup that takes over records again what it has replayed.
+//! No match waits for these writes. Queued pieces are lost if the node dies; a backup that takes over records the events that it has
+//! replayed again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,25 +20,26 @@ use tokio::sync::{Notify, watch};
 
 use super::backlog::{Backlog, Entry};
 
-/// How often tapes are cut. A match without a backup loses so much of its recording with its node.
+/// How often each match's recording buffer is flushed as a piece. A match without a backup loses this much of its recording if its node
+/// dies.
 const CUT_EVERY: Duration = Duration::from_secs(2);
 
-/// How long a reader, the row of an ended match or a stopping node waits for pieces to be written.
+/// How long to wait for queued pieces to be written: before reading a recording, writing a match's end or stopping the node.
 pub(super) const WRITTEN_WITHIN: Duration = Duration::from_millis(1_500);
 
 const SWEEP_SOONEST: Duration = Duration::from_secs(1);
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 
-/// The pause between two deleting transactions, in which others get their turn on a SQLite file.
+/// The pause between two transactions that delete recordings, so that other writers get their turn on a SQLite file.
 const DELETE_PAUSE: Duration = Duration::from_millis(5);
 
-/// The whole recordings of this node on their way to the store.
+/// Queues the whole-match recordings of this node and writes them to the database.
 pub struct Recorder {
     context: Arc<NodeContext>,
     executor: Executor,
     backlog: Mutex<Backlog<Arc<RecordingPiece>>>,
     added: Notify,
-    /// Ends the rest of the task that cuts tapes.
+    /// Wakes the task that flushes recording buffers, which sleeps while no match is recorded.
     begun: Notify,
     /// How many pieces have left the backlog.
     done: watch::Sender<u64>,
@@ -60,7 +62,7 @@ impl Recorder {
         recorder
     }
 
-    /// Takes pieces from an executor thread.
+    /// Queues recording pieces from an executor thread, to be written to the database.
     pub fn add(&self, recorded_piece: RecordedPiece) {
         let RecordedPiece {
             match_id,
@@ -91,12 +93,13 @@ impl Recorder {
         }
     }
 
-    /// A match has left this node.
+    /// Stops tracking a match that has left this node. Its queued pieces are still written.
     pub fn forget(&self, match_id: MatchId) {
         self.backlog.lock().forget(match_id);
     }
 
-    /// Writes what this node has of a match's recording. Gives up after a short time; the pieces are written later then.
+    /// Flushes this node's unwritten pieces of a match's recording to the database. Stops waiting after a short time; the pieces are then
+    /// written later.
     pub async fn write_of(&self, match_id: MatchId) {
         self.write_now(&[match_id], |other| other == match_id).await;
     }
@@ -165,7 +168,7 @@ impl Recorder {
         }
     }
 
-    /// Waits for the store as long as it is away. None if it will never take these pieces.
+    /// Writes a batch of pieces to the database, retrying through outages. `None` if the database refuses them permanently.
     async fn write(&self, batch: Vec<Entry<Arc<RecordingPiece>>>) -> Option<Appended> {
         let encode = |entry: Entry<Arc<RecordingPiece>>| NewPiece {
             match_id: entry.match_id,
@@ -199,7 +202,8 @@ impl Recorder {
         }
     }
 
-    /// Any node may begin to record at any time. Until then this costs the whole cluster one read of an empty index a minute.
+    /// Periodically deletes expired recordings. It always runs, since any node may start recording at any time. Without recordings it costs
+    /// the whole cluster one read of an empty index a minute.
     async fn keep_sweeping(self: Arc<Self>) {
         let rules = &self.context.config().matches;
         let kept_for = rules.recordings_for.min(rules.records_for);

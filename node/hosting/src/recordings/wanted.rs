@@ -1,4 +1,5 @@
-//! Which matches are recorded whole: those that the operator selects, or else those whose version has the gate `replay`.
+//! Decides which matches are recorded whole. The operator's configuration decides first; otherwise a match is recorded if its module
+//! version has the `replay` gate.
 
 use rookery_config::Config;
 use rookery_protocol::MatchId;
@@ -12,7 +13,8 @@ pub(crate) fn is_recorded(config: &Config, module: &Module, match_id: MatchId) -
     selected.unwrap_or_else(|| module.has_replay_gate())
 }
 
-/// Tells which matches are likely to be recorded, by the versions that this node has compiled. It needs no store.
+/// Returns a predicate that guesses whether a match is recorded, from the module versions that this node has compiled. It needs no database
+/// access.
 pub fn guess(config: &Config, modules: &Modules) -> impl Fn(&str, MatchId) -> bool {
     let gated = modules.compiled_with_replays();
     move |module: &str, match_id| {

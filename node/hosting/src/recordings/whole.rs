@@ -1,7 +1,8 @@
-//! A whole recording: chapters, each a base and the records after it, put together from the pieces that a match's owners have written.
-//! The last moments of a match that is not recorded whole are one chapter.
+//! Assembles a whole-match recording from the pieces that the match's owners have written. It consists of chapters, each a snapshot (the
+//! base) and the records after it. A match that is not recorded whole has one chapter with its most recent events.
 //!
-//! Pure. Invariant: chapters do not overlap. Where pieces do, the later owner's count, since the match went on from them.
+//! It does no IO. Invariant: chapters do not overlap. Where pieces overlap, those of the later owner win, since the match continued from
+//! them.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -23,12 +24,12 @@ pub use self::appearance::Appearance;
 use self::cast::Cast;
 pub use self::file::{FileError, RecordingFile};
 
-/// Records that were written together, with a base if they begin a chapter.
+/// A run of event records that were written together. A piece that begins a chapter also has a snapshot (its base).
 #[derive(Debug)]
 pub struct Piece {
     sections: Recording,
     pub(super) epoch: u64,
-    /// That of its base.
+    /// The match's start record, taken from the piece's snapshot. `None` if the piece has no snapshot.
     start: Option<Box<StartRecord>>,
     records: Records,
     after: u64,
@@ -41,10 +42,11 @@ pub struct Piece {
 }
 
 impl Piece {
-    /// Reads a piece of the owner that got the match under `epoch`. A damaged record ends it; a replay says so.
+    /// Parses a piece written by the owner that got the match under `epoch`. Parsing stops at a damaged record, which a replay then
+    /// reports.
     ///
     /// # Errors
-    /// Its base or the head of its journal cannot be read.
+    /// The piece's snapshot or the header of its journal cannot be read.
     pub fn read(sections: Recording, epoch: u64) -> Result<Arc<Self>, UnplayableError> {
         let base = (!sections.base.is_empty()).then(|| HostPart::decode(&sections.base));
         let base = base.transpose().map_err(UnplayableError::Part)?;
@@ -84,16 +86,16 @@ impl Piece {
     }
 }
 
-/// Events that can be replayed without those before them.
+/// A snapshot and the events after it, which can be replayed without any earlier part of the recording.
 #[derive(Debug)]
 pub struct Chapter {
-    /// The first has the base. The last may have events beyond `last`, which do not count.
+    /// The chapter's pieces. The first has the snapshot. The last may have events beyond `last`, which are ignored.
     pieces: Vec<Arc<Piece>>,
     last: u64,
 }
 
 impl Chapter {
-    /// The number of the event before its first.
+    /// The number of the event just before the chapter's first event.
     pub fn after(&self) -> u64 {
         self.pieces[0].after
     }
@@ -102,7 +104,7 @@ impl Chapter {
         self.last
     }
 
-    /// The epoch under which the match came to the owner that wrote it.
+    /// The epoch at which the owner that wrote this chapter got the match.
     pub fn epoch(&self) -> u64 {
         self.pieces[0].epoch
     }
@@ -154,14 +156,14 @@ impl Chapter {
     }
 }
 
-/// A place at which a recording does not simply go on.
+/// A discontinuity in a recording: events are missing, or the match went back to a save.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap {
-    /// The last event before it; 0 if the recording lacks the match's start.
+    /// The last event before the gap; 0 if the recording lacks the match's start.
     pub after: u64,
-    /// The first event after it; none if the recording lacks the match's end or present.
+    /// The first event after the gap. `None` if the recording stops before the match's end or its current state.
     pub next: Option<u64>,
-    /// If the match continued from a save here: how many recorded events that has undone. They are left out.
+    /// If the match was restored from a save here, the number of recorded events that this undid. They are left out of the recording.
     pub undone: Option<u64>,
 }
 
@@ -173,7 +175,8 @@ pub struct WholeRecording {
 }
 
 impl WholeRecording {
-    /// Puts pieces together. Those of one epoch come in the order in which they were written; some may be missing, or come twice.
+    /// Assembles a recording from pieces. The pieces of one epoch must be in the order in which they were written; some may be missing or
+    /// duplicated.
     pub fn of(pieces: impl IntoIterator<Item = Arc<Piece>>) -> Self {
         let mut pieces: Vec<Arc<Piece>> = pieces.into_iter().collect();
         pieces.sort_by_key(|piece| piece.epoch);
@@ -195,7 +198,7 @@ impl WholeRecording {
         whole
     }
 
-    /// Drops all that came after this event, from which the match goes on as this incarnation.
+    /// Drops everything recorded after `event`, because the match continued from there as `incarnation`.
     fn go_back(&mut self, event: u64, incarnation: u32) {
         let Some(before) = self.chapters.last() else { return };
         self.restorations.retain(|(after, _)| *after <= event);
@@ -213,7 +216,7 @@ impl WholeRecording {
         &self.chapters
     }
 
-    /// The numbers of the first and the last event. There is none if the first is the greater.
+    /// The numbers of the first and the last event. The recording is empty if the first is greater than the last.
     pub fn span(&self) -> (u64, u64) {
         let first = self.chapters.first().map_or(0, Chapter::after) + 1;
         (first, self.chapters.last().map_or(0, Chapter::last))
@@ -232,12 +235,12 @@ impl WholeRecording {
         begun.saturating_sub(1)
     }
 
-    /// All who have played, and the bots, in the order of their seats.
+    /// All players and bots that have played in the recording, ordered by seat.
     pub fn cast(&self) -> Vec<PlayerInfo> {
         self.cast_until(u64::MAX)
     }
 
-    /// The part of the cast that has appeared up to this match time.
+    /// The players and bots that have appeared up to this match time, ordered by seat.
     pub fn cast_until(&self, until_ms: u64) -> Vec<PlayerInfo> {
         let members = self.chapters.iter().flat_map(|chapter| {
             let all = chapter.pieces.iter().flat_map(|piece| &piece.cast.members);
@@ -247,7 +250,7 @@ impl WholeRecording {
         by_seat.into_values().cloned().collect()
     }
 
-    /// The host's part after the last event, if the recording [has it](Self::has_end).
+    /// The match's `HostPart` (seats, timers and the like) after the last event, if the recording [has it](Self::has_end).
     pub fn last_part(&self) -> Option<HostPart> {
         HostPart::decode(&self.chapters.last()?.end()?.sections.last).ok()
     }
@@ -277,7 +280,7 @@ impl WholeRecording {
         })
     }
 
-    /// The players whom it names. One may appear many times.
+    /// The players who are named in the recording. A player may appear many times.
     pub fn appearances(&self) -> impl Iterator<Item = &Appearance> {
         self.chapters.iter().flat_map(|chapter| {
             let all = chapter.pieces.iter().flat_map(|piece| &piece.appearances);
@@ -285,7 +288,7 @@ impl WholeRecording {
         })
     }
 
-    /// Whether it has the match's state after its last event: at the end, or when the owner was asked.
+    /// Whether the recording has the match's state after its last event: the final state, or the state when the owner was asked for it.
     pub fn has_end(&self) -> bool {
         self.chapters.last().is_some_and(|chapter| chapter.end().is_some())
     }

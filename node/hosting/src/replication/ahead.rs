@@ -1,8 +1,8 @@
-//! Rebuilding copies while the verdict on their owner is still out. Its matches stand still for that half second, and to replay hundreds of
-//! them takes as long again.
+//! Speculatively rebuilds backup copies while failure detection is still deciding whether their owner is dead. The owner's matches are
+//! stalled for that half second, and replaying hundreds of them afterwards would take as long again.
 //!
-//! Nothing follows from such a replay unless the match is taken over. Invariant: it is of exactly what the copy holds, since any further
-//! message for the copy drops it (`copies`).
+//! Such a replay has no effect unless the match is taken over. Invariant: it reflects exactly what the copy holds, since any further
+//! message for the copy discards it (`copies`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -17,10 +17,10 @@ use rookery_runtime::wasm::Module;
 
 use super::image::CopyImage;
 
-/// Copies that are replayed at the same time. Few, because the probes for the verdict need the processors too.
+/// How many backup copies are replayed concurrently. It is low because the probes of the suspected owner need the processors too.
 const AT_ONCE: usize = 2;
 
-/// The replay of one copy. It is locked while it runs.
+/// The speculative replay of one backup copy, ahead of a take-over. The mutex is held while it runs.
 pub struct ReplayAhead(Mutex<State>);
 
 enum State {
@@ -30,7 +30,8 @@ enum State {
         module: Module,
     },
     Done(Box<Rebuilt>, Reservation),
-    /// It was taken, or has failed. The take-over tries again with all versions of the module, and reports why.
+    /// The replay's result was taken, or the replay failed. After a failure, the take-over replays again with all versions of the module,
+    /// and reports any error.
     Gone,
 }
 
@@ -43,7 +44,7 @@ impl ReplayAhead {
         })))
     }
 
-    /// Returns the match if its replay has begun, and blocks until that ends. Otherwise it will not begin.
+    /// Takes the rebuilt match, blocking if its replay is still running. If the replay has not started, cancels it and returns `None`.
     pub fn take(&self) -> Option<(Box<Rebuilt>, Reservation)> {
         match std::mem::replace(&mut *self.0.lock(), State::Gone) {
             State::Done(rebuilt, reservation) => Some((rebuilt, reservation)),
@@ -68,7 +69,7 @@ impl ReplayAhead {
     }
 }
 
-/// Runs those replays that are still wanted, in their order, as far as a node with so many matches has room.
+/// Runs, in order, the speculative replays that are still wanted, as far as the node has capacity beside the `owned` matches that it runs.
 pub(super) async fn replay(
     replays: Vec<Weak<ReplayAhead>>,
     capacity: &Capacity,

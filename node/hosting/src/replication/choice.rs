@@ -1,5 +1,5 @@
-//! On which nodes this node's matches have their backups. They are in its own region if a node there takes copies, and else in the
-//! nearest one, because every output waits for the backup. The further order of preference is in `cluster::placement`.
+//! Chooses the nodes that hold the backups of this node's matches. They are in its own region if a node there accepts copies, and otherwise
+//! in the nearest region, because every output waits for the backup. Further preferences are in `cluster::placement`.
 
 use rookery_cluster::distance::is_clearly_nearer;
 use rookery_cluster::facts::{self, FULL, ZONE};
@@ -11,7 +11,7 @@ use rookery_protocol::{Digest, NodeLife};
 
 use super::{Replicator, takes_copies};
 
-/// Backups in this node's own zone or in another region that are replaced at a time.
+/// How many badly placed backups (in this node's own availability zone, or in another region) are replaced at a time.
 const REPLACED_AT_ONCE: usize = 8;
 
 impl Replicator {
@@ -34,8 +34,8 @@ impl Replicator {
         }
     }
 
-    /// Replaces a few backups that are in another region, if a nearer node takes copies, and a few that are in this node's zone, if
-    /// a node of another one does.
+    /// Replaces a few badly placed backups: those in another region if a nearer node accepts copies, and those in this node's availability
+    /// zone if a node in another zone does.
     pub(super) fn improve_backups(&self) {
         let mut others = self.nearest(self.candidates(MemberState::Ready, None));
         if others.iter().any(|(life, _)| self.is_in_own_region(life)) {
@@ -104,7 +104,7 @@ impl Replicator {
         member.region().is_some() && member.region_of(&node.name).as_deref() == member.region()
     }
 
-    /// The other nodes in this state that take copies.
+    /// The other nodes in the given membership state that accept backup copies and have room for them.
     fn candidates(&self, state: MemberState, module: Option<Digest>) -> Vec<(NodeLife, Fitness)> {
         let members = self.parts.context.cluster().members().borrow().clone();
         let able = members

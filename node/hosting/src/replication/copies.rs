@@ -1,7 +1,8 @@
-//! The copies that this node keeps of other nodes' matches, each with its machine (`rookery_ownership::backup`). A copy is bytes: nothing
-//! is decoded or executed while its owner lives.
+//! Holds this node's backup copies of other nodes' matches, each with its state machine (`rookery_ownership::backup`). A copy is only
+//! bytes: nothing is decoded or executed while its owner is alive.
 //!
-//! Pure. A copy goes when it becomes a match. What its previous owner still sends then finds a new machine, which reads the row and refuses.
+//! It does no IO. A copy is removed when it becomes a running match. Later messages from its previous owner create a new state machine,
+//! which reads the match's row and refuses them.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -24,13 +25,14 @@ use super::ahead::ReplayAhead;
 use super::image::CopyImage;
 use super::rows::ownership_of;
 
-/// The most copies: four times as many as a process has address space for matches. An owner that gets no answer chooses another node.
+/// The maximum number of backup copies on a node: four times as many matches as a process has address space for. Further ones get no
+/// answer, so their owner chooses another node.
 const COPIES_MAX: usize = 1 << 17;
 
-/// The most copies of one owner that are replayed before the verdict on it.
+/// The maximum number of one owner's copies that are replayed speculatively, before that owner is declared dead.
 const AHEAD_MAX: usize = 1_024;
 
-/// How long such a replay is kept. Without a verdict by then the owner lives.
+/// How long a speculative replay is kept. If the owner has not been declared dead by then, it is alive.
 const AHEAD_FOR_MS: u64 = 10_000;
 
 type BackupInput = Input<NodeLife, Changes, CopyImage>;
@@ -39,18 +41,18 @@ type BackupInput = Input<NodeLife, Changes, CopyImage>;
 #[derive(Debug)]
 pub(super) enum CopyEffect {
     Answer(NodeLife, ToOwner),
-    /// Read the row, after this swap, for [`Copies::row`].
+    /// Perform the compare-and-swap, if any, then read the match's row and pass it to [`Copies::row`].
     AskRow(Option<Swap<NodeLife>>),
-    /// Compile the module, for [`Copies::compiled`].
+    /// Compile the module, and pass the result to [`Copies::compiled`].
     Compile(Digest),
-    /// There is one copy more of this module's matches, or one less.
+    /// Add `by` (1 or -1) to the metric that counts this module's backup copies.
     Count {
         module: String,
         by: i64,
     },
 }
 
-/// A copy whose row has come to name this node as the owner.
+/// A backup copy that is to become a running match, because the match's row now names this node as the owner.
 pub struct Promotion {
     pub row: MatchRow,
     /// When the row was asked for. Times are those of [`boot_ms`](rookery_base::clock::boot_ms).
@@ -59,29 +61,29 @@ pub struct Promotion {
     pub module: Option<Module>,
     /// Why the previous owner handed the match over; none if it died.
     pub cause: Option<MoveCause>,
-    /// When the match's time was 0.
+    /// The time on this node's boot clock at which the match's clock was 0.
     pub origin_ms: i64,
-    /// When the previous owner was last heard of.
+    /// When this node last received events or a snapshot from the previous owner.
     pub heard_ms: u64,
-    /// Events of the last seconds.
+    /// A decaying count of the match's events in the last few seconds. Busier matches are promoted first.
     pub activity: u64,
     pub ahead: Option<Arc<ReplayAhead>>,
 }
 
 struct KeptCopy {
     machine: Backup<NodeLife, Changes, CopyImage>,
-    /// The version of the module that was last asked to be compiled.
+    /// The module version whose compilation was last requested for this copy.
     digest: Option<Digest>,
-    /// Kept, so that it stays compiled.
+    /// The match's module, held so that it stays compiled.
     module: Option<Module>,
     is_leased: bool,
-    /// The row was not found to name another backup.
+    /// Whether the match's row names this node as its backup, as far as is known.
     is_named: bool,
     cause: Option<MoveCause>,
     origin_ms: i64,
     heard_ms: u64,
     activity: u64,
-    /// With the time at which it is dropped.
+    /// The speculative replay of this copy, and the time at which it is discarded.
     ahead: Option<(Arc<ReplayAhead>, u64)>,
 }
 
@@ -102,14 +104,14 @@ impl KeptCopy {
     }
 }
 
-/// All copies of a node.
+/// All backup copies on this node.
 pub(super) struct Copies {
     me: NodeLife,
     by_id: BTreeMap<MatchId, KeptCopy>,
     now_ms: u64,
     lease: Holds,
     is_stopping: bool,
-    /// The buffer for the effects of one machine.
+    /// A reusable buffer for the effects of one state machine's step.
     stepped: Vec<Effect<NodeLife, Changes, CopyImage>>,
     effects: Vec<(MatchId, CopyEffect)>,
 }
@@ -127,12 +129,12 @@ impl Copies {
         }
     }
 
-    /// Sets the circumstances of the next steps. A node that stops takes nothing over.
+    /// Sets the time and the state of the lease for the next steps. A stopping node takes over no matches.
     pub(super) fn set_time(&mut self, now_ms: u64, lease: Holds, is_stopping: bool) {
         (self.now_ms, self.lease, self.is_stopping) = (now_ms, lease, is_stopping);
     }
 
-    /// Takes what the last steps came to.
+    /// Drains the effects that the last steps have produced.
     pub(super) fn effects(&mut self) -> impl Iterator<Item = (MatchId, CopyEffect)> {
         self.effects.drain(..)
     }
@@ -145,7 +147,7 @@ impl Copies {
         self.by_id.contains_key(&match_id)
     }
 
-    /// The image of a match's copy, as its owner sent it.
+    /// The encoded memory snapshot of a match's backup copy, as its owner sent it.
     pub(super) fn encoded_image(&self, match_id: MatchId) -> Option<bytes::Bytes> {
         match self.by_id.get(&match_id)?.machine.contents()?.0 {
             CopyImage::Received(snapshot) => Some(snapshot.image.clone()),
@@ -153,7 +155,7 @@ impl Copies {
         }
     }
 
-    /// What the copies take, and what those of one owner would take on top at most if they ran.
+    /// The memory that all backup copies use, and the most that running the copies of any one owner would add.
     pub(super) fn reserve(&self) -> Reserve {
         let (mut reserve, mut by_owner) = (Reserve::default(), BTreeMap::<&NodeLife, (u64, u64)>::new());
         for KeptCopy { machine, .. } in self.by_id.values() {
@@ -169,7 +171,8 @@ impl Copies {
         reserve
     }
 
-    /// Keeps a room of this node as the copy of its next owner, whose log begins with it.
+    /// Keeps the captured state of a match that this node is handing to `next` as that match's backup copy. The new owner's log starts from
+    /// this state.
     pub(super) fn keep(&mut self, match_id: MatchId, next: NodeLife, epoch: u64, room: CapturedRoom) {
         let (digest, origin_ms) = (
             room.digest(),
@@ -196,7 +199,7 @@ impl Copies {
         self.effects.push((match_id, CopyEffect::Compile(digest)));
     }
 
-    /// How many copies a row may name.
+    /// How many of the copies belong to matches whose rows, as far as is known, name this node as the backup.
     pub(super) fn named(&self) -> usize {
         self.by_id.values().filter(|copy| copy.is_named).count()
     }
@@ -211,7 +214,7 @@ impl Copies {
         heard
     }
 
-    /// Takes a message of an owner. `cause` comes with the request to take over.
+    /// Handles a replication message from a match's owner. `cause` is set if the message asks this node to take over.
     pub(super) fn receive(
         &mut self,
         match_id: MatchId,
@@ -248,7 +251,7 @@ impl Copies {
         self.step(match_id, Input::Message { from, message });
     }
 
-    /// A copy's module was compiled, or could not be. Then the next snapshot has it tried again.
+    /// Records the result of compiling a copy's module. After a failure (`None`), the next snapshot triggers another attempt.
     pub(super) fn compiled(&mut self, match_id: MatchId, module: Option<Module>) {
         let Some(copy) = self.by_id.get_mut(&match_id) else {
             return;
@@ -264,7 +267,7 @@ impl Copies {
         }
     }
 
-    /// Takes the row of a copy's match, which was asked for at this time.
+    /// Passes a match's row, requested at `asked_ms`, to its backup copy. Returns a promotion if this node now owns the match.
     pub(super) fn row(&mut self, match_id: MatchId, asked_ms: u64, row: Option<MatchRow>) -> Option<Promotion> {
         self.by_id.get_mut(&match_id)?.is_leased = row.as_ref().is_none_or(MatchRow::is_leased);
         let input = Input::Row {
@@ -294,7 +297,8 @@ impl Copies {
         })
     }
 
-    /// This owner has most likely crashed. Returns the replays of its matches to run, the busiest first.
+    /// Prepares speculative replays of the matches of an owner that has most likely crashed. Returns the replays to run, the busiest match
+    /// first.
     pub(super) fn expect_take_over(&mut self, owner: &NodeLife) -> Vec<Weak<ReplayAhead>> {
         let mut copies: Vec<&mut KeptCopy> = self.by_id.values_mut().collect();
         copies.retain(|copy| copy.machine.owner() == owner && copy.is_named);
@@ -308,7 +312,7 @@ impl Copies {
         copies.into_iter().take(AHEAD_MAX).filter_map(begin).collect()
     }
 
-    /// Does what is due, and requests the matches of owners that are gone, the busiest first.
+    /// Runs the copies' due timers, and starts to take over the matches of owners that are gone, the busiest first.
     pub(super) fn wake(&mut self, is_gone: impl Fn(&NodeLife) -> bool) {
         let mut due = Vec::new();
         for (match_id, KeptCopy { machine, activity, .. }) in &self.by_id {
@@ -324,7 +328,8 @@ impl Copies {
         }
     }
 
-    /// Takes the matches whose rows name this node as the backup, with their epochs. The rows of all other copies are read.
+    /// Compares the copies with `named`: the matches whose rows name this node as the backup, with their epochs. Requests the rows of all
+    /// other copies.
     pub(super) fn compare(&mut self, named: &BTreeMap<MatchId, u64>) {
         for (match_id, copy) in &mut self.by_id {
             copy.activity /= 2;
@@ -336,7 +341,7 @@ impl Copies {
         }
     }
 
-    /// Returns the match if this node owns it now. Only a row can say so.
+    /// Feeds one input to a copy's state machine. Returns the match if this node now owns it, which only a database row as input can cause.
     fn step(&mut self, match_id: MatchId, input: BackupInput) -> Option<Promoted<NodeLife, Changes, CopyImage>> {
         let copy = self.by_id.get_mut(&match_id)?;
         let lease = if copy.is_leased || self.is_stopping {

@@ -1,22 +1,23 @@
-//! What a copy begins with: a snapshot that its owner sent, or the room that this node kept when it handed the match over.
+//! The snapshot on which a backup copy is based: either sent by the owner, or captured by this node when it handed the match over.
 
 use rookery_executor::room::CapturedRoom;
 use rookery_protocol::peer::replication::Snapshot;
 use rookery_runtime::wasm::Image;
 
-/// What a match takes besides its guest's memory: the instance, the room, and its streams.
+/// The memory that a match uses besides its guest's memory: the instance, the room, and its streams.
 const ROOM_BYTES: u64 = 64 << 10;
 
-/// The image of a copy. Cheap to clone.
+/// The snapshot on which a backup copy is based. Cheap to clone.
 #[derive(Debug, Clone)]
 pub enum CopyImage {
     Received(Box<Snapshot>),
-    /// It is encoded only if it is needed, so that a move does not wait for that.
+    /// The state that this node captured when it handed the match over. It is encoded only on demand, so that the move does not wait for
+    /// that.
     Kept(Box<CapturedRoom>),
 }
 
 impl CopyImage {
-    /// May take milliseconds.
+    /// Converts this into an encoded snapshot. This may take milliseconds.
     pub(crate) fn into_snapshot(self) -> Box<Snapshot> {
         match self {
             Self::Received(snapshot) => snapshot,
@@ -24,7 +25,7 @@ impl CopyImage {
         }
     }
 
-    /// The memory that it takes.
+    /// The memory that this snapshot occupies.
     pub(crate) fn bytes(&self) -> u64 {
         match self {
             Self::Received(snapshot) => (snapshot.image.len() + snapshot.part.len()) as u64,
@@ -32,7 +33,7 @@ impl CopyImage {
         }
     }
 
-    /// The memory that the match takes on top when it runs.
+    /// The additional memory that the match needs when it runs.
     pub(crate) fn running_bytes(&self) -> u64 {
         ROOM_BYTES
             + match self {
@@ -41,12 +42,12 @@ impl CopyImage {
             }
     }
 
-    /// The memory that it takes on top while the match is rebuilt: the instance, and the image once more, without compression.
+    /// The additional memory needed while the match is rebuilt: the instance, plus an uncompressed copy of the snapshot.
     pub(crate) fn rebuild_bytes(&self) -> u64 {
         self.running_bytes() + self.bytes().max(self.running_bytes())
     }
 
-    /// The version of the module that ran when it was taken.
+    /// The version of the module that was running when the snapshot was taken.
     pub(crate) fn digest(&self) -> Option<rookery_protocol::Digest> {
         match self {
             Self::Received(snapshot) => Some(snapshot.since.room.as_ref()?.digest),

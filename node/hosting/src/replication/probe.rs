@@ -1,7 +1,8 @@
-//! Finds out whether an owner that has fallen quiet is gone.
+//! Probes an owner that has gone quiet, to find out whether it has crashed.
 //!
-//! A probe waits long enough for a process that is only paused. But the host of one that has crashed says at once that its port is closed
-//! (ICMP), and then there is no pause to wait for. Anybody can forge that, so it only shortens the probes: the verdict is the mesh's.
+//! A probe normally waits long enough for a process that is only paused. But the host of a crashed process reports at once that its port is
+//! closed (ICMP), so there is no need to wait. Anybody can forge that report, so it only shortens the probes: gossip's failure detector
+//! still decides.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,25 +13,27 @@ use rookery_cluster::context::NodeContext;
 use rookery_gossip::Peer;
 use rookery_protocol::NodeLife;
 
-/// How often the host is asked. A killed process keeps its port until its memory is freed, which takes tenths of a second.
+/// How often the owner's host is tested for a closed port. A killed process keeps its port until its memory is freed, which takes tenths of
+/// a second.
 const ASK_EVERY: Duration = Duration::from_millis(40);
 
-/// An owner that has sent no events for this long is probed. Under load gossip takes seconds longer to miss it.
+/// An owner that has sent no events for this long is probed. Under load gossip takes seconds longer to notice its absence.
 const QUIET_MS: u64 = 100;
 
-/// How often a quiet owner is probed again: a crash is found this much later at most. With many owners it is [`AGAIN_MS_PER_OWNER`] for each.
+/// How often a quiet owner is probed again, which bounds the delay in detecting its crash. With many owners the interval is
+/// [`AGAIN_MS_PER_OWNER`] times their number.
 const AGAIN_MS: u64 = 300;
 const AGAIN_MS_PER_OWNER: u64 = 20;
 
-/// When each owner is probed.
+/// Decides when this node, as a backup, probes each owner.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// When the last probe of each ended; none while one is under way.
+    /// When each owner's last probe ended. `None` while a probe is running.
     ended_ms: BTreeMap<NodeLife, Option<u64>>,
 }
 
 impl Schedule {
-    /// Takes when each owner last sent events, and returns those whose probes begin.
+    /// Returns the owners to probe now, and marks their probes as running. `heard` gives the time at which each owner last sent events.
     pub(super) fn due(&mut self, now_ms: u64, heard: &BTreeMap<&NodeLife, u64>) -> Vec<NodeLife> {
         self.ended_ms.retain(|owner, _| heard.contains_key(owner));
         let again_ms = AGAIN_MS.max(heard.len() as u64 * AGAIN_MS_PER_OWNER);
@@ -52,7 +55,7 @@ impl Schedule {
     }
 }
 
-/// Returns whether its port is closed. The verdict follows then.
+/// Probes a peer, and returns whether its port is closed. If so, gossip is told, and decides shortly whether the peer is dead.
 pub(super) async fn check(context: &NodeContext, peer: &Peer) -> bool {
     tokio::select! {
         () = context.cluster().begin_check(peer) => false,
@@ -63,7 +66,8 @@ pub(super) async fn check(context: &NodeContext, peer: &Peer) -> bool {
     }
 }
 
-/// Waits until the port is closed. Only a connected socket hears of ICMP errors, which the mesh's is not. A node ignores an empty datagram.
+/// Waits until the peer's UDP port is reported closed. It opens its own socket, because only a connected socket receives ICMP errors and
+/// the cluster's socket is not connected. It sends empty datagrams, which a node ignores.
 async fn port_closed(address: impl FnOnce() -> Option<SocketAddr>) -> io::Result<()> {
     // Most owners answer the probe before.
     tokio::time::sleep(ASK_EVERY).await;

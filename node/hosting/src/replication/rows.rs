@@ -1,5 +1,5 @@
-//! Swaps and readings of rows that owners and backups ask for. Those that wait go to the database together, so that the matches of a dead
-//! node cost two statements. A request that fails is dropped: the machines ask again.
+//! Batches the compare-and-swaps and reads of match rows that owners and backups request. Waiting requests go to the database together, so
+//! that the matches of a dead node cost two statements. A failed request is dropped, and the state machines repeat it.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -11,10 +11,10 @@ use rookery_protocol::{MatchId, NodeLife};
 use rookery_store::{MatchRow, Store, StoreError};
 use tokio::sync::Notify;
 
-/// Rows in one statement. On SQLite other writers wait meanwhile.
+/// The maximum number of match rows in one statement. On SQLite other writers wait while it runs.
 const ROWS_AT_ONCE: usize = 512;
 
-/// Which machine of a match asks.
+/// Which of a match's state machines has requested its row: the owner's or the backup's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Asker {
     Owner,
@@ -23,7 +23,7 @@ pub(super) enum Asker {
 
 type Answers = Vec<(MatchId, Asker, Option<MatchRow>)>;
 
-/// The requests that wait: one at most for each machine.
+/// The queue of requests to read or swap match rows. It holds at most one for each owner's or backup's state machine.
 #[derive(Default)]
 pub(super) struct RowQueue {
     waiting: Mutex<Requests>,
@@ -34,7 +34,7 @@ pub(super) struct RowQueue {
 struct Requests {
     order: VecDeque<(MatchId, Asker)>,
     swaps: HashMap<(MatchId, Asker), Option<Swap<NodeLife>>>,
-    /// Matches whose backups have asked to own them, and have not had an answer.
+    /// The matches that this node, as their backup, is claiming in the database and has had no answer for.
     claims: HashSet<MatchId>,
 }
 
@@ -55,12 +55,13 @@ impl RowQueue {
         self.ready.notify_one();
     }
 
-    /// The matches whose claims are open.
+    /// The matches that this node, as their backup, is claiming in the database and has had no answer for.
     pub(super) fn claims(&self) -> Vec<MatchId> {
         self.waiting.lock().claims.iter().copied().collect()
     }
 
-    /// Counts the open claims, and has their rows read again: the answer to a swap may have been lost.
+    /// Counts this node's unanswered claims to take over matches, and queues their rows for rereading, since the answer to a
+    /// compare-and-swap may have been lost.
     pub(super) fn check_claims(&self) -> usize {
         let claims = self.waiting.lock().claims.clone();
         claims
@@ -69,7 +70,8 @@ impl RowQueue {
         claims.len()
     }
 
-    /// The backups of these matches have acted on their rows. That closes their claims, unless they have asked for another swap.
+    /// Closes the take-over claims of these matches, whose backups have now processed their rows. A claim stays open if its backup has
+    /// requested another compare-and-swap.
     pub(super) fn close_claims(&self, answered: &[MatchId]) {
         let Requests { swaps, claims, .. } = &mut *self.waiting.lock();
         for match_id in answered {
@@ -79,7 +81,7 @@ impl RowQueue {
         }
     }
 
-    /// Returns the next rows, and when they were asked for.
+    /// Runs the next batch of requests, waiting until there is one. Returns the time at which it was sent to the database, and the rows.
     pub(super) async fn next(&self, store: &Store) -> (u64, Answers) {
         loop {
             let requests = self.take();
@@ -137,7 +139,7 @@ async fn answer(store: &Store, requests: &[Request]) -> Result<Answers, StoreErr
         .collect())
 }
 
-/// What the machines take of a row.
+/// Extracts the fields of a match's row that the ownership state machines need.
 pub(super) fn ownership_of(row: &MatchRow) -> Row<NodeLife> {
     Row {
         configuration: row.configuration.clone(),

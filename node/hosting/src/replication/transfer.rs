@@ -1,5 +1,5 @@
-//! Large messages for backups. They are encoded away from the threads of matches, and go to each node one after the other, in pieces, on a
-//! channel of their own. One of which a piece is lost is lost as a whole.
+//! Sends and reassembles large replication messages, such as snapshots. They are encoded off the match threads, and sent to each node one
+//! at a time, in pieces, on a dedicated channel. If one piece is lost, the whole message is lost.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,28 +18,28 @@ use tokio::runtime::Handle;
 
 const PIECE_BYTES: usize = 256 << 10;
 
-/// A smaller snapshot is encoded within a millisecond. On a busy node the way to another thread and back takes longer, and hundreds of
-/// snapshots that wait for each other would be seconds old.
+/// A snapshot below this size is encoded in the sending task, which takes less than a millisecond. On a busy node, the hand-off to another
+/// thread and back takes longer, and hundreds of queued snapshots would become seconds old.
 const ENCODED_IN_PLACE_BYTES: usize = 512 << 10;
 
 /// The largest message: a guest has 4 GiB at most, and `limits.match_memory` is far below this.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 
-/// Messages that wait for one node, more than a process can have matches. Further ones are dropped.
+/// The maximum number of messages queued for one node, which is more than a process can have matches. Further ones are dropped.
 const WAITING_MAX: usize = 1 << 15;
 
-/// An owner waits no longer for a new copy.
+/// The timeout for sending one large message. An owner does not wait longer than this for a new backup copy.
 const SENT_WITHIN: Duration = Duration::from_secs(20);
 
-/// The pause while the channel is full. It holds 8 MiB, which lasts longer on any network.
+/// The pause before retrying when the channel is full. Its 8 MiB take longer than this to drain on any network.
 const FULL_PAUSE: Duration = Duration::from_millis(4);
 
-/// The sending side.
+/// Sends large replication messages to other nodes, in pieces.
 pub(super) struct Transfers {
     context: Arc<NodeContext>,
-    /// The threads of matches have no runtime of their own.
+    /// The tokio runtime, for spawning tasks from match threads, which have none of their own.
     runtime: Handle,
-    /// Held by the message that is being sent to a node, and waited for by the others.
+    /// One lock for each destination node, so that messages to it are sent one at a time.
     turns: Mutex<HashMap<NodeName, Weak<tokio::sync::Mutex<()>>>>,
     last: AtomicU64,
 }
@@ -54,7 +54,7 @@ impl Transfers {
         }
     }
 
-    /// Sends what `encode` returns, about so many bytes. It is called when the message has its turn.
+    /// Queues a message of about `bytes` bytes for a node. `encode` produces it, and is called only when the message is about to be sent.
     pub(super) fn send(&self, to: &NodeLife, bytes: usize, encode: impl FnOnce() -> Bytes + Send + 'static) {
         let turn = self.turn(&to.name);
         let Some(node) = node_id(&to.name).filter(|_| Arc::strong_count(&turn) <= WAITING_MAX) else {
@@ -114,12 +114,12 @@ fn pieces(transfer: u64, whole: &Bytes) -> impl Iterator<Item = Piece> {
     })
 }
 
-/// The receiving side: the beginning of one message for each node.
+/// Reassembles large messages from their pieces. It holds at most one partial message for each sending node.
 #[derive(Default)]
 pub(super) struct Reassembly(HashMap<NodeLife, (u64, Vec<u8>)>);
 
 impl Reassembly {
-    /// Returns the message with its last piece.
+    /// Appends a piece. Returns the whole message once its last piece has arrived.
     pub(super) fn take(&mut self, from: &NodeLife, piece: &Piece) -> Option<Vec<u8>> {
         let begun = self.0.remove(from).filter(|(transfer, _)| *transfer == piece.transfer);
         let mut bytes = begun.map(|(_, bytes)| bytes).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Resuming a match from the image that the store has of it. Its match logic is not asked to `load`.
+//! Resumes a match from its memory snapshot in the database. The match logic's `load` is not called.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::matches::Matches;
 use crate::modules::{Purpose, unavailable};
 
 impl Matches {
-    /// Puts the match on its thread. `module` is the version that its row names.
+    /// Restores a match from its stored memory snapshot, onto its executor thread. `module` is the version that its row names.
     pub(super) async fn restore_image(
         self: &Arc<Self>,
         row: &MatchRow,
@@ -41,7 +41,8 @@ impl Matches {
         self.put_on_thread(row, module, origin).await
     }
 
-    /// An upgrade after the last save is lost like the other events since. Returns the version of the image, which has this digest.
+    /// Reverts the match's row to the version `digest`, with which its stored snapshot was taken, and returns that module. An upgrade after
+    /// the last save is lost, like all other events since then.
     pub(super) async fn take_upgrade_back(&self, row: &MatchRow, digest: Digest) -> Result<Module, Refusal> {
         let module = self.modules().load(digest, Purpose::RunningMatch).await?;
         let pin = Pin {

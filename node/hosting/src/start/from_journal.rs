@@ -17,7 +17,7 @@ use crate::matches::Matches;
 use crate::modules::{Purpose, unavailable};
 
 impl Matches {
-    /// Puts the zone on its thread. Returns false if it has no journal.
+    /// Restores a zone from its journal, onto its executor thread. Returns `false` if it has no journal.
     pub(super) async fn restore_journal(self: &Arc<Self>, row: &MatchRow) -> Result<bool, Refusal> {
         let pieces = self.context.store().read_journal(row.id).await;
         let pieces = pieces.map_err(|error| unavailable(&error))?;

@@ -1,7 +1,7 @@
-//! When a match whose row says `starting` is tried, and when it is retried: one attempt at a time, with growing pauses.
+//! Schedules the attempts to start matches whose rows say `starting`: one attempt at a time for each, with backoff.
 //!
-//! Pure. Invariant: a match that cannot start takes no time from those that can. How long a row has waited is counted
-//! from when this node first saw it, because the times in the row are of another clock.
+//! It does no IO. Invariant: a match that cannot start takes no time from those that can. How long a row has waited is counted from when
+//! this node first saw it, because the times in the row come from another clock.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,17 +11,16 @@ use std::time::Duration;
 use rookery_base::backoff::Backoff;
 use rookery_protocol::MatchId;
 
-/// For this long after this node first saw the row, the match is left to whoever was asked to start it.
+/// How long after this node first sees a `starting` row it leaves the match to the task that was asked to start it.
 const STARTED_BY_OTHERS_MS: u64 = 4_000;
 
-/// The pause between two attempts for one match. What keeps it from starting is the store, or a missing signature of
-/// its module.
+/// The backoff between attempts to start one match. Attempts fail because of the database, or a missing signature of the module.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
 /// A match whose row was not seen for this long has started, or is over.
 const FORGOTTEN_AFTER_MS: u64 = 60_000;
 
-/// The attempts for one match.
+/// The state of the attempts to start one match.
 #[derive(Debug)]
 struct Tried {
     is_under_way: bool,
@@ -29,7 +28,7 @@ struct Tried {
     backoff: Backoff,
 }
 
-/// The attempts for all matches.
+/// Tracks the attempts to start each waiting match.
 #[derive(Debug, Default)]
 pub(super) struct Tries {
     by_match: BTreeMap<MatchId, Tried>,
@@ -50,7 +49,7 @@ impl Tries {
         true
     }
 
-    /// An attempt has ended. If the row still waits, the next attempt is due after a pause.
+    /// Records that an attempt to start a match has ended. If the match is still waiting, the next attempt is due after a backoff.
     pub(super) fn ended(&mut self, now_ms: u64, match_id: MatchId, chance: f64) {
         if let Some(tried) = self.by_match.get_mut(&match_id) {
             tried.is_under_way = false;

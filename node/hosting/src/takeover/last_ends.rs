@@ -1,4 +1,4 @@
-//! The last ends of a node that stops: it waits for the matches that are over to write their last effects and their rows.
+//! Lets a stopping node wait for its finished matches to write their last effects and their final rows.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::matches::Matches;
 
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// The least time that a node waits. It covers one pause between two attempts.
+/// The minimum time that a stopping node waits for finished matches to be written. It covers one pause between two attempts.
 const WITHIN: Duration = Duration::from_millis(2_500);
 
 /// Waits until no match is ending. A node that drains has until its deadline, less the `reserve` for what follows.

@@ -1,4 +1,4 @@
-//! The last saves of a node that stops: repeated until every state is in the store, or the time is over.
+//! Saves the matches of a stopping node a final time, retrying until every state is in the database or the time is up.
 
 use std::time::Duration;
 
@@ -7,38 +7,40 @@ use tokio::time::Instant;
 
 use crate::matches::Matches;
 
-/// The pause between two attempts while the store is away. A state that is not written in time is lost.
+/// The backoff between attempts at the final saves while the database is down. A state that is not written in time is lost.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 
-/// The most time for images of matches that have a saved state too. Nobody takes these matches over meanwhile.
+/// The time limit for also storing memory snapshots of matches that already have a saved state. No node can take these matches over
+/// meanwhile.
 const IMAGES_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long the last saves wait for matches that have only just begun to arrive, and the least time for their saves.
+/// How long the final saves wait for matches that have only just begun to move to this node. `ARRIVED_SAVES_WITHIN` is the minimum time for
+/// saving those.
 const ARRIVALS_WITHIN: Duration = Duration::from_secs(2);
 const ARRIVED_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 
-/// No match arrives without the store. After this long an outage they are not waited for.
+/// A stopping node stops waiting for incoming matches after a database outage this long, since none can arrive without the database.
 const STORE_AWAY_MAX: Duration = Duration::from_secs(3);
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// The result of the last saves.
+/// The result of a stopping node's final saves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LastSaves {
-    /// Matches that had changed since their last save.
+    /// How many matches had changed since their last save.
     pub(super) changed: usize,
-    /// How many of those are not in the store.
+    /// How many of the changed matches could not be saved to the database.
     pub(super) missing: usize,
 }
 
-/// Counts the matches whose rows may name this node, and that do not run yet.
+/// Counts the matches that are arriving on this node: their rows may already name it as the owner, but they do not run yet.
 pub(crate) fn arriving(matches: &Matches) -> usize {
     // In the order in which a match passes through them.
     matches.replicator.check_claims() + matches.under_way.count()
 }
 
-/// Waits for the matches that are arriving, unless they wait for room or the store stays away. It comes before the fence is sealed,
-/// because a copy repeats a claim that has failed only until then.
+/// Waits for the matches that are arriving on this node, unless they are waiting for room or the database stays down. Call it before the
+/// fence is sealed, because after that a backup copy no longer retries a failed claim.
 pub(super) async fn await_arrivals(matches: &Matches, until: Instant) {
     let mut up_at = Instant::now();
     while arriving(matches) > matches.replicator.awaiting_room()
@@ -75,7 +77,7 @@ pub(crate) async fn write(matches: &Matches, until: Instant) -> LastSaves {
     last
 }
 
-/// Saves every match that has changed, until all are in the store or the time is over. No event may be applied to the
+/// Saves every match that has changed, until all are in the database or the time is over. No event may be applied to the
 /// matches meanwhile.
 async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     let (mut changed, mut missing, mut backoff) = (None, 0, RETRY);
@@ -106,7 +108,8 @@ async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     }
 }
 
-/// Stores images of the matches that have saved states, as many as the time allows. A match without one resumes from its state.
+/// Stores memory snapshots of the matches that have saved states, as many as the time allows. A match without a snapshot resumes from its
+/// saved state.
 pub(super) async fn add_images(matches: &Matches, until: Instant) {
     let writing = async {
         matches.executor.save_all_images().await;

@@ -1,8 +1,8 @@
-//! When players are told that matches are paused, because the store did not renew the lease that they depend on, and
-//! how long the pause was.
+//! Decides when players are told that their matches are paused because the node's lease was not renewed in the database, and measures the
+//! pause.
 //!
-//! Pure. The pause itself is not decided here, but to the millisecond in `ownership::lease` and `owner::fence`. These are
-//! notices for people: if a node was suspended and renews its lease as soon as it wakes, there is none.
+//! It does no IO. The pause itself is enforced to the millisecond in `ownership::lease` and `owner::fence`. These are only notices for
+//! people: if a suspended node renews its lease as soon as it wakes, none is sent.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,10 +10,10 @@
 #[allow(clippy::disallowed_methods)]
 pub(super) mod task;
 
-/// The lease must have lapsed for this long. A renewal takes some milliseconds.
+/// How long the lease must have been expired before players are told of a pause. A renewal takes only some milliseconds.
 const ANNOUNCED_AFTER_MS: u64 = 500;
 
-/// A change that players are told.
+/// The start or end of a pause, to be announced to players.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Notice {
     Begins,
@@ -23,7 +23,7 @@ pub(super) enum Notice {
     },
 }
 
-/// The state of the notices.
+/// Tracks how long matches have been paused, and whether that has been announced.
 #[derive(Debug, Default)]
 pub(super) struct PauseNotices {
     closed_since_ms: Option<u64>,
@@ -31,7 +31,7 @@ pub(super) struct PauseNotices {
 }
 
 impl PauseNotices {
-    /// Takes the state of the fence. Returns the notice that is due.
+    /// Updates the tracker with whether the lease's fence is open, so that matches may send. Returns the notice that is due, if any.
     pub(super) fn look(&mut self, now_ms: u64, is_open: bool) -> Option<Notice> {
         if !is_open {
             let since_ms = *self.closed_since_ms.get_or_insert(now_ms);

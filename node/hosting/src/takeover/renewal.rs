@@ -1,5 +1,5 @@
-//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of
-//! `rookery_ownership::lease` and of `rookery_ownership::quorum::Support`; both end in the fence.
+//! Renews this node's lease in the database. While renewals fail, it asks other nodes (its witnesses) to vouch for it. This module does the
+//! IO for `rookery_ownership::lease` and `rookery_ownership::quorum::Support`; both control the fence that lets matches send.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ type SharedSupport = Arc<Mutex<Support<NodeName>>>;
 /// Why a node's lease has ended for good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lapse {
-    /// Another life of the node is registered.
+    /// Another process has registered under this node's name.
     Superseded,
     /// A SQLite file has lost writes.
     WentBack,
@@ -85,7 +85,7 @@ async fn save_after_losses(matches: Arc<Matches>) {
     }
 }
 
-/// Steps the support, and has the fence follow.
+/// Applies `step` to the state of the witnesses' support for this node, and updates the fence with the resulting expiry time.
 fn change<T>(matches: &Matches, support: &SharedSupport, step: impl FnOnce(&mut Support<NodeName>) -> T) -> T {
     let mut support = support.lock();
     let result = step(&mut support);
@@ -123,7 +123,8 @@ async fn renew(matches: &Matches, support: &SharedSupport, asked_ms: u64, lapsed
     Input::Failed
 }
 
-/// Tells the witnesses of a confirmed renewal, since they seldom read the roll. One that misses it gives this node up some seconds later.
+/// Notifies the witnesses (the nodes that vouch for this one) of a confirmed lease renewal, since they seldom read the table of node
+/// leases. A witness that misses it gives this node up some seconds later.
 fn tell_witnesses(matches: &Matches, support: &SharedSupport) {
     // Nobody waits for the leases of a node without matches and copies.
     let has_none = matches.executor.owned() == 0 && matches.executor.ending().is_empty();
@@ -140,7 +141,8 @@ fn tell_witnesses(matches: &Matches, support: &SharedSupport) {
     }
 }
 
-/// Keeps the lease for matches with a backup alive through the witnesses, from when the shorter one has lapsed.
+/// Once the node's shorter database lease has expired, keeps asking its witnesses to vouch for it. That extends the lease of the matches
+/// that have a backup.
 async fn ask_witnesses(matches: Arc<Matches>, support: SharedSupport) {
     let every = Duration::from_millis(matches.context.config().timing().node.renew_every_ms / 2);
     while !matches.fence.is_sealed() {
@@ -168,8 +170,7 @@ async fn ask_witnesses(matches: Arc<Matches>, support: SharedSupport) {
     }
 }
 
-/// The lease had lapsed, or may have: matches that were taken over meanwhile are dropped. The renewed lease protects
-/// the others.
+/// Drops the matches that were taken over while this node's lease was, or may have been, expired. The renewed lease protects the others.
 async fn check(matches: &Matches, asked_ms: u64) -> Input {
     if matches.fence.is_open() {
         tracing::info!("the database or its clock has jumped: this node's matches are compared with the store");

@@ -1,5 +1,5 @@
-//! The processes of Node.js that run the bots (`wasm-sdk/typescript/load/crowd.ts`). Each is told its number of bots in a line, and answers with its
-//! counts. They end when this is dropped, or when the generator dies.
+//! Manages the Node.js processes that run the bots (`wasm-sdk/typescript/load/crowd.ts`). Each is sent a line with its number of bots, and
+//! answers with its counters. They end when the `Crowd` is dropped, or when the generator dies.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, ErrorKind, Write};
@@ -18,15 +18,16 @@ use super::samples::Histogram;
 /// The oldest version of Node.js in which the bots run.
 const NODEJS_MIN: u32 = 26;
 
-/// The first gives each bot its own modules (`wasm-sdk/typescript/load/bot.ts`). The others spare the collector its helper threads and its first,
-/// small young generation: each process has one processor, and bots make mostly short-lived objects.
+/// The Node.js options for bot processes. The first gives each bot its own module instances (`wasm-sdk/typescript/load/bot.ts`). The others
+/// turn off the garbage collector's helper threads and start it with a larger young generation, because each process has one processor and
+/// bots create mostly short-lived objects.
 const OPTIONS: [&str; 3] = [
     "--preserve-symlinks",
     "--single-threaded-gc",
     "--min-semi-space-size=16",
 ];
 
-/// A process that is overloaded answers within seconds.
+/// How long to wait for a bot process to report its counters. Even an overloaded one answers within seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
 const CHECK_EVERY: Duration = Duration::from_millis(50);
@@ -66,7 +67,7 @@ pub(super) type Errors = BTreeMap<String, Counted>;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Counted {
     pub(super) count: u64,
-    /// That of the last one.
+    /// The message of the latest error with this code.
     pub(super) message: String,
 }
 
@@ -76,7 +77,7 @@ pub(super) struct Crowd<'p> {
 }
 
 impl Tally {
-    /// Takes the outcomes of requests from a later tally. Traffic and processor time stay those of this one.
+    /// Copies the outcomes of requests from a later tally into this one. Traffic and processor time are left unchanged.
     pub(super) fn take_answers(&mut self, later: Self) {
         self.requests = later.requests;
         self.unanswered = later.unanswered;
@@ -111,12 +112,13 @@ impl<'p> Crowd<'p> {
         Ok(crowd)
     }
 
-    /// Orders so many bots in all, and returns each process's counts. Fails if a bot has a fault.
+    /// Sets the total number of bots, and returns each process's counters. Fails if a bot has reported a fault.
     pub(super) fn order(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
         self.tell(bots, "playing")
     }
 
-    /// Ends a measurement, and returns each process's counts. Until the next order, only requests from before the end are counted.
+    /// Ends a measurement, and returns each process's counters. Until the next call of `order`, only requests sent before the end are
+    /// counted.
     pub(super) fn close(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
         self.tell(bots, "closing")
     }
@@ -191,7 +193,7 @@ fn check_version(plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A text of a bot or a module, without what would control a terminal.
+/// Replaces the control characters, except newlines, in text from a bot or a module, so that it is safe to print to a terminal.
 pub(super) fn printable(text: &str) -> String {
     text.replace(|letter: char| letter.is_control() && letter != '\n', " ")
 }

@@ -1,6 +1,7 @@
-//! What a trial has measured: the differences between two readings of the nodes, the bots and the generator's machine. Pure.
+//! Computes a trial's results from two readings of the nodes, the bots and the generator's machine. It does no IO.
 //!
-//! The fields are those of `--json`. Processor time is in processors: 1 is one that is always busy. Shares go from 0 to 1.
+//! The fields are those of `--json`. CPU time is measured in processors: 1 means one processor that is always busy. Shares range from 0 to
+//! 1.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,7 +20,7 @@ use super::trouble::Trouble;
 #[derive(Debug, Clone)]
 pub(super) struct Reading {
     pub(super) at_s: f64,
-    /// By the names of the nodes.
+    /// Each node's name and metric samples.
     pub(super) nodes: Vec<(String, Samples)>,
     pub(super) bots: Vec<Tally>,
     pub(super) machine: Machine,
@@ -29,22 +30,23 @@ pub(super) struct Reading {
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct Figures {
     pub(super) seconds: f64,
-    /// The bots that were online, on average, and those with a seat at the end.
+    /// The average number of bots that were online. `seated` is the number that had a seat at the end.
     pub(super) online: f64,
     pub(super) seated: u32,
     pub(super) seats: Seats,
-    /// The nodes' processor time in a second, for each player. Sessions of other generators are taken to be seated as often as ours.
+    /// The nodes' CPU microseconds per second and player. Sessions of other generators are assumed to be seated in the same proportion as
+    /// ours.
     pub(super) cpu_us_per_player: Option<f64>,
-    /// The bytes in a second that the bots have received and sent, for each player.
+    /// The bytes per second that the bots received, per player. `bytes_up_per_player` is what they sent.
     pub(super) bytes_down_per_player: f64,
     pub(super) bytes_up_per_player: f64,
-    /// The time until an input or a ping was answered, less a tick for an input.
+    /// The 99th percentile of the time until an input or a ping was answered. For inputs, one tick is subtracted.
     pub(super) answer_p99_ms: Option<f64>,
-    /// Requests that the cluster or the module could not serve, and those that the game refused.
+    /// The requests that the cluster or the module could not serve, by error code. Those that the game refused are in `refusals`.
     pub(super) failures: Errors,
     pub(super) refusals: Errors,
     pub(super) requests: Requests,
-    /// The trouble of the bots' modules, and why it may be incomplete.
+    /// The errors and warnings of the modules that the bots played. `unchecked` says why the list may be incomplete.
     pub(super) trouble: Vec<Trouble>,
     pub(super) unchecked: Option<String>,
     /// Whether bots got synced state as published values, because they do not call `sync`.
@@ -60,10 +62,10 @@ pub(super) struct NodeFigures {
     pub(super) sessions: u64,
     pub(super) cpu: f64,
     pub(super) processors: u64,
-    /// With the reserve for a take-over. The limit is 0 if none is known.
+    /// The node's memory use, including its reserve for a take-over. `memory_limit_bytes` is 0 if no limit is known.
     pub(super) memory_bytes: u64,
     pub(super) memory_limit_bytes: u64,
-    /// The limit is 0 if none is known.
+    /// The number of matches that the node owns. `matches_max` is 0 if no limit is known.
     pub(super) matches: u64,
     pub(super) matches_max: u64,
     pub(super) connections_max: u64,
@@ -72,10 +74,10 @@ pub(super) struct NodeFigures {
     pub(super) ticks: u64,
     pub(super) ticks_skipped: u64,
     pub(super) tick_late_p99_ms: Option<f64>,
-    /// Calls of match logic that were cut off, and matches that failed or were lost.
+    /// The number of calls of match logic that were aborted. `matches_failed` counts the matches that failed or were lost.
     pub(super) calls_failed: u64,
     pub(super) matches_failed: u64,
-    /// Requests that were refused for their rate, by class. Sign-ins wait instead.
+    /// The requests that a rate limit refused, by class. Sign-ins are not counted, since bots wait and retry those.
     pub(super) rate_limited: BTreeMap<String, f64>,
 }
 
@@ -83,15 +85,16 @@ pub(super) struct NodeFigures {
 pub(super) struct DatabaseFigures {
     pub(super) operations_per_s: f64,
     pub(super) p99_ms: Option<f64>,
-    /// The operations that were under way or waiting, on average.
+    /// The average number of database operations that were running or waiting.
     pub(super) under_way: f64,
-    /// Each kind's share of `under_way`.
+    /// The share of `under_way` for each kind of database operation.
     pub(super) by_operation: BTreeMap<String, f64>,
     /// PostgreSQL's processor time, with `--database-pid`.
     pub(super) cpu: Option<f64>,
-    /// The database's part of its own and the nodes' time. Without `cpu` it is made of `under_way`, which includes waiting.
+    /// The database's share of the combined CPU time of database and nodes. Without `cpu` it is estimated from `under_way`, which includes
+    /// waiting.
     pub(super) share: f64,
-    /// Operations that a node's full queue refused.
+    /// The number of database operations that were refused because a node's queue was full.
     pub(super) refused: u64,
     pub(super) is_down: bool,
 }
@@ -100,21 +103,22 @@ pub(super) struct DatabaseFigures {
 pub(super) struct GeneratorFigures {
     pub(super) processes: usize,
     pub(super) cpu: f64,
-    /// The generator's processor time in a second, for each bot that was online.
+    /// The generator's CPU microseconds per second and online bot.
     pub(super) cpu_us_per_bot: f64,
     /// The share of the time in which the busiest process worked or waited for a processor.
     pub(super) busy: f64,
-    /// How late the slowest process ran its timers.
+    /// The 99th percentile of how late the slowest bot process ran its timers.
     pub(super) lag_p99_ms: f64,
-    /// The shares that all programs together used of the generator's processors, and of its machine's memory.
+    /// The share of the generator's processors that all programs together used. `machine_memory` is the share of its machine's memory in
+    /// use.
     pub(super) machine_busy: f64,
     pub(super) machine_memory: f64,
-    /// Sockets for which the machine had no file or port.
+    /// The sockets that could not be opened because the generator's machine ran out of file descriptors or ports, by error code.
     pub(super) shortages: Errors,
 }
 
 impl Figures {
-    /// `seats` is the average between the readings.
+    /// Computes a trial's figures from the readings before and after it. `seats` is the average between the two.
     pub(super) fn between(before: &Reading, after: &Reading, seats: Seats) -> Self {
         let seconds = after.at_s - before.at_s;
         let bots = || before.bots.iter().zip(&after.bots);
@@ -237,7 +241,7 @@ pub(super) fn owned_matches(samples: &Samples) -> f64 {
     samples.by("matches", "role").get("owner").copied().unwrap_or(0.0)
 }
 
-/// The errors that have come between the two of each pair, added up.
+/// Sums the errors that occurred between the earlier and the later count of each pair.
 fn new_errors<'e>(pairs: impl Iterator<Item = (&'e Errors, &'e Errors)>) -> Errors {
     let mut errors = Errors::new();
     for (then, now) in pairs {

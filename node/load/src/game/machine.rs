@@ -8,10 +8,10 @@ use rookery_platform::linux;
 /// The unit of the times in `/proc`.
 const TICK_S: f64 = 0.01;
 
-/// The generator's machine at one moment. What the kernel does not tell counts as unused.
+/// The CPU and memory usage of the generator's machine at one moment. What the kernel does not report counts as unused.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Machine {
-    /// Ticks of the processors that this process may use: those in which any program ran, and all.
+    /// The clock ticks in which any program ran on the processors that this process may use. `all_ticks` also includes their idle ticks.
     pub(super) busy_ticks: f64,
     pub(super) all_ticks: f64,
     /// The share of the memory that is in use.
@@ -36,7 +36,8 @@ impl Machine {
     }
 }
 
-/// A line has user, nice, system, idle, iowait, irq, softirq and steal; the fields after these are counted in them already.
+/// Sums the busy and the total ticks of the allowed processors in the text of `/proc/stat`. A line has user, nice, system, idle, iowait,
+/// irq, softirq and steal; later fields are already included in these.
 fn ticks(stat: &str, is_allowed: impl Fn(usize) -> bool) -> (f64, f64) {
     let of_processor = |line: &str| {
         let (number, fields) = line.strip_prefix("cpu")?.split_once(' ')?;
@@ -59,7 +60,8 @@ pub(super) fn family_cpu_s(pid: u32) -> anyhow::Result<f64> {
     Ok(TICK_S * family.map(|(_, ticks)| ticks).sum::<f64>())
 }
 
-/// The program's name may have spaces and brackets, so fields are counted from the last bracket.
+/// Parses the parent's process id and the CPU ticks from the text of `/proc/PID/stat`. The program's name may contain spaces and brackets,
+/// so fields are counted from the last bracket.
 fn parent_and_ticks(stat: &str) -> Option<(u32, f64)> {
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_ascii_whitespace().collect();
     let times = fields.get(11..15)?.iter().filter_map(|text| text.parse::<f64>().ok());

@@ -1,4 +1,4 @@
-//! The orders of a run, as the command gives them.
+//! The settings of a `rookery load game` run, as given on the command line.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,22 +12,22 @@ use super::verdict::Bounds;
 pub struct Plan {
     pub module: String,
     pub goal: Goal,
-    /// The length of a steady run, and of each confirmation.
+    /// How long a steady run, or each trial that confirms a search's result, is measured.
     pub measure: Duration,
     pub warmup: Duration,
     pub bounds: Bounds,
-    /// The program Node.js, the file that it starts, and the number of its processes.
+    /// The path of the Node.js executable. It runs the file `main` in `processes` processes.
     pub nodejs: PathBuf,
     pub main: PathBuf,
     pub processes: u32,
-    /// The addresses for players.
+    /// The nodes' client URLs, to which the bots connect.
     pub urls: Vec<String>,
-    /// The nodes whose metrics are read, and the number of all nodes.
+    /// The nodes whose metrics are read. `nodes` is the number of all nodes in the cluster.
     pub watched: Vec<Watched>,
     pub nodes: usize,
-    /// Reads the trouble of the cluster's matches.
+    /// Fetches the errors and warnings of the cluster's matches.
     pub trouble: Box<dyn Fn() -> TroubleReading>,
-    /// PostgreSQL's first process, if it runs on this machine.
+    /// The process id of PostgreSQL's main process, if it runs on this machine.
     pub database_pid: Option<u32>,
     pub is_json: bool,
     /// Ends the run when it is set.

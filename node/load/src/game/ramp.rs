@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-/// How long the number of bots online may stand still. A node may have to compile the module first.
+/// How long the number of online bots may fail to grow before the ramp-up counts as stalled. A node may have to compile the module first.
 const PATIENCE: Duration = Duration::from_secs(45);
 
-/// How long it may stand still while bots are being turned away. Each tries again within this time.
+/// How long the number of online bots may fail to grow while bots are being refused. Each refused bot retries within this time.
 const PATIENCE_WITH_SETBACKS: Duration = Duration::from_secs(3);
 
 /// How long matches without players are waited for: the default of `matches.empty_after`, and some time to notice.
@@ -26,7 +26,7 @@ pub(super) struct Arrivals {
     pub(super) online: u32,
     /// Failed requests and closed sockets so far.
     pub(super) setbacks: u64,
-    /// How often a sign-in has waited for the node's rate limit so far.
+    /// How many times so far a sign-in has waited for the node's rate limit.
     pub(super) throttled: u64,
 }
 
@@ -62,14 +62,14 @@ impl Ramp {
     }
 }
 
-/// A number of players, and the matches that the nodes had with them beyond those from before the run.
+/// A number of players, and how many matches the nodes had with them, not counting those from before the run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Occupancy {
     pub(super) players: u32,
     pub(super) matches: f64,
 }
 
-/// Whether so many matches are left of a larger crowd that their ticks would distort a trial.
+/// Whether so many matches remain from an earlier, larger number of players that their ticks would distort a trial.
 pub(super) fn has_leftovers(peak: Occupancy, now: Occupancy) -> bool {
     let needed = peak.matches * f64::from(now.players) / f64::from(peak.players.max(1));
     now.players < peak.players && now.matches > 1.1 * needed + 1.0
@@ -79,7 +79,7 @@ pub(super) fn has_leftovers(peak: Occupancy, now: Occupancy) -> bool {
 mod tests {
     use super::*;
 
-    /// The second in which a ramp to 10 ends, and how.
+    /// Simulates a ramp-up to 10 bots, and returns the second in which it ends and its outcome.
     fn end(report: impl Fn(u32) -> (u32, u32, bool)) -> (u32, Progress) {
         let mut ramp = Ramp::new(10);
         let step = |second: u32| {

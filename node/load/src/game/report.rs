@@ -19,13 +19,13 @@ const UNSYNCED: &str = "the bot does not call `sync` of @rookery/client/state, s
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Verdict {
-    /// A search has found what the nodes carry.
+    /// The search found the number of players that the nodes can serve.
     Capacity,
-    /// A search has ended before the nodes ran out.
+    /// The search ended before the nodes reached their limit, so its result is a lower bound.
     AtLeast,
     Holds,
     Fails,
-    /// The generator ran out, so nothing is known of the nodes.
+    /// The load generator itself was overloaded, so nothing is known about the nodes.
     Unknown,
 }
 
@@ -33,17 +33,17 @@ enum Verdict {
 pub(super) struct Report {
     module: String,
     verdict: Verdict,
-    /// The bots of a steady run, or those that a search has confirmed.
+    /// The number of bots in a steady run, or the number that a search has confirmed.
     players: u32,
     /// `players` less the bots that had no seat. Null unless the verdict is `capacity`.
     capacity: Option<u32>,
     capacity_per_node: Option<u32>,
     nodes: usize,
-    /// What ran out, with how many players, and the evidence.
+    /// The resource that ran out, if any. `ran_out_at` gives the number of players at that point, and `why` the evidence.
     ran_out: Option<Resource>,
     ran_out_at: Option<u32>,
     why: Option<String>,
-    /// Those of the last trial.
+    /// The figures of the last trial.
     figures: Figures,
     trials: Vec<Trial>,
 }
@@ -245,7 +245,8 @@ mod tests {
     use crate::game::seats::Seats;
     use crate::game::verdict::Shortage;
 
-    /// The report of a search on two nodes that has confirmed 900 bots, after trials of 1,000 in which these ran out.
+    /// Builds the report of a search on two nodes that confirmed 900 bots, after trials with 1,000 in which the resources `ran_out` ran
+    /// out.
     fn after(ran_out: &[Resource]) -> Report {
         let trial = |players, ran_out: Option<Resource>| Trial {
             players,

@@ -1,4 +1,4 @@
-//! What became of the bots' requests and inputs, by kind (`wasm-sdk/typescript/load/requests.ts`). Pure.
+//! Counts the outcomes of the bots' requests and inputs, by kind (`wasm-sdk/typescript/load/requests.ts`). It does no IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::crowd::{Tally, printable};
 
-/// Outcomes by the type of the request. Each function is a kind of its own.
+/// The outcomes of the bots' requests, by request type. Calls of each backend function count as a separate type.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Requests(pub(super) BTreeMap<String, Outcomes>);
 
@@ -22,14 +22,16 @@ pub(super) struct Outcomes {
     pub(super) unanswered: u64,
 }
 
-/// Fewer slow requests than this are chance, unless they are most of their kind: a percentile says little about a few.
+/// Fewer slow requests than this are ignored as noise, unless they are the majority of their kind. A percentile says little about a few
+/// requests.
 const SLOW_MIN: u64 = 3;
 
-/// A kind of which this share has failed since the run began is broken. Retries during a ramp stay below it, and one failure is chance.
+/// A kind of request counts as broken if this share of it has failed since the run began. Retries during a ramp-up stay below this share,
+/// and a single failure is ignored.
 const BROKEN_FROM: f64 = 0.9;
 
 impl Outcomes {
-    /// The slow requests, or 0 if they are too few to judge by.
+    /// The number of slow requests, or 0 if there are too few to be significant.
     pub(super) fn often_slow(&self) -> u64 {
         if self.slow >= SLOW_MIN || 2 * self.slow > self.count {
             self.slow
@@ -40,7 +42,7 @@ impl Outcomes {
 }
 
 impl Requests {
-    /// Adds what one process has counted between two moments, and what it had no answer to at the second.
+    /// Adds what one bot process counted between `before` and `after`, plus its requests that were still unanswered at the end.
     pub(super) fn add_gain(&mut self, before: &Self, after: &Self, unanswered: &BTreeMap<String, u64>) {
         for (kind, now) in &after.0 {
             let then = before.0.get(kind).copied().unwrap_or_default();
@@ -58,7 +60,8 @@ impl Requests {
         }
     }
 
-    /// Adds the broken kinds that a measurement lacks, such as a call that each bot makes once. Returns whether there are any.
+    /// Adds the kinds of request that nearly always failed but did not occur during the measurement, such as a call that each bot makes
+    /// only once. Returns whether there are any.
     pub(super) fn add_broken(&mut self, bots: &[Tally]) -> bool {
         let mut ever = Self::default();
         for tally in bots {
@@ -80,7 +83,7 @@ impl Requests {
         self.0.values().map(outcome).sum()
     }
 
-    /// Lists the kinds of which more than `share` had this outcome, if there are any.
+    /// Describes the kinds of request of which more than `share` had the given outcome. `None` if there are none.
     pub(super) fn above(&self, share: f64, outcome: fn(&Outcomes) -> u64) -> Option<String> {
         let kinds: Vec<_> = (self.0.iter())
             .filter(|(_, all)| outcome(all) as f64 > share * all.count as f64)

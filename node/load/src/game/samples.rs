@@ -1,4 +1,4 @@
-//! The samples of a node's `/metrics`, and histograms. Pure.
+//! Parses and aggregates the samples and histograms of a node's `/metrics`. It does no IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-/// Values by their name without `rookery_`, and by the text of their labels.
+/// The samples of a node's `/metrics`, keyed by the metric's name without `rookery_` and by the text of its labels.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Samples(BTreeMap<(String, String), f64>);
 
-/// Times in seconds. Each bucket has its upper bound, and the count of all up to that.
+/// A cumulative histogram of durations in seconds. Each bucket has its upper bound, and the count of all values up to that bound.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 pub(super) struct Histogram {
     buckets: Vec<(f64, f64)>,
@@ -27,7 +27,7 @@ impl Samples {
         Self(text.lines().filter_map(sample).collect())
     }
 
-    /// How far each value has grown.
+    /// Returns the increase of each sample since `before`.
     pub(super) fn since(&self, before: &Self) -> Self {
         let grown = |(key, value): (&(String, String), &f64)| {
             let grown = value - before.0.get(key).unwrap_or(&0.0);
@@ -48,12 +48,12 @@ impl Samples {
         self
     }
 
-    /// The sum over all labels.
+    /// The sum of a metric over all its labels.
     pub(super) fn sum(&self, name: &str) -> f64 {
         self.of(name).fold(0.0, |sum, (_, value)| sum + value)
     }
 
-    /// The sums for each value of a label.
+    /// Sums a metric for each value of one label.
     pub(super) fn by(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
         let (mut sums, start) = (BTreeMap::<String, f64>::new(), format!("{label}=\""));
         for (labels, value) in self.of(name) {
@@ -64,7 +64,7 @@ impl Samples {
         sums
     }
 
-    /// The histograms of all labels together.
+    /// Merges the series of a histogram metric, over all its labels.
     pub(super) fn histogram(&self, name: &str) -> Histogram {
         let buckets = self.by(&format!("{name}_bucket"), "le").into_iter();
         let mut buckets: Vec<(f64, f64)> = buckets
@@ -87,7 +87,7 @@ impl Samples {
 }
 
 impl Histogram {
-    /// Adds what another one with the same bounds has gained between two moments.
+    /// Adds the increase of another histogram from `before` to `after`. It must have the same buckets as this one.
     pub(super) fn add_gain(&mut self, before: &Self, after: &Self) {
         self.buckets.resize(after.buckets.len(), (0.0, 0.0));
         for (sum, (before, after)) in self.buckets.iter_mut().zip(before.buckets.iter().zip(&after.buckets)) {

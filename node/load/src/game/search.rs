@@ -1,7 +1,8 @@
-//! Chooses the numbers of players to try, until it knows the largest that holds.
+//! Searches for the largest number of players at which a trial passes.
 //!
-//! Pure. It climbs until a number fails, halves the gap between that and the last one that held, and confirms the result in long trials.
-//! No single trial decides: a number fails only twice, unless a hard limit was met, and is confirmed only by two long trials.
+//! It does no IO. It raises the number until a trial fails, bisects between that number and the last one that passed, and confirms the
+//! result in long trials. No single trial decides: a number is rejected after two failures, unless it hit a hard limit, and confirmed only
+//! by two long trials.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,24 +11,25 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-/// The gap is narrowed until it is this part of the number that holds.
+/// The bisection stops when the gap between the passing and the failing number is at most the passing number divided by this.
 const GAP_PARTS: u32 = 10;
 
-/// The number to confirm lies this part below the largest that held. At the very edge a run holds or fails by chance.
+/// The number to confirm is the largest that passed, less a margin of that number divided by this. At the very limit, a trial passes or
+/// fails by chance.
 const MARGIN_PARTS: u32 = 20;
 
-/// Trials with the same outcome that reject a number, or confirm it.
+/// How many trials with the same outcome are needed to reject or confirm a number of players.
 const VOTES: u32 = 2;
 
-/// While it climbs, the number grows by a factor between these, and aims a little beyond what would fill the fullest resource. Far beyond
-/// it a node is slow to recover.
+/// The smallest and largest factor by which the number of players grows between trials, until one fails. The search aims a little beyond
+/// the number that would exhaust the most used resource, since a node is slow to recover from a larger overload.
 const GROWTH: (f64, f64) = (1.15, 2.0);
 const AIM: f64 = 1.05;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Length {
     Step,
-    /// A step as long as a confirmation, once short ones have proved misleading.
+    /// A search step that is measured for as long as a confirmation. Used once short steps have proved misleading.
     LongStep,
     Confirmation,
 }
@@ -40,30 +42,30 @@ pub(super) enum Next {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Found {
-    /// The confirmed number; 0 if none holds.
+    /// The confirmed number of players; 0 if no number passed.
     pub(super) players: u32,
-    /// The number of the trials that showed the limit. None if the largest number allowed holds.
+    /// The number of players in the trials that showed the limit. `None` if the largest allowed number passed.
     pub(super) failed: Option<u32>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Outcome {
-    /// `fullness` is how much of the fullest resource was used, from 0 to 1.
+    /// The trial passed. `fullness` is the utilization of the most used resource, from 0 to 1.
     Held {
         fullness: f64,
     },
     Failed,
-    /// A hard limit let only so many players in. Another trial would show the same.
+    /// A hard limit admitted only `admitted` players. Another trial would show the same.
     Refused {
         admitted: u32,
     },
 }
 
-/// The least number that is known not to hold.
+/// The lowest number of players that is known to fail.
 #[derive(Debug, Clone, Copy)]
 struct Ceiling {
     players: u32,
-    /// The number of the trials that showed it.
+    /// The number of players in the trials that showed this limit.
     tried: u32,
     is_hard: bool,
 }
@@ -72,10 +74,10 @@ struct Ceiling {
 pub(super) struct Search {
     most: u32,
     next: Next,
-    /// The outcomes of `next` so far.
+    /// How many trials of the current number have passed so far. `failures` counts those that failed.
     holds: u32,
     failures: u32,
-    /// The numbers below the ceiling that have held.
+    /// The numbers of players that have passed, all below the lowest that is known to fail.
     held: BTreeSet<u32>,
     ceiling: Option<Ceiling>,
     step: Length,

@@ -1,4 +1,4 @@
-//! Counts the bots that play. Once bots ask for seats, only those that have one are players. Pure.
+//! Counts how many bots are actually playing. Once any bot asks for a seat, only those that have one count as players. It does no IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -6,17 +6,18 @@ use serde::Serialize;
 
 use super::crowd::Tally;
 
-/// Numbers of bots, at one moment or on average.
+/// How many bots are online, seated or waiting for a seat, at one moment or on average.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub(super) struct Seats {
     #[serde(skip)]
     pub(super) online: f64,
-    /// The bots that have ever asked for a seat, and those that have one.
+    /// The number of bots that have ever asked for a seat. `taken` is the number that have one.
     pub(super) wanted: f64,
     pub(super) taken: f64,
-    /// The bots that have waited for longer than `--wait`, less those that are too few for another match.
+    /// The number of bots that have waited for a seat for longer than `--wait`, not counting the remainder that is too small to fill
+    /// another match.
     pub(super) overdue: f64,
-    /// The queued bots that are too few for another match.
+    /// The number of queued bots that may be left over because they are too few to fill another match.
     #[serde(skip)]
     pub(super) remainder: f64,
 }
@@ -43,12 +44,12 @@ impl Seats {
         }
     }
 
-    /// The number that costs are divided by. A test in which no bot asks for a seat measures players outside matches.
+    /// The number of players by which costs are divided: the seated bots, or all online bots if none ever asks for a seat.
     pub(super) fn players(&self) -> f64 {
         if self.wanted > 0.0 { self.taken } else { self.online }
     }
 
-    /// The bots that are online and no players.
+    /// The number of bots that are online but do not count as players, because they have no seat.
     pub(super) fn unseated(&self) -> u32 {
         (self.online - self.players()).round() as u32
     }
@@ -64,7 +65,7 @@ pub(super) fn arriving(bots: &[Tally]) -> u32 {
     }
 }
 
-/// How many bots a sound queue may leave waiting: the number of bots is seldom a multiple of a match's size.
+/// How many bots a correctly working matchmaking queue may leave waiting, since the number of bots is seldom a multiple of the match size.
 fn remainder(bots: &[Tally]) -> u32 {
     let match_size = bots.iter().map(|tally| tally.match_size).max().unwrap_or(0);
     match_size.saturating_sub(1).min(sum(bots, |tally| tally.queued))

@@ -1,4 +1,5 @@
-//! Plays trials: brings the bots to a number, waits, reads the counters twice, and says on stderr what came of it.
+//! Runs the trials of a load test. Each ramps the bots to a number, warms up, reads the counters before and after the measurement, and
+//! prints the outcome on stderr.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,8 @@ use super::seats::{Seats, arriving};
 use super::trouble::{self, TroubleReading};
 use super::verdict::{Resource, Shortage, cpu_share, fullness, judge, percent};
 
-/// How often the bots are asked. The nodes are asked only a few times in a trial, since that costs them time.
+/// How often the bot processes are polled for their counters. The nodes are scraped only a few times in a trial, since that costs them
+/// time.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
 /// How often a long wait is reported.
@@ -25,9 +27,9 @@ const SAY_EVERY: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Trial {
     pub(super) players: u32,
-    /// `step`, `confirm` or `steady`.
+    /// The kind of trial: `step`, `confirm` or `steady`.
     pub(super) kind: &'static str,
-    /// None if it held.
+    /// The resource that ran out. `None` if the trial passed.
     pub(super) shortage: Option<Shortage>,
     pub(super) figures: Figures,
 }
@@ -36,9 +38,10 @@ pub(super) struct Trials<'p> {
     plan: &'p Plan,
     crowd: Crowd<'p>,
     began: Instant,
-    /// The number of bots that is ordered.
+    /// The number of bots that the processes are currently told to run.
     players: u32,
-    /// The matches from before the run, and the largest crowd since the matches last fitted the players.
+    /// The number of matches that existed before the run. `peak` is the largest occupancy since the number of matches last fitted the
+    /// number of players.
     matches_before: f64,
     peak: Occupancy,
     was_throttled: bool,
@@ -130,7 +133,7 @@ impl<'p> Trials<'p> {
         self.compare(&before, &after, seats, [&first_trouble, &trouble_before])
     }
 
-    /// Ends the measurement, and waits for the answers to what was sent in it.
+    /// Ends the measurement, and waits for the answers to the requests that were sent during it.
     fn close(&mut self) -> anyhow::Result<Reading> {
         let mut bots = self.crowd.close(self.players)?;
         let mut reading = self.read_with(bots.clone())?;
@@ -186,7 +189,8 @@ impl<'p> Trials<'p> {
         Ok(())
     }
 
-    /// A match that its players have left keeps its memory for a while, and goes on ticking.
+    /// Waits for the empty matches of an earlier, larger trial to end, if they would distort this one. A match that its players have left
+    /// keeps its memory and its ticks for a while.
     fn await_emptying(&mut self, before: &Reading) -> anyhow::Result<()> {
         let began = Instant::now();
         let ticks = |reading: &Reading| sum(reading, |samples| samples.sum("match_tick_late_seconds_count"));
@@ -237,7 +241,8 @@ impl<'p> Trials<'p> {
         })
     }
 
-    /// `earlier` is the trouble before the ramp, and before the measurement.
+    /// Computes a trial's figures from two readings. `earlier` holds the cluster's error counts from before the ramp-up and from before the
+    /// measurement.
     fn compare(
         &self,
         before: &Reading,

@@ -1,4 +1,5 @@
-//! The trouble of the bots' matches in a trial, by the cluster's own counts (`GET /v1/trouble`). Pure.
+//! Computes the errors and warnings ("trouble") of the bots' matches during a trial, from the cluster's own counts (`GET /v1/trouble`). It
+//! does no IO.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -6,13 +7,13 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 
-/// The cluster's trouble since its nodes started.
+/// The counts of match errors and warnings in the cluster since its nodes started.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub struct TroubleReading {
     trouble: Vec<Trouble>,
     /// The nodes whose counts are included.
     nodes: Vec<String>,
-    /// Why some or all of the trouble is not known.
+    /// Why the counts are missing or incomplete, if they are.
     #[serde(skip)]
     gap: Option<String>,
 }
@@ -20,9 +21,9 @@ pub struct TroubleReading {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Trouble {
     pub(super) module: String,
-    /// Later versions may have more kinds.
+    /// The kind of error or warning. It is a string because later releases may add kinds.
     pub(super) kind: String,
-    /// In a trial's figures this includes the ramp and the warm-up, and `measured` does not.
+    /// How often the error or warning occurred. In a trial's figures this includes the ramp-up and the warm-up, while `measured` does not.
     pub(super) count: u64,
     #[serde(default)]
     pub(super) measured: u64,
@@ -31,7 +32,7 @@ pub(super) struct Trouble {
 }
 
 impl TroubleReading {
-    /// Stands for a reading that could not be made.
+    /// A placeholder for a reading that failed, with the reason.
     pub fn failed(why: &str) -> Self {
         Self {
             gap: Some(format!("/v1/trouble could not be read: {why}")),
@@ -39,7 +40,7 @@ impl TroubleReading {
         }
     }
 
-    /// Notes which of these nodes the reading lacks.
+    /// Marks the reading as incomplete if it lacks the counts of any of these nodes.
     pub fn expecting(self, nodes: &[String]) -> Self {
         let missing: Vec<String> = nodes
             .iter()
@@ -59,8 +60,8 @@ impl TroubleReading {
     }
 }
 
-/// Returns the trouble of these modules, and why it may be incomplete. The readings are from before the ramp, and from before and after
-/// the measurement.
+/// Returns the errors and warnings of these modules during a trial, and why they may be incomplete. The readings are from before the
+/// ramp-up, before the measurement, and after it.
 pub(super) fn of_trial(readings: [&TroubleReading; 3], modules: &[&String]) -> (Vec<Trouble>, Option<String>) {
     let [first, before, after] = readings;
     let gap = readings.iter().find_map(|reading| reading.gap.clone());

@@ -1,7 +1,7 @@
-//! Judges the figures of a trial: whether the players were served, and if not, what ran out.
+//! Judges the figures of a trial: whether the players were served, and if not, which resource ran out.
 //!
-//! Pure. An overload has many symptoms at once, so causes are looked for in an order: what is certain first, then the generator, and
-//! then what a starved generator or a full machine could have brought about.
+//! It does no IO. An overload has many symptoms at once, so causes are checked in order: first those that are certain, then an overloaded
+//! generator, and last the symptoms that an overloaded generator or machine could have caused.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,18 +17,20 @@ use super::figures::{Figures, NodeFigures};
 use super::requests::Outcomes;
 use super::trouble::Trouble;
 
-/// A node is full at this share of its processors. Above it, it pauses between reads all the time, and has no reserve.
+/// A node counts as full at this CPU utilization. Above it, the node constantly pauses between reads and has no reserve.
 const CPU_FULL: f64 = 0.9;
 
 /// The node's own rule (`node/hosting/src/capacity.rs`): it takes no new matches above a share of what it plans with.
 const MEMORY_FULL: f64 = 0.8;
 const UNPLANNED_BYTES: u64 = 32 << 20;
 
-/// From this share of its processors or its memory on, the generator's machine holds up whatever runs on it.
+/// The CPU utilization at which the generator's machine counts as full, and slows whatever runs on it. `MACHINE_MEMORY_FULL` is the
+/// threshold for its memory.
 const MACHINE_FULL: f64 = 0.85;
 const MACHINE_MEMORY_FULL: f64 = 0.95;
 
-/// The share of the players who may be offline or have a request fail, and that of the ticks that may be left out.
+/// The share of the players who may be offline or have a request fail in a passing trial. `SKIPPED_MAX` is the share of ticks that may be
+/// skipped.
 const FAILED_MAX: f64 = 0.01;
 const SKIPPED_MAX: f64 = 0.02;
 
@@ -38,10 +40,10 @@ const MISSED_MAX: f64 = 0.01;
 /// The share of their time for which bots must have the seats that they ask for. The rest allows for the pauses between matches.
 const SEATED_MIN: f64 = 2.0 / 3.0;
 
-/// The share of the inputs that nodes may drop.
+/// The share of the bots' inputs that nodes may drop in a passing trial.
 const DROPPED_MAX: f64 = 0.001;
 
-/// Refusals that come of a limit in the configuration or the manifest, with its name.
+/// The error codes that indicate a limit in the configuration or the manifest, each with the name of that limit.
 const LIMITS: [(&str, &str); 4] = [
     ("match.full", "the manifest's maxPlayers"),
     (
@@ -52,18 +54,18 @@ const LIMITS: [(&str, &str); 4] = [
     ("rate_limited", "a rate in [limits]"),
 ];
 
-/// What 99 % of all times must stay within.
+/// The time limits that the 99th percentiles of a trial must stay within.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
-    /// The lateness of ticks, and of the bots' timers.
+    /// The limit on how late ticks and the bots' timers may run.
     pub late: Duration,
-    /// Answers to bots, and operations of the database.
+    /// The limit on the latency of answers to bots, and of database operations.
     pub slow: Duration,
-    /// A bot's wait for a seat.
+    /// The limit on how long a bot waits for a seat.
     pub wait: Duration,
 }
 
-/// What has run out.
+/// The resource or tolerance that ran out in a failed trial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Resource {
@@ -83,7 +85,7 @@ pub(super) enum Resource {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Shortage {
     pub(super) ran_out: Resource,
-    /// The evidence, and what to do.
+    /// The evidence that the resource ran out, and advice on what to do.
     pub(super) why: String,
     /// Whether players or their inputs were turned away for a reason that another trial would meet again.
     #[serde(skip)]
@@ -116,7 +118,7 @@ impl Resource {
     }
 }
 
-/// Returns what ran out with so many players, or none if they were served.
+/// Returns the resource that ran out in a trial with this many players, or `None` if they were all served.
 pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<Shortage> {
     let tolerated = FAILED_MAX * f64::from(players);
     let are_missing = f64::from(players) - figures.online > tolerated;
@@ -141,7 +143,7 @@ pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<S
         })
 }
 
-/// How much of the fullest resource that grows with the players is used, where 1 fails.
+/// The utilization of the most used resource, among those whose use grows with the players. At 1 a trial fails.
 pub(super) fn fullness(figures: &Figures) -> f64 {
     let nodes = figures.nodes.iter();
     let shares = nodes.flat_map(|node| [cpu_share(node) / CPU_FULL, memory_fullness(node)]);
@@ -276,7 +278,8 @@ fn slow_answers(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
     Some(Resource::Answers.because(why))
 }
 
-/// One misfit is enough, also before the measurement: the bot does not play the game that its author means.
+/// Fails a trial if the match rejected any input as not fitting (`input_misfit`), even before the measurement. The bot is then not playing
+/// the game that its author intends.
 fn misfits(figures: &Figures) -> Option<Shortage> {
     let misfit = figures.trouble.iter().find(|trouble| trouble.kind == "input_misfit")?;
     Some(Shortage {
@@ -286,7 +289,8 @@ fn misfits(figures: &Figures) -> Option<Shortage> {
     })
 }
 
-/// A call that throws is undone with its input, and a predicted input has no answer that could say so.
+/// Fails a trial if more calls of match logic threw than is tolerated. Bots may not notice those: such a call is undone along with its
+/// input, and a predicted input gets no answer that could report it.
 fn exceptions(figures: &Figures, tolerated: f64) -> Option<Shortage> {
     let thrown = worst_trouble(figures, "exception", tolerated)?;
     Some(Resource::Failures.because(thrown.to_string()))
@@ -297,7 +301,7 @@ fn dropped_inputs(figures: &Figures) -> Option<Shortage> {
     Some(Resource::Inputs.because(dropped.to_string()))
 }
 
-/// The most frequent trouble of this kind, if the measurement had more of the kind than is tolerated.
+/// The most frequent error or warning of this kind, if the measurement had more of the kind in total than `tolerated`.
 fn worst_trouble<'f>(figures: &'f Figures, kind: &str, tolerated: f64) -> Option<&'f Trouble> {
     let all = figures.trouble.iter().filter(|trouble| trouble.kind == kind);
     let count: u64 = all.clone().map(|trouble| trouble.measured).sum();
@@ -341,7 +345,8 @@ fn failures(players: u32, figures: &Figures, tolerated: f64, are_missing: bool) 
     (!what.is_empty()).then(|| Resource::Failures.because(what.join("; ")))
 }
 
-/// A node or a database on the generator's machine may be slow only because the bots take its processors.
+/// Blames a symptom of slowness on the generator if its machine was overloaded. A node or a database on that machine may be slow only
+/// because the bots use its processors.
 fn on_full_machine(figures: &Figures, symptom: &Shortage) -> Option<Shortage> {
     let generator = &figures.generator;
     let (busy, cpu) = (percent(generator.machine_busy), generator.cpu);

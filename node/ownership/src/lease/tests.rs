@@ -1,5 +1,5 @@
-//! Tests of the lease alone, and a simulation: nodes that are suspended, whose clocks drift apart, a store that is away
-//! at times, and other nodes that take over what has no owner. Two nodes must never send for the same match.
+//! Unit tests of the lease, and a simulation with suspended nodes, drifting clocks, database outages, and nodes that take over ownerless
+//! matches. Two nodes must never send for the same match.
 
 use super::*;
 
@@ -181,10 +181,10 @@ mod world {
         owned: BTreeMap<usize, Owned>,
         answers: Vec<(u64, Answer)>,
         paused_until: u64,
-        /// The node is dead until then, and has lost everything.
+        /// If the node has crashed, the time at which it restarts. It has lost all its state.
         dead_until: Option<u64>,
         look_at: u64,
-        /// The node's clock against real time: its rate in thousandths, and its start.
+        /// The rate of the node's clock against real time, in thousandths. `offset` is the clock's start value.
         rate: u64,
         offset: u64,
     }
@@ -200,8 +200,7 @@ mod world {
         now: u64,
         store: Store,
         nodes: Vec<Node>,
-        /// For each match: the highest epoch under which a node sent for it, that node, its last event, and when that
-        /// was.
+        /// For each match: the highest epoch under which any node has sent output, that node, its last event, and the time of that event.
         spoken: Vec<(u64, usize, u64, u64)>,
     }
 
@@ -255,7 +254,7 @@ mod world {
             self.rng.next_u64() % most
         }
 
-        /// Applies a request to the store now, and sends the answer. In an outage the request may be applied and the
+        /// Applies a request to the simulated database now, and schedules the answer. During an outage the request may be applied and its
         /// answer lost.
         fn ask(&mut self, node: usize, failed: Answer, apply: impl FnOnce(&mut Store, u64) -> Answer) {
             let at = self.now + 1 + self.below(DELAY_MS);
@@ -371,7 +370,7 @@ mod world {
             }
         }
 
-        /// Marks a match as running that this node took over.
+        /// Asks the database to mark a match that this node took over as running.
         fn start(&mut self, node: usize, game: usize, epoch: u64, saved: u64) {
             let life = (node, self.nodes[node].generation);
             let failed = Answer::Runs {
@@ -487,7 +486,7 @@ mod world {
             }
         }
 
-        /// Every match of the node takes a step and sends, if the lease holds at this moment.
+        /// Makes every match of the node execute an event and send output, if the node's lease is valid now.
         fn speak(&mut self, node: usize) {
             let clock = self.nodes[node].clock(self.now);
             if clock >= self.nodes[node].until_ms {

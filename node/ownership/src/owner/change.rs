@@ -1,5 +1,5 @@
-//! How an owner changes the configuration: it replaces its backup, does without one, or hands the match over. One change
-//! at a time, each by a swap that is repeated until it is answered.
+//! Changes a match's configuration on its owner: replaces the backup, drops it, or hands the match over. There is one change at a time,
+//! each a compare-and-swap that is retried until the database answers.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,19 +7,19 @@ use super::follower::Follower;
 use super::{Effect, Keeps, Owner, send_image};
 use crate::row::{Configuration, Row, Swap};
 
-/// A new backup that lags by fewer events is close. They are on their way.
+/// A new backup that lags by at most this many events counts as nearly caught up, since those events are in flight.
 const CLOSE_EVENTS: u64 = 64;
 
-/// The pause between two attempts of a swap. The database has answered by then, or will not.
+/// The pause between two attempts of a compare-and-swap on the match's row. By then the database has answered, or never will.
 const SWAP_AGAIN_MS: u64 = 1_000;
 
 /// The pause between two searches for a backup.
 const SEEK_AGAIN_MS: u64 = 1_000;
 
-/// How long a match stands still for the node that shall take it over.
+/// How long a match pauses for its backup to take it over, before the move is abandoned.
 const YIELD_FOR_MS: u64 = 2_000;
 
-/// A swap without an answer.
+/// A compare-and-swap on the match's row that the database has not answered yet.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Pending<N> {
     pub(super) to: Configuration<N>,
@@ -30,9 +30,9 @@ pub(super) struct Pending<N> {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Moving<N> {
     pub(super) to: N,
-    /// The backup needs an image of this event or a later one, so that it has little to replay.
+    /// The destination must have a snapshot of this event or a later one before it takes over, so that it has little to replay.
     pub(super) image: u64,
-    /// Until when the match stands still; none before the backup was told to take over.
+    /// Until when the match pauses for the destination to take over. `None` before the destination has been told to.
     pub(super) yields_until_ms: Option<u64>,
 }
 
@@ -102,7 +102,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         });
     }
 
-    /// Begins what is due next. One change of the configuration at a time.
+    /// Starts or continues whichever change of the configuration is due. Only one runs at a time.
     pub(super) fn decide(&mut self, now_ms: u64, out: &mut Vec<Effect<N, R>>) {
         if let Some(pending) = &mut self.pending {
             if now_ms >= pending.again_ms {
@@ -181,7 +181,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         self.candidate = Some(candidate);
     }
 
-    /// Makes the candidate the backup; without one, the match has none.
+    /// Requests the compare-and-swap that makes the candidate the backup. Without a candidate, it leaves the match with no backup.
     fn swap(&mut self, now_ms: u64, out: &mut Vec<Effect<N, R>>) {
         let backup = self.candidate.as_ref().map(|candidate| candidate.node.clone());
         let to = self.configuration.next(self.configuration.owner.clone(), backup);

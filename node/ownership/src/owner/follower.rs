@@ -1,37 +1,39 @@
-//! What an owner knows of one node that has, or gets, a copy of the match: the backup, or the one that shall replace it.
+//! Tracks, on a match's owner, the progress of one node that has or is getting a copy of the match: the backup, or the candidate to replace
+//! it.
 
 #![deny(clippy::disallowed_methods)]
 
-/// After this time without progress, everything that was not acknowledged is sent again. After the same time once more,
-/// the node counts as slow. An owner that was suspended sends again first, too.
+/// How long a backup may go without acknowledging anything new before all unacknowledged records are resent. After as long again, it counts
+/// as slow. So an owner that was suspended also resends before it blames the backup.
 pub(super) const ANSWER_WITHIN_MS: u64 = 250;
 
-/// How long a new copy may take: the image crosses the network, and the component may have to be compiled.
+/// How long a new backup may take to acknowledge its first snapshot. The snapshot must cross the network, and the module may have to be
+/// compiled.
 pub(super) const COPY_WITHIN_MS: u64 = 20_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Follower<N> {
     pub(super) node: N,
-    /// The epoch under which it is, or would be, the backup. All its messages carry it.
+    /// The epoch under which this node is, or would become, the backup. All its messages carry that epoch.
     pub(super) epoch: u64,
-    /// The last event that it has; none before it has an image.
+    /// The last event that the backup has acknowledged. `None` before it has a snapshot.
     pub(super) has: Option<u64>,
-    /// The event of the last image that was sent to it.
+    /// The event number of the last snapshot that was sent to the backup.
     pub(super) image_sent: u64,
-    /// The event of the image that it has.
+    /// The event number of the snapshot that the backup has.
     pub(super) image: u64,
-    /// When its answer is overdue; none while there is nothing to answer.
+    /// When the backup's acknowledgement is overdue. `None` while it has nothing to acknowledge.
     pub(super) due_ms: Option<u64>,
     is_resent: bool,
-    /// The event after which records were sent again on its request.
+    /// The event after which records were last resent at the backup's request.
     missed: Option<u64>,
     is_slow: bool,
     is_dead: bool,
-    /// It shall become the backup as soon as it has everything that was released.
+    /// Whether this candidate has nearly caught up. It then becomes the backup as soon as it has every event that is cleared for sending.
     pub(super) is_close: bool,
 }
 
-/// What an owner does about a follower.
+/// Whether the owner must resend records to a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Overdue {
     No,
@@ -40,7 +42,7 @@ pub(super) enum Overdue {
 }
 
 impl<N: PartialEq> Follower<N> {
-    /// A node that has everything up to this event.
+    /// Creates the state of a backup that already has all events up to `has`.
     pub(super) fn with(node: N, epoch: u64, has: u64) -> Self {
         Self {
             node,
@@ -57,17 +59,17 @@ impl<N: PartialEq> Follower<N> {
         }
     }
 
-    /// Whether it does not answer in time, or is dead. A slow node may recover.
+    /// Whether the backup is dead, or does not answer in time. A slow one may recover.
     pub(super) fn is_lost(&self) -> bool {
         self.is_slow || self.is_dead
     }
 
-    /// Its life is over, or it will never catch up.
+    /// Marks the backup as dead, because its process has ended or it will never catch up.
     pub(super) fn give_up(&mut self) {
         (self.is_dead, self.due_ms) = (true, None);
     }
 
-    /// A node that gets an image of the match at this event.
+    /// Creates the state of a new backup that is being sent a snapshot of event `at`.
     pub(super) fn copying(now_ms: u64, node: N, epoch: u64, at: u64) -> Self {
         Self {
             has: None,
@@ -76,18 +78,18 @@ impl<N: PartialEq> Follower<N> {
         }
     }
 
-    /// The first event that it may still ask for is the one after this.
+    /// The event after which the owner must keep records, because this backup may still ask for them.
     pub(super) fn keeps_from(&self) -> u64 {
         self.has.unwrap_or(self.image_sent)
     }
 
-    /// Records were sent to it.
+    /// Starts the acknowledgement timer, unless it is running, after records were sent to the backup.
     pub(super) fn sent(&mut self, now_ms: u64) {
         self.due_ms = self.due_ms.or(Some(now_ms + ANSWER_WITHIN_MS));
     }
 
-    /// It has everything up to this event, of `last`. Returns whether it has just got its first image, and needs what
-    /// came since.
+    /// Records that the backup has all events up to `up_to`, where `last` is the owner's latest. Returns whether it has just received its
+    /// first snapshot, and so needs the records since.
     pub(super) fn acknowledged(&mut self, now_ms: u64, up_to: u64, image: u64, last: u64) -> bool {
         self.image = self.image.max(image);
         let is_first = self.has.is_none();
@@ -102,7 +104,8 @@ impl<N: PartialEq> Follower<N> {
         is_first
     }
 
-    /// It lacks the event after this one. A gap is reported with each message that follows it, and filled once.
+    /// Handles the backup's report that it lacks the event following `after`. The backup reports a gap with every later message, but the
+    /// records are resent only once.
     pub(super) fn misses(&mut self, after: u64) -> Overdue {
         match self.has {
             Some(has) if self.missed != Some(after) => {
@@ -113,7 +116,8 @@ impl<N: PartialEq> Follower<N> {
         }
     }
 
-    /// Time has passed, or the connection to it was lost and is back (`is_broken`).
+    /// Checks whether the backup's acknowledgement is overdue, and returns what to resend. `is_broken` means that the connection to it was
+    /// lost and is back.
     pub(super) fn check(&mut self, now_ms: u64, is_broken: bool) -> Overdue {
         let is_due = self.due_ms.is_some_and(|due_ms| now_ms >= due_ms);
         match self.has {

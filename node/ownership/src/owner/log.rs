@@ -1,5 +1,4 @@
-//! The batches of records that an owner still needs: those that it has not released, and those that a backup may ask
-//! for again.
+//! The batches of records that an owner still needs: those not yet cleared for sending, and those that a backup may ask for again.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,14 +6,14 @@ use std::collections::VecDeque;
 
 use crate::message::Batch;
 
-/// A queue of batches. Its ends and everything that is asked for lie between two batches.
+/// A queue of batches of event records. Every event number passed to its methods must lie on a boundary between two batches.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Log<R> {
-    /// Each batch with the size of everything up to its end.
+    /// Each batch, with the cumulative size of all records up to its end.
     batches: VecDeque<(u64, Batch<R>)>,
     up_to: u64,
     bytes: u64,
-    /// The size of everything before the first batch.
+    /// The cumulative size of the batches that have been dropped from the front.
     dropped_bytes: u64,
 }
 

@@ -1,7 +1,7 @@
-//! A hash of 64 bits that is fast for the many small numbers of a state, and values that keep theirs.
+//! A 64-bit hash that is fast for the many small numbers in a state of the model checker, and a wrapper that caches a value's hash.
 //!
-//! States count as equal if their hashes are. Among twenty million states, two different ones have the same hash with a
-//! probability of one in 90,000.
+//! States count as equal if their hashes are. Among twenty million states, two different ones have the same hash with a probability of one
+//! in 90,000.
 
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::rc::Rc;
@@ -40,7 +40,7 @@ impl<T: Hash> Hashed<T> {
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Mixer(u64);
 
-/// Builds a [`Mixer`] for a table.
+/// Builds a [`Mixer`] for a hash table.
 pub(super) type Mix = BuildHasherDefault<Mixer>;
 
 impl Mixer {

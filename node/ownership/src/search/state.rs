@@ -1,5 +1,5 @@
-//! A cluster of three nodes with one match, as one value: what each node has, what was ever sent, and how much may still
-//! go wrong.
+//! The state of the model checker: a cluster of three nodes with one match. It holds each node's state, everything that was ever sent, and
+//! how many faults may still happen.
 //!
 //! Nothing that was sent is ever removed. A message or a swap may take effect at any later time, several times or never,
 //! which covers loss, delay, repetition and reordering.
@@ -12,10 +12,10 @@ use crate::testing::{Act, Host, Life};
 
 pub(super) const NODES: usize = 3;
 
-/// How much may still happen. Each fault takes one from `faults` and one from its own kind.
+/// How many events and faults may still happen in the search. Each fault uses up one of `faults` and one of its own kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Bounds {
-    /// Events that are executed.
+    /// How many more events may be executed.
     pub(super) events: u8,
     pub(super) faults: u8,
     pub(super) of_kind: [u8; KINDS],
@@ -24,15 +24,15 @@ pub(super) struct Bounds {
 /// The kinds of faults.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Fault {
-    /// A node ends for good.
+    /// A node crashes permanently.
     Crash,
-    /// A node takes another one for dead, rightly or not.
+    /// A node considers another one dead, rightly or not.
     Verdict,
-    /// Nothing comes for as long as a machine waits.
+    /// A state machine's timeout fires because nothing has arrived.
     Wait,
     /// A lease runs out: that of matches without a backup first, then that of pairs.
     Lapse,
-    /// The match shall move.
+    /// The owner is told to move the match to another node.
     Move,
 }
 
@@ -55,11 +55,11 @@ impl Bounds {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Condition {
     is_crashed: bool,
-    /// Which leases hold: 2 both, 1 that of pairs, 0 none.
+    /// Which of the node's leases are valid: 2 for both, 1 for only that of matches with a backup, 0 for none.
     leases: u8,
-    /// Changes with a renewal, if a claim waits that depends on it.
+    /// The stamp of the node's last lease renewal. A renewal changes it only if a pending claim depends on it.
     stamp: u64,
-    /// The node looks for a backup other than this one.
+    /// Set while the node is looking for a backup. The inner value is the node to exclude.
     seeks: Option<Option<Life>>,
 }
 
@@ -68,13 +68,13 @@ pub(super) struct State {
     hosts: [Hashed<Host>; NODES],
     conditions: [Condition; NODES],
     row: Row<Life>,
-    /// In the order of their hashes.
+    /// Everything that was sent and can still take effect, sorted by hash.
     sent: Vec<Hashed<Sent>>,
     heard: Hashed<Heard>,
     bounds: Bounds,
 }
 
-/// One thing that happens.
+/// One transition of the model checker, such as a delivery, a crash or a timeout.
 #[derive(Debug, Clone)]
 pub(super) enum Action {
     Execute(usize),
@@ -188,7 +188,7 @@ impl State {
         !self.row.is_over && backup != Some(life(index)) && nodes.all(|node| node == life(index) || is_over(&node))
     }
 
-    /// The state after this has happened; none if that is the same.
+    /// The state after `action`. `None` if the action changes nothing.
     pub(super) fn after(&self, action: &Action, steps: &mut Steps) -> Result<Option<State>, Broken> {
         let (index, input) = match action {
             Action::Happen(sent) => match &*sent.value {
@@ -211,7 +211,7 @@ impl State {
         Ok(Some(next))
     }
 
-    /// The state after something that changes more than one node.
+    /// The state after an action that can change more than one node's state machines, such as the row, a lease or the remaining bounds.
     fn after_change(&self, action: &Action, steps: &mut Steps) -> Result<State, Broken> {
         let mut next = self.clone();
         match action {

@@ -1,5 +1,5 @@
-//! What a node does with an input. That depends only on what it has of the match, its leases and the input, and most
-//! states differ in something else. So each step is computed once.
+//! Computes and caches what one node does with an input in the model checker. A step depends only on the node's part of the match, its
+//! leases and the input, and most states differ in something else. So each step is computed once.
 
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -12,20 +12,20 @@ use crate::row::{Claim, Row, Swap};
 use crate::testing::game::{Game, Record};
 use crate::testing::{Act, Host, Life, Message};
 
-/// Something that was sent.
+/// A message or database request that a node has sent in the model checker.
 #[derive(Debug, Hash)]
 pub(super) enum Sent {
     Message(Life, Life, Message),
     Answer(Life, Life, ToOwner),
     Swap(Swap<Life>),
-    /// By a node that is neither the owner nor the backup.
+    /// A claim of the match by a node that is neither its owner nor its backup.
     Claim(Life, Claim<Life>),
 }
 
 /// An input of a node.
 #[derive(Debug, Hash)]
 pub(super) enum Input<'a> {
-    /// A message or an answer arrives, or the answer to a claim, with the row.
+    /// A message or an answer arrives. The answer to a claim comes with the match's row.
     Arrived(&'a Hashed<Sent>, Option<&'a Row<Life>>),
     Read(&'a Row<Life>),
     /// The match executes one event.
@@ -36,29 +36,29 @@ pub(super) enum Input<'a> {
     Gone(Life),
     Found(Option<Life>),
     Move(Life),
-    /// The next time comes for which the node waits.
+    /// Time advances to the node's next timeout.
     Wait,
     /// The lease holds again.
     Resume,
 }
 
-/// The node after a step, and what it did.
+/// A node's state after one step of the model checker, and the effects of that step.
 #[derive(Debug)]
 pub(super) struct Step {
     pub(super) host: Hashed<Host>,
     pub(super) sent: Vec<Hashed<Sent>>,
-    /// The owner looks for a backup other than this one.
+    /// Set if the owner starts looking for a backup. The inner value is the node to exclude.
     pub(super) seeks: Option<Option<Life>>,
-    /// What clients hear, and whether the match continues from a copy.
+    /// The actions that the invariants check: outputs that reach clients, and take-overs from a backup copy.
     pub(super) shown: Vec<Act>,
 }
 
-/// All steps so far.
+/// A cache of all steps computed so far, by the hash of their inputs.
 #[derive(Debug, Default)]
 pub(super) struct Steps(HashMap<u64, Rc<Step>, Mix>);
 
 impl Steps {
-    /// A node takes an input, with leases as in `Condition::leases`.
+    /// Returns the cached or newly computed step of a node for one input. `leases` is as in `Condition::leases`.
     pub(super) fn take(&mut self, host: &Hashed<Host>, leases: u8, input: &Input<'_>) -> Rc<Step> {
         let key = Mixer::of(&(host, leases, input));
         let step = || Rc::new(step(Host::clone(&host.value), leases, input));

@@ -1,23 +1,23 @@
-//! A client of the simulation: it sends numbered inputs, asks for what it has not heard, and checks it.
+//! A simulated client. It sends numbered inputs, asks for the outputs that it has not received, and checks them.
 
 use crate::testing::game::Output;
 use crate::testing::invariants::Broken;
 
-/// Inputs that are on their way at the same time.
+/// The most inputs that a client has in flight at once.
 pub(super) const INPUTS_AT_ONCE: u16 = 3;
 
 #[derive(Debug, Clone)]
 pub(super) struct Client {
     pub(super) game_match: usize,
-    /// Its number in the match.
+    /// The client's number within its match.
     pub(super) id: u8,
-    /// The node that it believes to own the match.
+    /// The node that the client believes to own its match.
     pub(super) at: u8,
     pub(super) incarnation: u64,
     pub(super) seen: u64,
     pub(super) acknowledged: u16,
     pub(super) heard_ms: u64,
-    /// When an input was acknowledged last, and the longest time between two.
+    /// When an input was last acknowledged. `longest_wait_ms` is the longest time between two acknowledgements.
     pub(super) acknowledged_ms: u64,
     pub(super) longest_wait_ms: u64,
 }
@@ -31,7 +31,8 @@ pub(super) enum Told {
         after: u64,
         outputs: Vec<Output>,
     },
-    /// The match continues from less than was released: from this event and this input on.
+    /// The match was restored from a state older than outputs that were already sent. It continues from event `seen`, and from the client's
+    /// input `n`.
     Reset {
         incarnation: u64,
         seen: u64,
@@ -40,7 +41,7 @@ pub(super) enum Told {
 }
 
 impl Client {
-    /// Returns whether the client shall ask another node.
+    /// Handles an owner's answer. Returns whether the client should ask another node.
     pub(super) fn hear(&mut self, now_ms: u64, told: Told) -> Result<bool, Broken> {
         match told {
             Told::NotHere => return Ok(true),

@@ -1,4 +1,5 @@
-//! What a node of the simulation does with what it gets. The real driver does the same with sockets and a database.
+//! The simulated node's driver, which handles its timers, messages and database replies. The real driver does the same with sockets and a
+//! database.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -15,17 +16,18 @@ use crate::testing::invariants::Broken;
 use crate::testing::{Act, Host, Life};
 use crate::{backup, lease, owner};
 
-/// How often a node reads all rows, and saves its matches.
+/// How often a node reads all node and match rows, and saves its matches.
 const READ_EVERY_MS: u64 = 1_000;
 
 /// How long a request to the database may take.
 const ASK_WITHIN_MS: u64 = 1_000;
 
-/// How long a node must be unheard of to count as dead.
+/// How long a node must be silent before others consider it dead.
 const DEAD_AFTER_MS: u64 = 1_500;
-/// How often a node without the database asks its witnesses.
+/// How often a node that cannot reach the database asks its witnesses (other nodes) to vouch for it.
 const VOUCH_EVERY_MS: u64 = 500;
-/// The longest time that it takes to rebuild a copy: longer than a lease, and than two comparisons of matches and rows.
+/// The longest time to rebuild a match from a backup's replica. It exceeds a lease, and two audits of the running matches against their
+/// rows.
 const REBUILD_MS_MAX: u64 = 4_000;
 
 impl World {
@@ -68,7 +70,7 @@ impl World {
         Ok(())
     }
 
-    /// Makes a match of a copy when it has its turn. That can fail: the copy is kept then.
+    /// Rebuilds a taken-over match from its replica once that is due. The attempt can fail; the replica is then kept for a retry.
     fn rebuild(&mut self, name: u8, index: usize) -> Result<(), Broken> {
         let node = &self.nodes[usize::from(name)];
         if node.hosts[index].rebuilding.is_none() || self.now_ms < node.rebuilt_ms[index] {
@@ -94,7 +96,7 @@ impl World {
         }
     }
 
-    /// Takes the rows of all nodes, and gives up those that have been silent for long.
+    /// Processes the rows of all nodes that node `name` has read. As a witness, it votes to give up nodes that have long been silent.
     fn read_nodes(&mut self, name: u8, rows: &[NodeRow]) {
         let node = &mut self.nodes[usize::from(name)];
         let (me, clock_ms) = (node.me, node.clock_ms(self.now_ms));
@@ -118,7 +120,8 @@ impl World {
         }
     }
 
-    /// Starts those matches again from their saved state, or marks them as lost, that this node should run and does not have.
+    /// Finds the matches that the database assigns to this node but that it does not run. Restarts each from its saved state, or marks it
+    /// as lost.
     fn audit(&mut self, name: u8, rows: &[(Row<Life>, bool)]) {
         let node = &mut self.nodes[usize::from(name)];
         let ours = |index: &usize| !rows[*index].0.is_over && rows[*index].0.configuration.owner == node.me;
@@ -138,7 +141,7 @@ impl World {
         }
     }
 
-    /// Steps what a node has of a match, and performs what comes of it.
+    /// Runs `step` on a node's state for one match, and performs the resulting actions.
     pub(super) fn with_host(
         &mut self,
         name: u8,
@@ -205,7 +208,8 @@ impl World {
         self.transmit(Event::Ask(me, asked_ms, ask));
     }
 
-    /// Whom the node has not heard of for a while is dead to it. A node that was late itself gives the others time.
+    /// The simulated failure detector: the node declares peers dead that have been silent for a while. After a pause of its own, the node
+    /// gives them more time.
     fn detect(&mut self, name: u8) -> Result<(), Broken> {
         let now_ms = self.now_ms;
         for other in 0..self.nodes.len() {
@@ -342,7 +346,7 @@ impl World {
         }
     }
 
-    /// What a client hears that asks this node.
+    /// Returns this node's answer to a client's poll, if any.
     fn tell_client(&self, name: u8, client: &super::client::Client) -> Option<Told> {
         let node = &self.nodes[usize::from(name)];
         let host = &node.hosts[client.game_match];

@@ -1,4 +1,4 @@
-//! What goes wrong in the simulation, and how it heals.
+//! Injects faults into the simulation, and heals them.
 
 use super::node::{Node, Running};
 use super::world::World;
@@ -55,7 +55,7 @@ impl World {
         Ok(())
     }
 
-    /// The two nodes of a match reach each other, and neither the database nor some or all of the other nodes.
+    /// Cuts a match's owner and backup off from the database, and from some or all other nodes. They can still reach each other.
     fn cut_off_a_pair(&mut self, until_ms: u64) {
         let configuration = &self.store.rows[0].configuration;
         let pair =
@@ -79,7 +79,7 @@ impl World {
         }
     }
 
-    /// A node takes another one for dead that is well.
+    /// Makes node `name` wrongly declare node `other` dead.
     fn suspect(&mut self, name: usize, other: usize) -> Result<(), Broken> {
         if self.nodes[name].running != Running::Yes || name == other {
             return Ok(());
@@ -96,7 +96,7 @@ impl World {
         self.with_host(name, index, |host, moment, out| host.step_owner(moment, input, out))
     }
 
-    /// The node runs again: where it was, or from the start.
+    /// Resumes a paused node, or restarts a crashed one.
     pub(super) fn resume(&mut self, name: u8) -> Result<(), Broken> {
         let now_ms = self.now_ms;
         let compile_ms = if self.one_in(2) { 0 } else { self.below(1_000) };

@@ -1,4 +1,4 @@
-//! A node of the simulation: its clock, its lease, whom it believes dead, and what it has of each match.
+//! A simulated node: its clock, its lease, which peers it considers dead, and its state for each match.
 
 use crate::audit::Audit;
 use crate::lease::{Lease, Moment};
@@ -9,13 +9,13 @@ use crate::watch::{Terms, Watch};
 
 use super::world::{EARLY_MS, Event};
 
-/// The match that gets a backup only to be moved, is never saved, and needs no lease.
+/// The index of the in-memory match. It is never saved, needs no lease, and gets a backup only in order to move to another node.
 pub(super) const MEMORY_MATCH: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Running {
     Yes,
-    /// Stopped with everything in its memory. What is sent to it waits.
+    /// The node is paused and keeps its memory. Messages to it are queued.
     Paused,
     No,
 }
@@ -32,7 +32,7 @@ pub(super) struct Peer {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LeaseAsk {
     pub(super) asked_ms: u64,
-    /// If it reads the rows: when the renewal was requested that it checks.
+    /// If this request reads the rows to check a lease renewal: when that renewal was requested.
     pub(super) checks_ms: Option<u64>,
 }
 
@@ -41,23 +41,23 @@ pub(super) struct Node {
     pub(super) me: Life,
     pub(super) running: Running,
     pub(super) until_ms: u64,
-    /// The node's clock began at another time than the simulation's, and runs at another rate.
+    /// How far the node's clock started ahead of the simulation's. `clock_ppm` sets how its rate differs.
     clock_ahead_ms: u64,
     clock_ppm: u64,
     pub(super) lease: Lease,
     pub(super) lease_ask: Option<LeaseAsk>,
-    /// Until when the lease has opened the fence.
+    /// Until when the node's lease lets its matches run and send (the fence is open).
     pub(super) open_until_ms: u64,
     pairs_longer_ms: u64,
     pub(super) is_registered: bool,
     pub(super) watch: Watch<Life>,
     pub(super) support: Support<u8>,
     pub(super) witness: Witness<Life>,
-    /// The nodes that it will name as its witnesses.
+    /// The nodes that this node will name as its witnesses, which can vouch for it during a database outage.
     pub(super) witnesses: Vec<u8>,
     pub(super) ask_witnesses_ms: u64,
     pub(super) audit: Audit<usize>,
-    /// When the node next tries to make a match of each copy that it has taken over.
+    /// For each match that this node has taken over: when it next tries to rebuild the match from its replica.
     pub(super) rebuilt_ms: Vec<u64>,
     pub(super) read_at_ms: u64,
     pub(super) peers: Vec<Peer>,
@@ -111,7 +111,7 @@ impl Node {
         node
     }
 
-    /// Begins the lease of a registration that was requested at this time.
+    /// Starts the node's lease after its registration. `asked_ms` is when the registration was requested.
     pub(super) fn begin_lease(&mut self, terms: Terms, asked_ms: u64) {
         self.lease = Lease::with_times(asked_ms, terms.node);
         self.open_until_ms = self.lease.until_ms();
@@ -140,12 +140,12 @@ impl Node {
         self.clock_ahead_ms + now_ms + now_ms * self.clock_ppm / 1_000_000
     }
 
-    /// The clock jumps ahead.
+    /// Makes the node's clock jump ahead by `by_ms`.
     pub(super) fn jump(&mut self, by_ms: u64) {
         self.clock_ahead_ms += by_ms;
     }
 
-    /// This time, as the machines of a match take it.
+    /// Converts simulation time into the `Moment` (local time and lease state) that the state machines of match `index` take.
     pub(super) fn moment(&self, now_ms: u64, index: usize) -> Moment {
         let clock_ms = self.clock_ms(now_ms);
         match index {
@@ -159,7 +159,7 @@ impl Node {
         }
     }
 
-    /// Whether this life of a node is over, as far as this node knows.
+    /// Whether this node believes that the given generation of a node has died or been superseded.
     pub(super) fn is_gone(&self, life: Life) -> bool {
         let peer = self.peers[usize::from(life.0)];
         life != self.me && (peer.life.1 > life.1 || peer.life == life && peer.is_dead)

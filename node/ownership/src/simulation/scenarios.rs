@@ -1,4 +1,4 @@
-//! Single faults, and what players notice of them.
+//! Simulation scenarios with one fault each, which check what players notice of it.
 
 use super::node::{MEMORY_MATCH, Running};
 use super::world::{EARLY_MS, LONG_TERMS, POLL_MS, TERMS, World};
@@ -7,13 +7,14 @@ use crate::row::Configuration;
 use crate::testing::Life;
 use crate::watch::Terms;
 
-/// A client hears what came of its input with the next question, so it waits for about two without any fault.
+/// The longest wait for an acknowledgement that counts as no interruption. A client learns an input's result with its next poll, so it
+/// waits about two polls even without faults.
 const NOTHING_MS: u64 = 400;
 
-/// How long a pair holds its lease after it has requested a renewal.
+/// How long the lease of an owner and backup pair stays valid after a renewal was requested.
 const PAIR_HOLDS_MS: u64 = TERMS.pair_lease_ms - TERMS.node.margin_ms;
 
-/// A cluster without faults. Every match has a backup, except one that keeps none.
+/// Returns a cluster of three nodes without faults. Every match has a backup, except the one that is configured without.
 fn calm() -> World {
     calm_with(3, TERMS)
 }

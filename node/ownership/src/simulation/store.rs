@@ -1,4 +1,4 @@
-//! The database of the simulation: rows of nodes and of matches, with a clock that steps.
+//! The simulated database: the rows of nodes and matches, and a clock that can jump.
 
 use std::rc::Rc;
 
@@ -7,14 +7,14 @@ use crate::row::{self, Claim, Configuration, FIRST_EPOCH, Row, Swap};
 use crate::testing::Life;
 use crate::testing::game::Game;
 
-/// A statement, from one life of a node.
+/// A request to the simulated database from one generation of a node.
 #[derive(Debug, Clone)]
 pub(super) enum Ask {
     Register,
     Renew(Renewal<u8>),
-    /// The sender gives this life up, if this is still its last renewal.
+    /// The sender, as a witness, votes to give up this node generation, provided that the number is still that node's latest lease renewal.
     GiveUp(Life, u64),
-    /// All nodes and all matches.
+    /// Reads the rows of all nodes and all matches.
     ReadAll,
     Read(usize),
     Swap(usize, Swap<Life>),
@@ -24,10 +24,10 @@ pub(super) enum Ask {
 
 #[derive(Debug, Clone)]
 pub(super) enum Reply {
-    /// The node is registered under this life.
+    /// The node is now registered with the sender's generation.
     Registered,
     Renewed,
-    /// The row has another life of the node, or a later renewal.
+    /// The request was refused, because the node's row has another generation or a later renewal.
     Superseded,
     All(Vec<NodeRow>, Vec<(Row<Life>, bool)>),
     Row(usize, Row<Life>),

@@ -1,5 +1,5 @@
-//! The simulated cluster: what is on its way, and what is cut off. The files beside it have the other methods:
-//! `driving` (what a node does with what it gets) and `faults`.
+//! The simulated cluster, with its messages in flight and its network partitions. Its other methods are in `driving` (a node's behaviour)
+//! and `faults`.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -18,7 +18,7 @@ use crate::testing::invariants::{Broken, Heard};
 use crate::testing::{Life, Message};
 use crate::watch::Terms;
 
-/// Leases are short here, so that they run out often.
+/// The lease durations of the simulation. They are short, so that leases often expire.
 pub(super) const TERMS: Terms = Terms {
     node: LeaseTimes {
         lasts_ms: 5_000,
@@ -28,21 +28,23 @@ pub(super) const TERMS: Terms = Terms {
     pair_lease_ms: 9_000,
 };
 
-/// In every other seed the lease of a pair outlasts the faults, so that only witnesses can end it in time.
+/// The lease durations for every second seed. The lease of an owner and backup pair outlasts the faults, so only witnesses can end it in
+/// time.
 pub(super) const LONG_TERMS: Terms = Terms {
     pair_lease_ms: 16_000,
     ..TERMS
 };
-/// How long the lease of a pair holds without the database and without a majority.
+/// How long the lease of an owner and backup pair stays valid without the database, when no majority of witnesses vouches for it.
 pub(super) const EARLY_MS: u64 = 3_500;
 
-/// How long things go wrong.
+/// How long faults are injected in each run.
 const FAULTS_MS: u64 = 12_000;
 
-/// Within this time afterwards every match must go on or be lost: both leases may have to run out, one after the other.
+/// Within this time after the faults end, every match must be running again or marked as lost. It allows for both leases to expire, one
+/// after the other.
 const HEALED_WITHIN_MS: u64 = 30_000;
 
-/// So many inputs of each client must be acknowledged after that.
+/// How many inputs of each client must be acknowledged after the faults end, for its match to count as running again.
 const GOES_ON_INPUTS: u16 = 4;
 
 pub(super) const TICK_MS: u64 = 50;
@@ -56,7 +58,8 @@ pub(super) enum Event {
     Answer(Life, Life, usize, ToOwner),
     Ask(Life, u64, Ask),
     Reply(Life, u64, Reply),
-    /// A node asks a witness to vouch for it: when, and for which renewal.
+    /// A node asks a witness to vouch for it. The fields are the sender, the witness, the time of the request, and the lease renewal's
+    /// number.
     Vouch(Life, Life, u64, u64),
     Vouched(Life, Life, u64),
     Inputs(Life, usize, Client),
@@ -86,7 +89,7 @@ impl PartialEq for Due {
 }
 impl Eq for Due {}
 
-/// How often something happened, to see that the seeds are hard enough.
+/// Counts notable events, to check that the seeds exercise the hard cases.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
     pub(crate) cleared: u64,
@@ -94,7 +97,7 @@ pub(crate) struct Counts {
     pub(crate) claimed: u64,
     pub(crate) lost: u64,
     pub(crate) moved: u64,
-    /// Matches that were claimed from a pair which its witnesses had given up.
+    /// Matches that were claimed from an owner and backup pair after its witnesses had given it up.
     pub(crate) claimed_early: u64,
 }
 
@@ -107,17 +110,18 @@ pub(super) struct World {
     pub(super) nodes: Vec<Node>,
     pub(super) clients: Vec<Client>,
     pub(super) store: Store,
-    /// Until when the way from one node to another is cut, and each node's way to the database.
+    /// Until when the network is cut from each node to each other node. `store_cut_until_ms` is the same for each node's path to the
+    /// database.
     pub(super) cut_until_ms: Vec<Vec<u64>>,
     pub(super) store_cut_until_ms: Vec<u64>,
     pub(super) store_away_until_ms: u64,
-    /// One message in so many is lost, and one in so many comes late.
+    /// While faults are on, one message in this many is lost, and one in this many is delayed.
     pub(super) loss: u64,
     pub(super) is_faulty: bool,
     pub(super) heard: Vec<Heard>,
     pub(super) saved_matches: usize,
     pub(super) counts: Counts,
-    /// Prints what happens: only one seed is run.
+    /// Whether to print a trace of events. Set when only one seed is run.
     is_told: bool,
 }
 
@@ -185,7 +189,7 @@ impl World {
         world
     }
 
-    /// Prints a line of the story, if there is a reader.
+    /// Prints a line of the trace, if tracing is on.
     pub(super) fn tell(&self, line: impl FnOnce() -> String) {
         if self.is_told {
             eprintln!("{:>6} {}", self.now_ms, line());
@@ -227,7 +231,7 @@ impl World {
         self.send(delay_ms, event);
     }
 
-    /// Sends something from one node to another, if the way is not cut.
+    /// Sends an event from one node to another, unless the network between them is cut.
     pub(super) fn transmit_between(&mut self, from: u8, to: u8, event: Event) {
         if self.now_ms >= self.cut_until_ms[usize::from(from)][usize::from(to)] {
             self.transmit(event);
@@ -250,7 +254,7 @@ impl World {
         self.now_ms = until_ms;
     }
 
-    /// Lets time pass until everything has healed and works again.
+    /// Runs the simulation through its faults until the cluster has recovered. Returns the event counts, or the violated invariant.
     pub(super) fn run(&mut self) -> Result<Counts, Broken> {
         let mut next_fault_ms = self.below(1_000);
         let mut goal: Vec<(u64, u16)> = Vec::new();
@@ -350,7 +354,7 @@ impl World {
         Ok(())
     }
 
-    /// A claim that is about to succeed must not be for a match whose owner is well.
+    /// Checks that a claim that is about to succeed does not take a match from a healthy owner.
     fn check_claim(&mut self, from: Life, index: usize, claim: &Claim<Life>) -> Result<(), Broken> {
         let registered = |life: &Life| Some(&self.store.nodes[usize::from(life.0)]).filter(|row| row.life == *life);
         let mut row = self.store.rows[index].clone();
@@ -370,8 +374,8 @@ impl World {
         }
     }
 
-    /// A client asks another node: the one that the row names, as a gateway does. While things go wrong it asks any, so
-    /// that it finds owners that have been replaced.
+    /// Points a client at another node: the owner in the match's row, as a gateway would. While faults are on it picks a random node, so
+    /// that it also reaches owners that have been replaced.
     fn look_up(&mut self, index: usize) {
         let client = &self.clients[index];
         let (owner, _) = self.store.rows[client.game_match].configuration.owner;

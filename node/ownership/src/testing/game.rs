@@ -1,39 +1,39 @@
-//! A match for tests: it notes who said what, and its outputs depend on all that happened before.
+//! A minimal match for tests. It records each client's inputs, and each output depends on all earlier events.
 
 use std::rc::Rc;
 
 pub(crate) const CLIENTS: usize = 2;
 
-/// The record of one event: input `n` of a client. Every execution has another `chance`, as random numbers and times
-/// have in a real match, so that two executions of the same input can be told apart.
+/// The record of one event: input `n` of a client. `chance` differs in every execution, like random numbers and times in a real match, so
+/// two executions of the same input can be told apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Record {
     pub(crate) client: u8,
     pub(crate) n: u16,
     pub(crate) chance: u32,
-    /// The latest incarnation that anybody had heard of when this was executed.
+    /// The latest incarnation (restart) of the match that had sent any output when this event was executed.
     pub(crate) newest: u64,
 }
 
 pub(crate) type Records = Rc<[Record]>;
 
-/// What all clients hear of one event. `sum` covers all events up to this one.
+/// The output that all clients receive for one event. `sum` is a checksum of all events up to this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Output {
     pub(crate) sum: u64,
     pub(crate) client: u8,
     pub(crate) n: u16,
-    /// See [`Record::newest`].
+    /// The latest incarnation that had sent any output when the event was executed. See [`Record::newest`].
     pub(crate) newest: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Game {
     pub(crate) incarnation: u64,
-    /// The event before the first output.
+    /// The number of the event just before the first entry of `outputs`.
     pub(crate) first: u64,
     pub(crate) outputs: Vec<Output>,
-    /// The last input of each client, and what it was before the first output.
+    /// The number of each client's last input. `first_inputs` holds those numbers from before the first entry of `outputs`.
     pub(crate) inputs: [u16; CLIENTS],
     pub(crate) first_inputs: [u16; CLIENTS],
 }
@@ -60,13 +60,13 @@ impl Game {
         self.outputs.push(Output { sum, client, n, newest });
     }
 
-    /// The outputs after this event.
+    /// Returns the outputs of the events after `event`, up to and including `up_to`.
     pub(crate) fn outputs_after(&self, event: u64, up_to: u64) -> &[Output] {
         let index = |event: u64| event.saturating_sub(self.first) as usize;
         &self.outputs[index(event)..index(up_to)]
     }
 
-    /// The last input of a client in the events up to this one.
+    /// Returns the number of the client's last input in the events up to `event`.
     pub(crate) fn input_at(&self, client: u8, event: u64) -> u16 {
         let outputs = self.outputs_after(self.first, event.max(self.first));
         let last = outputs.iter().rev().find(|output| output.client == client);

@@ -1,25 +1,25 @@
-//! What must hold of one match whatever fails, checked at the moment at which something is released.
+//! Checks the invariants of one match that must hold under any fault. They are checked whenever outputs are cleared for sending.
 
 use super::game::{Game, Output};
 
-/// A broken invariant, by its name in the documentation of this crate.
+/// A violated invariant, named as in this crate's documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Broken {
-    /// `one_owner_is_heard`
+    /// Violates `one_owner_is_heard`: clients got two outcomes of one event, or new output of a superseded incarnation of the match.
     OneOwnerIsHeard,
     /// `cleared_is_kept`
     ClearedIsKept,
-    /// `outputs_follow_each_other`
+    /// Violates `outputs_follow_each_other`: a client's inputs were not acknowledged in order and exactly once.
     OutputsFollowEachOther,
-    /// `no_healthy_match_is_written_off`
+    /// Violates `no_healthy_match_is_written_off`: a match was lost or reset while its owner was renewing its lease.
     NoHealthyMatchIsWrittenOff,
-    /// `given_up_holds_no_lease`
+    /// Violates `given_up_holds_no_lease`: a node's replicated matches could still run after its witnesses had voted to give it up.
     GivenUpHoldsNoLease,
-    /// `every_match_goes_on_or_is_lost`
+    /// Violates `every_match_goes_on_or_is_lost`: after the faults ended, a match neither ran normally nor was marked as over.
     EveryMatchGoesOnOrIsLost,
 }
 
-/// Everything that was ever released of one match, by whomever.
+/// The outputs of one match that any owner has cleared for sending.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Heard {
     incarnation: u64,
@@ -28,12 +28,12 @@ pub(crate) struct Heard {
 }
 
 impl Heard {
-    /// The latest incarnation of which anything was released.
+    /// The latest incarnation of the match that has cleared any output for sending.
     pub(crate) fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
-    /// An owner releases the events `after + 1 ..= up_to`.
+    /// Records that an owner clears the events `after + 1 ..= up_to` for sending, and checks them against earlier outputs.
     pub(crate) fn clear(&mut self, game: &Game, after: u64, up_to: u64) -> Result<(), Broken> {
         if game.incarnation < self.incarnation {
             // What its backup had acknowledged before may come late, as a message may. Nothing new may come.
@@ -56,7 +56,7 @@ impl Heard {
         Ok(())
     }
 
-    /// A node continues the match from its copy, in this incarnation.
+    /// Checks that a backup that takes over in this incarnation has every event that was cleared for sending.
     pub(crate) fn take_over(&self, game: &Game, incarnation: u64) -> Result<(), Broken> {
         if game.incarnation != incarnation {
             return Err(Broken::ClearedIsKept);

@@ -5,7 +5,8 @@
 
 use std::ffi::{CStr, c_char, c_int};
 
-/// Every other database of nsswitch.conf(5) than `hosts`, so that it does not matter which of them a dependency asks.
+/// Every database of nsswitch.conf(5) except `hosts`, each with its built-in source. All are listed, so that it does not matter which of
+/// them a dependency queries.
 const SOURCES: [(&CStr, &CStr); 13] = [
     (c"aliases", c"files"),
     (c"ethers", c"files"),
@@ -39,7 +40,8 @@ pub(super) fn use_built_in_only() {
     }
 }
 
-/// Both built-in sources, in the order of the machine. `resolve` is systemd-resolved, which reads /etc/hosts first.
+/// Returns glibc's built-in sources for host names, `files` and `dns`, in the order that the machine's nsswitch.conf prefers. `resolve`
+/// counts as `files`, since systemd-resolved reads /etc/hosts first.
 fn sources_of_hosts(nsswitch: &str) -> &'static CStr {
     let mut lines = nsswitch.lines().rev().filter_map(|line| line.split('#').next());
     let hosts = lines.find_map(|line| line.trim_start().strip_prefix("hosts"));

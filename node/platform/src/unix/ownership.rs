@@ -1,4 +1,5 @@
-//! Owners and modes. The access lists of macOS are not read: only an owner or root can add one.
+//! Checks and sets the owners and modes of files on Unix. The access control lists of macOS are not read, since only the owner or root can
+//! add one.
 
 use std::fs::{DirBuilder, File, Permissions};
 use std::io;
@@ -9,7 +10,7 @@ use rustix::fs::{CWD, Mode, OFlags, openat};
 use rustix::process::geteuid;
 
 const OTHERS_WRITE: u32 = 0o022;
-/// The mark of a directory that is meant for all users, such as /tmp.
+/// The sticky bit, which marks a directory that is meant for all users, such as /tmp.
 const STICKY: u32 = 0o1000;
 
 pub(crate) fn create_private(path: &Path) -> io::Result<File> {

@@ -1,5 +1,5 @@
-//! Owners and access lists. A folder at the top of a drive lets every user change what is in it, and passes that on. So what is made here
-//! has a list of its own, which inherits nothing.
+//! Checks and sets the owners and access control lists of files on Windows. A folder at the top of a drive lets every user change its
+//! contents, and its subfolders inherit that. So what is created here has its own list, which inherits nothing.
 
 use std::ffi::c_void;
 use std::fs::File;
@@ -28,7 +28,8 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken}
 
 use super::{succeeded, wide};
 
-/// The system, the administrators, and whoever owns the file. The last is in the lists of folders that Python makes.
+/// The SIDs that are trusted like this process's user: the system, the administrators, and the file's owner. The last occurs in the access
+/// lists of folders that Python creates.
 const AS_GOOD_AS_OURS: [&str; 3] = ["S-1-5-18", "S-1-5-32-544", "S-1-3-4"];
 const EVERYONE: &str = "S-1-1-0";
 
@@ -72,7 +73,7 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     succeeded(unsafe { CreateDirectoryW(path.as_ptr(), &attributes(&descriptor)) })
 }
 
-/// While it is open it cannot be renamed or removed, so its path stays its own.
+/// Opens a directory so that it cannot be renamed or removed while it is open. Its path therefore keeps referring to it.
 pub(crate) fn open_directory(path: &Path) -> io::Result<File> {
     File::options()
         .read(true)
@@ -119,7 +120,7 @@ fn is_ours(user: &str, own: &str) -> bool {
     user == own || AS_GOOD_AS_OURS.contains(&user)
 }
 
-/// Users and groups, by their identifiers as text.
+/// The owner of a file and the users and groups who may write to it, as SID strings.
 struct Access {
     owner: String,
     writers: Vec<String>,
@@ -172,7 +173,7 @@ impl Access {
     }
 }
 
-/// Memory that Windows has allocated for its caller.
+/// Memory that a Windows call has allocated for its caller. It is freed with `LocalFree` when dropped.
 struct Local(*mut c_void);
 
 impl Drop for Local {
@@ -182,8 +183,10 @@ impl Drop for Local {
     }
 }
 
+/// Converts a security identifier (SID) to its string form.
+///
 /// # Safety
-/// It must point to a valid identifier.
+/// `user` must point to a valid SID.
 unsafe fn as_text(user: PSID) -> io::Result<String> {
     let mut text = null_mut();
     // SAFETY: on success the text ends in a zero, and is ours to free.
@@ -208,7 +211,8 @@ fn own_user() -> io::Result<String> {
     }
 }
 
-/// A descriptor that gives all rights to this user, the system and the administrators, also in what a directory will contain.
+/// Builds a security descriptor that gives all rights to this user, the system and the administrators. The contents of a directory inherit
+/// it.
 fn only_for(user: &str) -> io::Result<Local> {
     let text = wide(format!("D:P(A;OICI;FA;;;{user})(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)"));
     let mut descriptor = Local(null_mut());
@@ -237,7 +241,7 @@ fn set_list(path: &Path, descriptor: &Local) -> io::Result<()> {
     succeeded(unsafe { SetFileSecurityW(wide_path(path)?.as_ptr(), DACL_SECURITY_INFORMATION, descriptor.0) })
 }
 
-/// With `\\?\`, without which a path may have only 260 letters. Its directory must exist.
+/// Encodes a path as UTF-16 with the `\\?\` prefix, without which it may have only 260 characters. Its parent directory must exist.
 fn wide_path(path: &Path) -> io::Result<Vec<u16>> {
     let path = std::path::absolute(path)?;
     Ok(match (path.parent(), path.file_name()) {

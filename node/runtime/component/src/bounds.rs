@@ -10,30 +10,30 @@ use wasmparser::{
     Encoding, FunctionBody, Instance, Operator, Parser, Payload, TypeRef,
 };
 
-/// The code size of one function. The main loop of Python's interpreter has 417 KiB.
+/// The maximum code size of one function. The main loop of Python's interpreter has 417 KiB.
 const FUNCTION_BYTES_MAX: usize = 4 << 20;
 
-/// The local variables of a function times its blocks. A compiler that builds SSA form may have to carry each variable
-/// through each block. Python's interpreter has less than 830,000, JavaScript's less than 1,330,000.
+/// The limit on a function's number of local variables times its number of blocks. A compiler that builds SSA form may have to carry each
+/// variable through each block. Python's interpreter has less than 830,000, JavaScript's less than 1,330,000.
 const BLOCK_LOCALS_MAX: u64 = 16_000_000;
 
-/// The same for all functions together.
+/// The limit on local variables times blocks, summed over all functions of a component.
 const ALL_BLOCK_LOCALS_MAX: u64 = 256_000_000;
 
-/// The results of a function or a block. A component's own functions have at most one, and compilers rarely produce
+/// The maximum number of results of a function or a block. A component's own functions have at most one, and compilers rarely produce
 /// more.
 const RESULTS_MAX: usize = 32;
 
-/// What the host keeps for all core instances of one match besides memories and tables. Python's 38 modules need half a
+/// The maximum host memory for all core instances of one match, not counting linear memories and tables. Python's 38 modules need half a
 /// MiB.
 const HOST_BYTES_MAX: u64 = 8 << 20;
 
-/// The size of a global, and of a function that can be referenced. All functions count, because it is not checked which
-/// can be.
+/// The host memory counted for each global. `FUNCTION_BYTES` is that for a function that can be referenced; all functions are counted,
+/// because it is not checked which can be.
 const GLOBAL_BYTES: u64 = 16;
 const FUNCTION_BYTES: u64 = 32;
 
-/// How often a module inside a nested component may be instantiated at most (`Limits::instances`).
+/// The maximum number of times that a module inside a nested component may be instantiated (`Limits::instances`).
 const NESTED_INSTANCES: u64 = 64;
 
 /// Why a component is not compiled. The text is for its author.
@@ -73,7 +73,7 @@ pub fn check(component: &[u8]) -> Result<(), OutOfBounds> {
     check_knowing(component, |_| None)
 }
 
-/// The proof that each function of a core module is within the limits, with what they count for together.
+/// Proof that each function of a core module is within the limits. It carries their total of local variables times blocks.
 #[derive(Debug, Clone, Copy)]
 pub struct CheckedCode {
     block_locals: u64,
@@ -84,7 +84,7 @@ pub fn check_code(module: &[u8]) -> Result<CheckedCode, OutOfBounds> {
     count(module, |_| None).map(|Totals { block_locals, .. }| CheckedCode { block_locals })
 }
 
-/// Does what [`check`] does, without reading the functions of those core modules whose [`check_code`] is `known`.
+/// Like [`check`], but skips the functions of each core module for which `known` returns an earlier result of [`check_code`].
 pub fn check_knowing(component: &[u8], known: impl Fn(&[u8]) -> Option<CheckedCode>) -> Result<(), OutOfBounds> {
     count(component, known)?.check()
 }
@@ -133,7 +133,7 @@ fn count(component: &[u8], known: impl Fn(&[u8]) -> Option<CheckedCode>) -> Resu
     Ok(totals)
 }
 
-/// Whether core modules come from elsewhere than the component's own sections. Module indices then do not match our
+/// Whether a section imports or aliases core modules from outside the component's own module sections. Module indices then do not match our
 /// count.
 fn brings_modules(payload: Payload<'_>) -> Result<bool, BinaryReaderError> {
     match payload {
@@ -223,7 +223,7 @@ impl CoreModule {
         Ok(())
     }
 
-    /// The locals of one function times its blocks.
+    /// Checks one function against the limits, and returns its number of local variables times its number of blocks.
     fn function(&self, body: &FunctionBody<'_>) -> Result<u64, OutOfBounds> {
         let function = self.code;
         let bytes = body.as_bytes().len();
@@ -262,11 +262,12 @@ impl CoreModule {
 /// The counts of the whole component.
 #[derive(Default)]
 struct Totals {
-    /// Functions and globals of the modules in the component itself, by module index.
+    /// The numbers of functions and globals of each top-level core module, by module index.
     modules: Vec<(u64, u64)>,
-    /// The indices of the modules that it instantiates. Nested modules are counted separately.
+    /// The indices of the core modules that the component instantiates. Nested modules are counted separately.
     instantiated: Vec<u32>,
-    /// The indices may refer to modules from elsewhere, so each is counted as the largest one.
+    /// Whether the component imports or aliases core modules. Module indices are then unreliable, so each instance is counted as the
+    /// largest module.
     has_foreign: bool,
     nested_functions: u64,
     nested_globals: u64,

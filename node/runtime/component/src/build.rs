@@ -26,7 +26,7 @@ const TARGET: &str = "wasm32-unknown-unknown";
 /// snapshots copy. 256 KiB is several times what serde_json needs for its deepest nesting (128 levels).
 const STACK_BYTES: u32 = 256 * 1024;
 
-/// The least room behind the data of a fresh instance, for `rookery_sdk::compact_heap!`. It costs nothing until it is written.
+/// The minimum free memory after the data of a fresh instance, for `rookery_sdk::compact_heap!`. It costs nothing until it is written.
 const HEAP_BYTES: u32 = 64 * 1024;
 
 /// Where `rookery new` puts the SDK's sources in a crate.
@@ -42,8 +42,8 @@ pub fn build(dir: &Path, out: Option<&Path>) -> anyhow::Result<Built> {
     wrap(&artifact.file, &out)
 }
 
-/// Builds the crate in `dir` for somebody who follows its sources, and returns its component. An error has the compiler's messages. Adds
-/// to `sources` the folders of the local packages, also if the build fails, and the files that the compiler has read.
+/// Builds the crate in `dir` for a caller that watches its sources, and returns its component. An error includes the compiler's messages.
+/// Adds to `sources` the folders of the local packages, even if the build fails, and the files that the compiler has read.
 pub fn component_of(dir: &Path, sources: &mut BTreeSet<PathBuf>) -> anyhow::Result<Vec<u8>> {
     let (dir, packages) = open(dir)?;
     sources.extend(packages.iter().filter_map(Package::folder).map(Path::to_owned));
@@ -56,7 +56,7 @@ pub fn component_of(dir: &Path, sources: &mut BTreeSet<PathBuf>) -> anyhow::Resu
     Ok(componentize(&core_module)?)
 }
 
-/// The files after the colon of the rule that cargo writes beside an artifact, in the syntax of make.
+/// Parses the source files from the Makefile rule (the `.d` file) that cargo writes beside an artifact.
 fn files_in(rule: &str) -> Vec<PathBuf> {
     let files = rule
         .split_once(": ")
@@ -68,7 +68,7 @@ fn files_in(rule: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Returns the real path of a crate that makes a module, and its packages.
+/// Checks that `dir` holds a crate that builds a WebAssembly module. Returns its real path and its packages.
 fn open(dir: &Path) -> anyhow::Result<(PathBuf, Vec<Package>)> {
     let dir = paths::real(dir).with_context(|| format!("there is no directory {}", dir.display()))?;
     let manifest = dir.join("Cargo.toml");
@@ -202,8 +202,8 @@ fn no_module(manifest: &Path) -> String {
     )
 }
 
-/// Panic messages contain the paths of source files. The paths are shortened, so that a component does not depend on
-/// the machine that built it and does not reveal anything about it.
+/// Returns the compiler flags for a guest: its stack and heap sizes, and the remapping of source paths. Panic messages contain those paths,
+/// so they are shortened, so that a component does not depend on the machine that built it and does not reveal anything about it.
 fn rustflags(packages: &[Package], rustc: &Path) -> anyhow::Result<Vec<String>> {
     let mut flags = vec![
         format!("-Clink-arg=-zstack-size={STACK_BYTES}"),

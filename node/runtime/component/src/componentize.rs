@@ -1,4 +1,4 @@
-//! Makes a component, which is what a node runs, of a core WebAssembly module as a compiler produces it. This file does
+//! Wraps a core WebAssembly module, as a compiler produces it, into a component, which is what a node runs. This file does
 //! not check what the component imports and does not run it; `wasm` does. The same input gives the same output, byte
 //! for byte.
 
@@ -15,8 +15,8 @@ pub enum ComponentError {
     NotWasm,
     #[error("this is a component already")]
     AlreadyComponent,
-    /// The module has neither the custom section in which bindings embed the contract nor the first export of the
-    /// contract.
+    /// The module is not match logic: it has neither the custom section in which bindings embed the WIT contract, nor the export
+    /// `describe`.
     #[error(
         "the module does not speak the match contract: in Rust, is `rookery_sdk::export!(..)` missing? In other languages, is \
          `{FIRST_EXPORT}` exported?"
@@ -30,12 +30,12 @@ pub enum ComponentError {
 const CORE_MODULE: &[u8] = b"\0asm\x01\0\0\0";
 /// The prefix of the custom sections in which `wit-bindgen` embeds the contract. The name of the world may follow it.
 const CONTRACT_SECTION: &str = "component-type";
-/// Without such a section, an export with this name (as the canonical ABI spells it) identifies match logic.
+/// The export that identifies a module as match logic when it has no embedded WIT contract, as the canonical ABI spells it.
 const FIRST_EXPORT: &str = "describe";
 const CONTRACT: &str = include_str!("../../../../wasm-sdk/wit/match.wit");
 const STATE: &str = include_str!("../../../../wasm-sdk/wit/state.wit");
 const BACKEND: &str = include_str!("../../../../wasm-sdk/wit/backend.wit");
-/// All that a module may import. Its component imports only what it uses.
+/// The WIT world with everything that a module may import. A module's component imports only what it uses.
 const WORLD: &str = "package rookery:module;
     world module {
         include rookery:game/match-logic@1.0.0; include rookery:state/synced@1.0.0; include rookery:backend/backed@1.0.0;
@@ -78,7 +78,7 @@ pub(crate) fn componentize_with(core_module: &[u8], stand_ins: &[(&str, &[u8])])
     encoder.encode().map_err(|error| refused(&error))
 }
 
-/// Where the contract of a core module is to be found.
+/// How a core module shows that it implements the match's WIT contract, if it does.
 enum Contract {
     Embedded,
     ByExportName,

@@ -1,8 +1,8 @@
-//! Turns an interpreter's memory into the core modules that give it to each instance.
+//! Turns an interpreter's initial memory into the core modules that provide it to each instance.
 //!
 //! wasmtime maps the data of the module that defines a memory from one image, whose pages all instances share. That image is dense: a node
-//! pays for the zeros between its first and last byte. So the little that lies behind a package's large, empty memory goes into a second
-//! module, which copies it into each instance.
+//! pays for the zeros between its first and last byte. So the small amount of data that lies after a package's large, empty memory goes
+//! into a second module, which copies it into each instance.
 
 use std::ops::Range;
 
@@ -11,24 +11,27 @@ use wasm_encoder::{ConstExpr, Encode, ExportKind, ExportSection, ImportSection, 
 use crate::interpreter::MEMORY;
 use crate::sections::plain_memory;
 
-/// A node makes an image of up to this size however much of it is zeros, and a larger one only if most of it is data.
+/// A node builds a shared memory image of up to this size however much of it is zeros, and a larger one only if most of it is data.
 pub const SPARSE_IMAGE_BYTES_MAX: usize = 40 << 20;
 
-/// An image does not end at a shorter run of zeros.
+/// The shortest run of zeros at which the shared memory image may end.
 const GAP_BYTES_MIN: usize = 4 << 20;
 
-/// A byte that is copied weighs as much as so many bytes of the image: the matches of one version that a node is assumed to have.
+/// The assumed number of matches of one module version on a node. A byte that is copied into each instance costs this many bytes of the
+/// shared image.
 const MATCHES: usize = 32;
 
 pub(crate) struct InitialMemory {
-    /// Defines and exports the memory.
+    /// The core module that defines and exports the memory, with the data that all instances share.
     pub(crate) mapped: Vec<u8>,
-    /// Imports it as [`MEMORY`].
+    /// The core module that imports the memory as [`MEMORY`], and copies the remaining data into each instance. `None` if there is no such
+    /// data.
     pub(crate) copied: Option<Vec<u8>>,
 }
 
 impl InitialMemory {
-    /// Leaves out what lies below `from`, and the blocks that have only zeros.
+    /// Builds the core modules that initialize an instance with `memory`. Leaves out what lies below `from`, and the blocks that have only
+    /// zeros.
     pub(crate) fn of(memory: &[u8], from: usize) -> Self {
         let runs = runs_of_data(memory, from.min(memory.len()));
         let (mapped, copied) = runs.split_at(runs_in_image(&runs));
@@ -56,7 +59,7 @@ fn runs_of_data(memory: &[u8], from: usize) -> Vec<Range<usize>> {
     runs
 }
 
-/// How many of the first runs make the image with which a node needs the least memory.
+/// How many of the leading runs of data go into the shared memory image, chosen so that a node needs the least memory.
 fn runs_in_image(runs: &[Range<usize>]) -> usize {
     let all: usize = runs.iter().map(Range::len).sum();
     let (mut data, mut best) = (0, (usize::MAX, 0));
@@ -71,7 +74,7 @@ fn runs_in_image(runs: &[Range<usize>]) -> usize {
     best.1
 }
 
-/// Appends the data section. It has megabytes, which `DataSection` would copy twice.
+/// Appends the data section to a module by hand, since `DataSection` would copy its megabytes twice.
 fn with_data(module: Module, memory: &[u8], runs: &[Range<usize>]) -> Vec<u8> {
     const ACTIVE: u8 = 0;
     let head = |run: &Range<usize>| {

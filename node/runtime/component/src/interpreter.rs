@@ -1,8 +1,8 @@
-//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input. Others
-//! may have the input's compiled functions and its packages.
+//! Packages an interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every
+//! script. Further core modules may hold the script's compiled functions and its packages.
 //!
-//! The code imports `state.wit` and `backend.wit`. Where the input does not need one of them, the component has traps in its place, so nodes that
-//! lack it can run that.
+//! The code imports `state.wit` and `backend.wit`. If the script does not need one of them, the component has trapping stubs in its place,
+//! so that nodes without that interface can run it.
 
 use std::convert::Infallible;
 
@@ -18,13 +18,14 @@ use crate::componentize_with;
 use crate::initial_memory::InitialMemory;
 use crate::sections::{HEADER_BYTES, MARK, append_section, plain_memory, sections};
 
-/// How the code imports the memory.
+/// The module and field name under which the interpreter's code imports its memory.
 pub const MEMORY: (&str, &str) = ("preinit", "memory");
 
 /// A function's name, parameters and results.
 pub type Signature = (&'static str, &'static [ValType], &'static [ValType]);
 
-/// The interfaces that an input may do without, each with the export that says whether it needs it, and with its functions.
+/// The interfaces that a script may not need. Each comes with the interpreter's export that tells whether it is needed, and with its
+/// functions.
 pub const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
     use ValType::{F64, I32};
     const STATE: &[Signature] = &[
@@ -41,13 +42,13 @@ pub const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
 
 #[derive(Debug)]
 pub struct Interpreter {
-    /// The component that the module makes as it is, by default without the optional interfaces.
+    /// The component made from the unsplit interpreter module. By default it does not import the optional interfaces.
     whole: Vec<u8>,
-    /// The module without its memory.
+    /// The interpreter's core module without its memory and data.
     code: Vec<u8>,
-    /// As it is before anything has run.
+    /// The interpreter's linear memory before anything has run.
     pub memory: Vec<u8>,
-    /// The stack is below.
+    /// The address at which the interpreter's data begins. The stack lies below it.
     data_at: usize,
 }
 
@@ -85,7 +86,7 @@ impl Interpreter {
         Ok(read)
     }
 
-    /// Has the component import these optional interfaces. `module` is the one that was read.
+    /// Makes the component import the optional interfaces in `needed`. `module` must be the one that was passed to `read`.
     pub fn import(&mut self, module: &[u8], needed: &[&str]) -> anyhow::Result<()> {
         self.whole = whole(module, needed)?;
         Ok(())
@@ -104,7 +105,7 @@ impl Interpreter {
         anyhow::bail!("the interpreter has data without a fixed place")
     }
 
-    /// The component whose instances begin with this memory. `compiled` is a core module that imports the code's exports.
+    /// Builds the component whose instances begin with this memory. `compiled` is a core module that imports the interpreter's exports.
     pub fn component(
         &self,
         memory: &[u8],
@@ -146,7 +147,7 @@ impl Interpreter {
     }
 }
 
-/// A package's module as a component has it.
+/// Returns a package's core module in the form in which a component embeds it, with `MARK` appended.
 pub fn offered(package: &Package) -> Vec<u8> {
     [&package.code[..], MARK].concat()
 }
@@ -179,10 +180,12 @@ fn as_traps(all: &[Signature]) -> Vec<u8> {
     module.finish()
 }
 
-/// Copies a component behind one core module and its instance. The first core module that it has is replaced by `code`.
+/// Re-encodes a component after one prepended core module and its instance, which hold the memory. Its first core module is replaced by
+/// `code`.
 struct BehindMemory<'a> {
     code: Option<&'a [u8]>,
-    /// The core modules and instances so far, and which of those is the code's.
+    /// The number of core modules written so far. `instances` counts the core instances, and `code_instance` is the index of the
+    /// interpreter's.
     modules: u32,
     instances: u32,
     code_instance: u32,
@@ -219,7 +222,7 @@ impl ReencodeComponent for BehindMemory<'_> {
         Ok(())
     }
 
-    /// Names of indices that have moved, and the versions of tools.
+    /// Drops custom sections. They hold names for indices that have moved, and the versions of tools.
     fn parse_component_custom_section(
         &mut self,
         _: &mut Component,

@@ -1,4 +1,4 @@
-//! Makes the components that nodes run, of Rust crates, of core WebAssembly modules and of evaluated scripts. It runs nothing and embeds no
+//! Builds the components that nodes run from Rust crates, core WebAssembly modules and evaluated scripts. It runs nothing and embeds no
 //! module, so it can build the examples that the server embeds.
 
 pub mod bounds;

@@ -1,12 +1,13 @@
-//! The sections of a core module or a component, as bytes.
+//! Reads and writes the sections of a core module or a component as raw bytes.
 
 use wasm_encoder::{Encode, MemoryType};
 use wasmparser::{BinaryReader, BinaryReaderError};
 
-/// Magic number and version.
+/// The size of a WebAssembly binary's header: magic number and version.
 pub const HEADER_BYTES: usize = 8;
 
-/// An empty custom section with this name. It ends a core module that many components have, and that a node compiles once for all.
+/// An empty custom section named `rookery:shared-code`. At the end of a core module, it marks code that many components share and that a
+/// node compiles only once.
 pub const MARK: &[u8] = b"\0\x14\x13rookery:shared-code";
 
 /// The id and the contents of each section.

@@ -1,4 +1,4 @@
-//! Requirements for every committed component, whatever its rules are.
+//! Tests that every committed example component must pass, whatever its game rules are.
 
 use std::path::PathBuf;
 
@@ -17,11 +17,11 @@ const HOSTILE: (&str, &[u8]) = (
     "hostile",
     include_bytes!("../../../../tests/guests/hostile/hostile.wasm"),
 );
-/// A directory with components that scripts/build-modules has built from the current sources.
+/// The environment variable that names a directory of components that scripts/build-modules has built from the current sources.
 const REBUILT: &str = "ROOKERY_REBUILT_MODULES";
 
-/// A node compiles each module once. At about 1 ms a kilobyte this is under half a second. The village is by far the
-/// largest.
+/// The size limit of an example component. A node compiles each module once, at about 1 ms a kilobyte, so this takes under half a second.
+/// The village example is by far the largest.
 const SIZE_BYTES_MAX: usize = 400_000;
 
 #[test]
@@ -70,8 +70,8 @@ fn none_tells_whose_machine_built_it() {
     }
 }
 
-/// Each is compiled and plays the dry run of `rookery module check`. The hostile one passes too, because it does no
-/// harm unless it is asked to.
+/// Compiles each example and plays the dry run of `rookery module check`. The hostile example passes too, because it misbehaves only when
+/// asked to.
 #[test]
 fn each_passes_the_check_that_publishing_makes() {
     let engine = Engine::new(EngineConfig::default()).unwrap();
@@ -82,8 +82,7 @@ fn each_passes_the_check_that_publishing_makes() {
     }
 }
 
-/// The bytes of two builds may differ, because symbols are numbered by the path of the checkout. The behaviour must
-/// not.
+/// A rebuilt component must behave like the committed one. Their bytes may differ, because symbol numbering depends on the checkout's path.
 #[test]
 #[ignore = "needs rebuilt"]
 fn a_component_built_from_source_plays_as_the_committed_one() {

@@ -1,4 +1,4 @@
-//! Decoders of what authors upload (components) and of what other nodes send (images of a guest's memory).
+//! Fuzzes the decoders of what authors upload (components) and of what other nodes send (snapshots of a guest's memory).
 
 use std::sync::OnceLock;
 
@@ -6,13 +6,14 @@ use crate::examples;
 use crate::wasm::module::{check_imports, is_broken_by_accessor};
 use crate::wasm::{Engine, EngineConfig, Image};
 
-/// Longer inputs are not worth their time: the longer example components contain nothing that the shorter ones lack.
+/// The maximum length of a fuzzed component. Longer inputs are not worth their time: the longer example components contain nothing that the
+/// shorter ones lack.
 pub const MODULE_LEN_MAX: usize = 64 << 10;
 
 /// One in this many inputs is compiled and played. The others stop after the checks that come before compiling.
 const PLAYED_OF: u128 = 16;
 
-/// Decodes an image of a guest. An image that is encoded again must decode to the same.
+/// Fuzzes the decoder of a guest's memory snapshot. A snapshot that is encoded again must decode to an equal one.
 pub fn guest_image(input: &[u8]) {
     drop(Image::decode(input));
     let Ok(image) = Image::decode_without_hash(input) else {
@@ -23,7 +24,7 @@ pub fn guest_image(input: &[u8]) {
     assert!(image.bytes() <= 64 * input.len());
 }
 
-/// An image with its hash at the end, and one without.
+/// The seed inputs for `guest_image`: a memory snapshot with its hash at the end, and one without.
 pub fn guest_image_seeds() -> Vec<Vec<u8>> {
     let sealed = Image::sample().encode();
     let unsealed = sealed[..sealed.len() - 32].to_vec();
@@ -40,7 +41,7 @@ pub fn module(input: &[u8]) {
     }
 }
 
-/// The smaller examples, a component with a forbidden import, and a core module.
+/// The seed inputs for `module`: the smaller examples, a component with a forbidden import, and a core module.
 pub fn module_seeds() -> Vec<Vec<u8>> {
     let components = examples::BUNDLED.iter().map(|(_, component)| component.to_vec());
     let mut seeds: Vec<_> = components

@@ -1,4 +1,4 @@
-//! The host's part of a match, as nodes send it to each other and as the database stores it.
+//! Fuzzes the decoder of `HostPart` (a match's seats, timers and the like), as nodes send it to each other and as the database stores it.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::wasm::{Durability, Manifest};
 const PLAYER: PlayerId = PlayerId::from_u128(8);
 const SENDER: MatchId = MatchId::from_u128(9);
 
-/// Decodes a part and calls everything that an owner calls first. A part that is encoded again must decode to the same.
+/// Decodes a `HostPart`, and calls everything that a new owner calls first. A part that is encoded again must decode to an equal one.
 pub fn image(input: &[u8]) {
     drop(HostPart::decode(input));
     let Ok(part) = HostPart::decode(&[&[1], input].concat()) else {
@@ -66,7 +66,7 @@ fn ask(part: &HostPart, now_ms: u64) {
     }
 }
 
-/// What the first events after a take-over do to the part.
+/// Changes a `HostPart` as the first events after a take-over would.
 fn change(part: &mut HostPart) {
     let effects: Vec<EffectId> = part.outbox().keys().copied().collect();
     for effect in effects {
@@ -85,7 +85,7 @@ fn change(part: &mut HostPart) {
     part.random_bits();
 }
 
-/// A match that has just started, and one with much state.
+/// The seed inputs for `image`: the `HostPart` of a match that has just started, and of one with much state.
 pub fn image_seeds() -> Vec<Vec<u8>> {
     let fresh = HostPart::new(start());
     let mut part = fresh.clone();

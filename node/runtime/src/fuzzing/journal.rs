@@ -1,4 +1,4 @@
-//! The journal of a match, as it is read from a recording.
+//! Fuzzes the decoder of a match's journal, as it is read from a recording.
 
 use bytes::Bytes;
 use rookery_protocol::trap::TrapKind;
@@ -30,7 +30,7 @@ pub fn journal(input: &[u8]) {
     assert_eq!(written.as_ref(), Ok(&read));
 }
 
-/// The journal of a short match.
+/// The seed input for `journal`: the journal of a short match.
 pub fn journal_seeds() -> Vec<Vec<u8>> {
     let data = Bytes::from_static(b"{}");
     let topic = Topic::Operator { data: "x".into() };

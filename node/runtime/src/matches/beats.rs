@@ -1,4 +1,5 @@
-//! What a match shows to those without a seat, live or replayed. Seated spectators are in no list of players.
+//! Builds what a match shows to watchers without a seat, live or in a replay: a beat (the visible changes) for each event, and scenes (full
+//! snapshots). Seated spectators are in no list of players.
 
 use std::sync::Arc;
 
@@ -11,19 +12,20 @@ use super::event::Event;
 use super::machine::Applied;
 use super::part::{HostPart, SEQ_PER_INCARNATION, player_info};
 
-/// The [place](Beat::place) of an event.
+/// The [position](Beat::place) of an event in the stream for watchers. It keeps rising across incarnations.
 pub fn place(incarnation: u32, event: u64) -> u64 {
     u64::from(incarnation) * SEQ_PER_INCARNATION + event
 }
 
 impl HostPart {
-    /// The players and bots.
+    /// The seated players and bots, without spectators.
     pub fn cast(&self) -> Vec<PlayerInfo> {
         let seats = self.seats().filter(|(_, seated)| seated.role != Role::Spectator);
         seats.map(|(seat, seated)| player_info(seat, seated)).collect()
     }
 
-    /// The roster, without a delay and without watchers. `comes_back` is that of the manifest.
+    /// The roster that decides who may watch the match, with its delay and its count of watchers left at 0. `comes_back` is the manifest's
+    /// setting of whether players still belong to the match after their grace period.
     pub fn roster(&self, comes_back: bool) -> Roster {
         let invited = self.reservations().iter().map(|invitee| invitee.player);
         let lapsed = self.lapsed().iter().filter(|_| comes_back).map(|lapsed| lapsed.player);
@@ -38,7 +40,7 @@ impl HostPart {
         }
     }
 
-    /// A beat that shows the match as it is now, and needs none before it.
+    /// A full snapshot of the match for watchers, as a beat that needs no earlier ones.
     pub fn scene(&self) -> Beat {
         let scene = Scene {
             head: self.head(),
@@ -49,7 +51,7 @@ impl HostPart {
         self.beat_of(vec![Change::Scene(Box::new(scene))])
     }
 
-    /// The beat of the last event; none if it shows nothing.
+    /// The changes that the last event shows to watchers. `None` if it shows nothing.
     pub fn beat(&self, applied: &Applied) -> Option<Beat> {
         let output = |output| Change::Output(Arc::clone(output));
         // A new instance begins a new state.

@@ -1,8 +1,8 @@
-//! The owner's end of an audience: a log of the match's last beats, and how far each gateway has got in it. It is no part of the match, so a
-//! new owner begins a new one.
+//! Streams a match to its audience, on the owner's side. It keeps a log of the match's recent beats (the visible changes of each event),
+//! and each gateway's position in it. The log is not part of the match's state, so a new owner begins a new one.
 //!
-//! Pure. Invariants: a frame continues the one before it, or begins with a scene. Nothing here grows with the number of watchers:
-//! the owner knows only which gateways have an audience, and how large it is.
+//! It does no IO. Invariants: a frame continues the one before it, or begins with a scene (a full snapshot). Nothing here grows with the
+//! number of watchers: the owner knows only which gateways have an audience, and how large it is.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -16,31 +16,34 @@ use rookery_protocol::{MatchId, NodeLife};
 
 const SUBSCRIBED_FOR_MS: u64 = 5 * RENEWED_EVERY_MS;
 
-/// The log reaches this much further back than the delay, for a gateway that has missed a frame.
+/// The audience's log reaches this much further back than the watch delay, for a gateway that has missed a frame.
 const SPARE_MS: u64 = 3 * RENEWED_EVERY_MS;
 
 const LOG_BYTES_MAX: usize = 16 << 20;
 
-/// A section ends after this time once its beats outweigh its scene, or at this size.
+/// A section of the audience's log ends after this time, once its updates are larger than its snapshot. It also ends at
+/// `SECTION_BYTES_MAX`.
 const SECTION_MS: u64 = 5_000;
 const SECTION_BYTES_MAX: usize = 2 << 20;
 
-/// A frame takes no further beat beyond this size. Players' frames wait behind it.
+/// A frame for an audience gets no further updates once it has this size, because players' frames wait behind it.
 const FRAME_BYTES: usize = 512 << 10;
 
-/// A gateway that is further behind than one frame gets the next after this time. So the log does not crowd out players' frames.
+/// The pause between frames for a gateway that is more than one frame behind. It keeps the audience's log from crowding out players'
+/// frames.
 const CATCH_UP_EVERY_MS: u64 = 100;
 
 #[derive(Debug, Default)]
 pub struct Broadcast {
     delay_ms: u64,
     now_ms: u64,
-    /// Empty while there is neither a delay nor a gateway.
+    /// The recent snapshots and updates for the audience. Empty while there is neither a watch delay nor a subscribed gateway.
     log: VecDeque<Section>,
     gateways: Vec<Gateway>,
 }
 
-/// A scene and the beats after it. The scene has the place of the last beat before it.
+/// One section of the audience's log: a full snapshot (scene) and the updates (beats) after it. The scene has the position of the last beat
+/// before it.
 #[derive(Debug)]
 struct Section {
     scene: Arc<Beat>,
@@ -81,7 +84,7 @@ impl Broadcast {
         }
     }
 
-    /// Whether it needs the match's beats.
+    /// Whether the match must produce updates for an audience.
     pub fn is_on(&self) -> bool {
         self.delay_ms > 0 || !self.log.is_empty()
     }
@@ -90,7 +93,8 @@ impl Broadcast {
         (self.gateways.iter()).fold(0, |sum, gateway| sum.saturating_add(gateway.watchers))
     }
 
-    /// Takes the next beat. `scene` shows the match after it.
+    /// Appends the next update to the audience's log. `scene` builds a full snapshot of the match after it, and is called when a new
+    /// section starts.
     pub fn note(&mut self, beat: Beat, scene: impl FnOnce() -> Beat) {
         self.now_ms = self.now_ms.max(beat.at_ms);
         let seats_somebody = |body: &Body| matches!(body, Body::Players { joined, .. } if !joined.is_empty());
@@ -114,7 +118,7 @@ impl Broadcast {
         }
     }
 
-    /// Adds the match's end, once.
+    /// Appends the match's end to the audience's log, unless it is already there.
     pub fn finish(&mut self, end: Beat) {
         if let Some(section) = self.log.back_mut().filter(|section| section.last() < end.place) {
             section.beats.push(Arc::new(end));
@@ -142,7 +146,7 @@ impl Broadcast {
         self.gateways.iter().map(|gateway| gateway.until_ms).min()
     }
 
-    /// Forgets the gateways that have stopped asking.
+    /// Drops the gateways whose subscriptions have expired.
     pub fn wake(&mut self, now_ms: u64) {
         self.gateways.retain(|gateway| now_ms < gateway.until_ms);
         if self.gateways.is_empty() && self.delay_ms == 0 {
@@ -150,7 +154,7 @@ impl Broadcast {
         }
     }
 
-    /// Passes the frames that are due to `send`. A gateway notices one that is lost, and asks again.
+    /// Passes the frames that are due to `send`. A gateway detects a lost frame, and requests it again.
     pub fn flush(
         &mut self,
         (target, epoch): (MatchId, u64),
@@ -203,7 +207,8 @@ impl Broadcast {
     }
 }
 
-/// The beats of the next frame, after the place that they follow. That is 0 if the log has moved on, and they begin with a scene.
+/// Returns the updates for a gateway's next frame, and the position that they follow. That position is 0 if the log no longer reaches back
+/// to `sent`; the updates then begin with a full snapshot.
 fn beats_after(log: &VecDeque<Section>, sent: u64) -> (u64, Vec<Arc<Beat>>) {
     let scene = log.front().map(|first| &first.scene).filter(|scene| sent < scene.place);
     let sections = log.range(log.partition_point(|section| section.last() <= sent)..);

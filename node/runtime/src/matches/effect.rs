@@ -1,4 +1,4 @@
-//! Effects: a match's requests to the outside, as data. An effect stays in the outbox of the host's part until an event
+//! Effects: a match's requests to the outside, as data. An effect stays in the outbox of `HostPart` until an event
 //! of the match settles it. Whoever performs it uses the id to do so only once.
 
 use bytes::Bytes;
@@ -8,13 +8,13 @@ use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::{PlayerId, Seat};
 use serde::{Deserialize, Serialize};
 
-/// Identifies an effect for ever, together with the match's id. The order is that in which the effects were made.
+/// Identifies an effect permanently, together with the match's id. Ids sort in the order in which the effects were made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EffectId {
     pub incarnation: u32,
-    /// The event that made it, [`Record::no`](super::event::Record::no).
+    /// The number of the event that made the effect ([`Record::no`](super::event::Record::no)).
     pub event: u64,
-    /// Its position among the effects of that event, from 0.
+    /// The effect's position among the effects of its event, from 0.
     pub index: u32,
 }
 
@@ -26,8 +26,8 @@ pub enum Effect {
         target: String,
         data: Bytes,
     },
-    /// The player has already left the match. This is all that is needed to seat them in the other match, or here
-    /// again.
+    /// Transfers a player to another match. The player has already left this one, so the fields hold all that is needed to seat them in the
+    /// other match, or here again.
     Transfer {
         request: u32,
         seat: Seat,
@@ -85,15 +85,15 @@ pub enum Effect {
     Backend {
         request: u32,
         json: String,
-        /// The Unix time of its event.
+        /// The Unix time of the event that made the request.
         at_ms: u64,
     },
 }
 
-/// The first number of the requests that a script awaits. Their promises are not part of what `save` returns.
+/// Request numbers from this one up are for requests that a script awaits. Their promises are not part of what `save` returns.
 pub const FIRST_AWAITED: u32 = 1 << 31;
 
-/// The fields of a request of the backend that concern the match's owner.
+/// The fields of a backend request's JSON that the match's owner inspects.
 #[derive(Deserialize)]
 struct BackendRequest {
     op: String,
@@ -101,7 +101,7 @@ struct BackendRequest {
     ops: Vec<BackendRequest>,
 }
 
-/// Stands before the target of mail that may be lost. No name begins with U+0000.
+/// The prefix of a mail's target that marks the mail as lossy, so that it may be dropped. No name begins with U+0000.
 const LOSSY: &str = "\0~";
 
 impl Effect {
@@ -120,12 +120,12 @@ impl Effect {
         }
     }
 
-    /// Whether a script awaits its answer, which another version of the script could not take.
+    /// Whether a script awaits this effect's answer. Another version of the script could not receive that answer.
     pub fn is_awaited(&self) -> bool {
         !self.is_mail() && self.request().is_some_and(|request| request >= FIRST_AWAITED)
     }
 
-    /// Whether it is mail: a message or a player for another match.
+    /// Whether this effect is mail: a message or a player for another match.
     pub fn is_mail(&self) -> bool {
         matches!(self, Self::Tell { .. } | Self::Transfer { .. })
     }
@@ -156,7 +156,7 @@ impl Effect {
         self.backend_request().is_some_and(|request| request.op == "http")
     }
 
-    /// Whether it is a write of a value, or a commit with one.
+    /// Whether this effect writes a stored value, directly or as part of a commit.
     pub(crate) fn writes_value(&self) -> bool {
         let has_put = |request: BackendRequest| request.ops.iter().any(|op| op.op == "put");
         matches!(self, Self::StorageWrite { .. }) || self.backend_request().is_some_and(has_put)
@@ -203,7 +203,7 @@ impl Effect {
         }
     }
 
-    /// The size of its payload.
+    /// The size of this effect's payload.
     pub fn bytes(&self) -> usize {
         let opt = |text: &Option<String>| text.as_ref().map_or(0, String::len);
         match self {

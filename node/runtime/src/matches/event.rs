@@ -16,13 +16,12 @@ use super::effect::EffectId;
 /// One input of a match. What the host has decided beforehand (which seat, which team) is part of the event.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub enum Event {
-    /// The first event. Its parameters (id, name, params, invited) are in the match's
-    /// [`StartRecord`](super::part::StartRecord).
+    /// The first event of a match. Its parameters (id, name, params, invited) are in the match's [`StartRecord`](super::part::StartRecord).
     #[default]
     Start,
     /// In place of `Start`: the first event of an instance that continues from a saved state.
     Load {
-        /// The version of the module that saved it.
+        /// The version of the module that saved the state.
         saved_by: String,
         state: Bytes,
     },
@@ -43,13 +42,14 @@ pub enum Event {
         seat: Seat,
         reason: LeaveReason,
     },
-    /// `n` is 0 for an input without a number.
+    /// An input from a seat. `n` is its sequence number, or 0 for an unnumbered input.
     Message {
         seat: Seat,
         n: u64,
         data: Bytes,
     },
-    /// A [`Event::Message`] whose sender was showing the match as it was `lag_ms` ago. Only matches with a history of their state have it.
+    /// An [`Event::Message`] whose sender was seeing the match as it was `lag_ms` ago, for lag compensation. It occurs only in matches that
+    /// keep a history of their state.
     LaggedMessage {
         seat: Seat,
         n: u64,
@@ -63,7 +63,7 @@ pub enum Event {
         id: u32,
     },
     Receive {
-        /// As the guest gets it: see [`sender`](super::sender).
+        /// The mail's sender, in the form that the guest receives: see [`sender`](super::sender).
         sender: String,
         data: Bytes,
         #[serde(default)]
@@ -73,17 +73,17 @@ pub enum Event {
     Arrive {
         stamp: Stamp,
         traveller: TransferredPlayer,
-        /// The module of the match that they left. Records of 0.2.0 lack it.
+        /// The module of the match that the player left. Records written by 0.2.0 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         module: Option<String>,
-        /// The next seat, for those who read a recording without replaying it. Records of 0.3.0 lack it.
+        /// The seat that the player gets, for readers of a recording that do not replay it. Records written by 0.3.0 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         seat: Option<Seat>,
     },
     /// A player whose transfer was refused returns and gets the next seat. The match logic cannot refuse.
     Return {
         traveller: TransferredPlayer,
-        /// What `answer` has sent to the seat that they had.
+        /// The messages that the guest's `answer` call sent to the player's former seat.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         messages: Vec<Bytes>,
     },
@@ -92,7 +92,7 @@ pub enum Event {
         effect: EffectId,
         to: MatchId,
     },
-    /// The answer to a request. `effect` leaves the outbox; it is none if the request was never in it, because the
+    /// The answer to a request of the guest. `effect` is removed from the outbox; it is `None` if the request never got in, because the
     /// outbox was full.
     Answer {
         request: u32,
@@ -136,7 +136,7 @@ pub enum Event {
     /// The match logic is asked for its logical state. This is an event because the call may change the guest's memory.
     /// Outputs and requests of this call are discarded.
     Save,
-    /// The host changes timers and published values in the name of the match logic, or refuses mail. No guest call.
+    /// The host changes timers and published values on behalf of the match logic, or refuses mail. No guest call.
     Amend(Box<Amendment>),
     /// Seats are reserved for players whom the match asked for. No guest call.
     Reserve(Vec<Invitee>),
@@ -162,7 +162,7 @@ impl Event {
         }
     }
 
-    /// The bytes that the guest gets with it, where they may be many.
+    /// The size of the payload that the guest receives with this event. It is 0 for kinds of event whose payload is always small.
     pub(crate) fn input_bytes(&self) -> usize {
         match self {
             Event::Load { state, .. } | Event::Upgrade { state, .. } => state.len(),
@@ -177,45 +177,47 @@ impl Event {
     }
 }
 
-/// What [`Event::Amend`] changes. All that it does not name stays.
+/// The changes that an [`Event::Amend`] makes. Everything that it does not name stays as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Amendment {
-    /// Ids and when they are due; none cancels.
+    /// The timers to set, each with its id and due time. `None` cancels the timer.
     pub timers: Vec<(u32, Option<u64>)>,
-    /// For whom, the key and its value; none removes.
+    /// The published values to set, each as recipient seat (`None` for everyone), key and value. A value of `None` removes the key.
     pub published: Vec<(Option<Seat>, String, Option<Bytes>)>,
     pub label: Option<Vec<(String, String)>>,
     pub joinable: Option<bool>,
-    /// Moves the random generator past all that a failed call may have drawn.
+    /// Whether to advance the random generator past all numbers that a failed call may have drawn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_random: bool,
-    /// Whether rows of the synced state are told apart from now on. A match of 0.2.0 begins without.
+    /// Sets whether a row of the synced state that is deleted and set again counts as a new row. Matches stored by 0.2.0 begin with this
+    /// off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tells_rows_apart: Option<bool>,
-    /// Whether the guest may use the short forms of `put`, `past` and inputs from now on. A match of 0.3.0 begins without.
+    /// Sets whether the guest may put patches, ask for the past of several rows at once, and get inputs as records. Matches stored by 0.3.0
+    /// begin with this off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takes_short_forms: Option<bool>,
-    /// Mail that the match does not accept.
+    /// The stamp of a mail that the match refuses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Stamp>,
-    /// Why, for its sender.
+    /// Why the mail in `refused` is refused. Its sender is told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused_because: Option<String>,
-    /// The zone is consistent from now on.
+    /// Whether the zone becomes consistent from this event on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub becomes_consistent: bool,
-    /// A seat whose `leave` keeps trapping, and is not called again.
+    /// A seat for which the guest's `leave` keeps trapping, and will not be called again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abandons: Option<Seat>,
-    /// The last failed call was a player's fault, and does not count towards the end of the match.
+    /// Whether the last failed call was a player's fault, and so does not count towards the limit of failures that ends the match.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excuses_failure: bool,
-    /// The seat and number of an input that is used up without a call.
+    /// The seat and number of an input that is marked as consumed without calling the guest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_input: Option<(Seat, u64)>,
 }
 
-/// The topics of `signal`, with the fields of their JSON.
+/// The topics of the guest's `signal` call, each with the fields of its JSON data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Topic {
     SeatAway {
@@ -241,7 +243,7 @@ pub enum Topic {
     },
     /// A seat was reserved for a player whom the match asked for.
     InviteeAdded(Box<Invitee>),
-    /// The last call, after the event that ended the match.
+    /// The signal `match.ending`: the guest's final call, after the event that ended the match.
     MatchEnding {
         reason: String,
     },
@@ -249,7 +251,7 @@ pub enum Topic {
     Audience {
         watchers: u32,
     },
-    /// `match.resumed` with the reason `woken`.
+    /// The signal `match.resumed` with the reason `woken`, after the match has slept.
     MatchWoken {
         slept_ms: u64,
     },
@@ -259,12 +261,12 @@ pub enum Topic {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndReason {
     Operator,
-    /// No seat has been taken for `matches.empty_after`.
+    /// The match has had no occupied seat for `matches.empty_after`.
     Empty,
     Draining,
 }
 
-/// The sequence data of a mail.
+/// The sender and sequence number of a mail, by which its receiver detects duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {
     pub from: MatchId,
@@ -273,7 +275,7 @@ pub struct Stamp {
     pub held: u64,
 }
 
-/// Who takes a seat.
+/// The player who takes a seat, with their role, team and connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Occupant {
     pub player: PlayerId,
@@ -281,7 +283,7 @@ pub struct Occupant {
     pub role: Role,
     pub team: Option<u32>,
     pub attachment: Attachment,
-    /// The seat whose grace period has run out. Records of 0.3.0 lack it.
+    /// The player's previous seat, if they return after its grace period has run out. Records written by 0.3.0 lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_seat: Option<Seat>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -304,7 +306,7 @@ pub enum Outcome {
     /// `start` or `join` returned an error: the guest ran and its state may have changed, but the seat was not
     /// assigned.
     Refused,
-    /// Undone after a trap or an exceeded budget.
+    /// The guest's call was aborted by a trap or an exceeded budget, and undone.
     Trapped(TrapKind),
     /// No guest call: the seat, timer or effect of this event does not exist (any more), or the match has ended.
     Stale,
@@ -313,7 +315,7 @@ pub enum Outcome {
 /// The record of one event. Replaying records on a snapshot gives the same outputs and effects, bit for bit.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
-    /// Counted from 1 (`start`) within a match, over all incarnations.
+    /// The event's number within its match, counted from 1 (`start`) over all incarnations.
     pub no: u64,
     /// The event's match time in milliseconds since the match started; never less than that of the event before.
     pub at_ms: u64,

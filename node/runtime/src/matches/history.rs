@@ -1,8 +1,7 @@
-//! What a match can be rebuilt from: a base (a checkpoint of the guest and the host's part) and the journal since.
-//! Replaying the journal on the base gives the match as it is now. [`machine`](super::machine) replays the single
-//! events.
+//! Keeps what a match can be rebuilt from: a base (a snapshot of the guest and of `HostPart`) and the journal of events since. Replaying
+//! the journal on the base gives the match as it is now. [`machine`](super::machine) replays the individual events.
 //!
-//! Invariant: `rebuild` comes to the match's own state, or returns where it differs.
+//! Invariant: `rebuild` reaches the match's own state, or returns where it differs.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,49 +16,51 @@ use super::part::HostPart;
 use super::recording_buffer::RecordingPiece;
 use crate::wasm::{Image, Module};
 
-/// The journal's size at which a new base is made in any case.
+/// The journal size at which a new base snapshot is always taken.
 const JOURNAL_BYTES_MAX: usize = 1 << 20;
 
-/// The time that the events since the base may have taken before a new base is due. A rebuild takes about as long
-/// again, and holds up all matches of the thread.
+/// A new base snapshot is due once the events since the last one have taken this long to run. A rebuild takes about as long again, and
+/// holds up all matches of the thread.
 const EVENT_TIME_MAX: Duration = Duration::from_millis(8);
 
-/// The journal's size at which a new base is due while the match is empty. Nobody will ask what happened then, and a
+/// The journal size at which a new base snapshot is due while the match is empty. Nobody will ask what happened then, and a
 /// node may have thousands of idle matches that all record their ticks. This is enough for some 1,300 ticks without
 /// outputs (two minutes at 10 Hz), and a power of two because the buffer grows in such steps.
 const JOURNAL_BYTES_IDLE: usize = 4 << 10;
 
-/// The journal's buffer that is kept for the next records after a new base, while the match has players. Busy matches
-/// write some 100 KiB between two bases, and a buffer that grows from nothing is copied with each doubling.
+/// The capacity of the journal's buffer that is kept after a new base snapshot, while the match has players. Busy matches write some 100
+/// KiB between two snapshots, and a buffer that grows from nothing is copied with each doubling.
 const BUFFER_BYTES_BUSY: usize = 32 << 10;
 
 /// The longest record of a tick, which is the usual event of an empty match.
 const TICK_BYTES_MAX: usize = 16;
 
-/// A new base is not due before the events since the last one took this many times as long as the base did. So bases
-/// cost at most a tenth of the time of events. Most guests need 0.3 ms for a base, but one with many megabytes needs
-/// longer than a long journal.
+/// A new base snapshot is not due until the events since the last one have taken this many times as long as that snapshot did. So snapshots
+/// cost at most a tenth of the time of events. Most guests need 0.3 ms for one, but a guest with many megabytes needs longer than replaying
+/// a long journal.
 const EVENT_TIME_PER_BASE_TIME: u32 = 10;
 
-/// Events that took this long are worth a profile.
+/// Events that take at least this long count as slow. The history keeps them past the next snapshot, so that they can be profiled from a
+/// recording.
 const TELLING: Duration = Duration::from_millis(2);
 
-/// A base and the records since.
+/// A snapshot of a match (the base) and the records of the events since, from which the match can be rebuilt.
 #[derive(Debug, Clone)]
 pub struct History {
-    /// The guest of the base; none for a fresh instance.
+    /// The guest's memory in the base snapshot. `None` for a fresh instance.
     image: Option<Image>,
-    /// The host's part of the base, with its ring: whether the guest is called may depend on the outputs that a seat
-    /// has missed. Boxed, because the rest of a room is fetched from memory for every tick.
+    /// The `HostPart` of the base snapshot. It includes the ring of recent outputs, since whether the guest is called may depend on the
+    /// outputs that a seat has missed. It is boxed because the rest of a room is fetched from memory for every tick.
     part: Box<HostPart>,
     journal: Journal,
-    /// The approximate time that the events since the base took.
+    /// The approximate time that the events since the base snapshot took to run.
     event_time: Duration,
-    /// The time that the base took to make; zero for a fresh instance.
+    /// The time that taking the base snapshot took; zero for a fresh instance.
     base_time: Duration,
-    /// The journal has a call that failed or took long.
+    /// Whether the journal has a call that failed or was slow.
     is_telling: bool,
-    /// What came before the base, if it was so. Such a call is followed by a new base at once, and recordings would never have it.
+    /// The previous snapshot and journal, kept if they contain a failed or slow call. Such a call is followed by a new snapshot at once, so
+    /// recordings would otherwise never include it.
     earlier: Option<Arc<History>>,
 }
 
@@ -77,7 +78,7 @@ impl History {
         }
     }
 
-    /// Makes the match's current state the new base.
+    /// Makes the match's current state the new base snapshot, and empties the journal.
     pub(super) fn renew(&mut self, image: Image, part: HostPart) {
         let keep_bytes = match part.human_count() {
             0 => JOURNAL_BYTES_IDLE,
@@ -97,7 +98,8 @@ impl History {
         self.journal.push(record, sum.value());
     }
 
-    /// The same from the base before, if that is kept.
+    /// Returns the history to put into a recording. It starts at the previous base snapshot if that was kept, and otherwise at the current
+    /// one.
     pub(super) fn for_recording(&self) -> Cow<'_, History> {
         let Some(earlier) = &self.earlier else {
             return Cow::Borrowed(self);
@@ -116,7 +118,7 @@ impl History {
         Cow::Owned(whole)
     }
 
-    /// The base and the records since, to begin a chapter of a whole recording.
+    /// Returns the base snapshot and the records since, as the first piece of a chapter of a whole-match recording.
     pub(super) fn first_piece(&self) -> RecordingPiece {
         RecordingPiece {
             image: self.image.clone(),
@@ -126,8 +128,8 @@ impl History {
         }
     }
 
-    /// Adds the time that the last events took. Returns whether a new base is due. After an undo, which has just made
-    /// one, the time does not count.
+    /// Adds the time that the last events took, and returns whether a new base snapshot is due. The time does not count after an undo,
+    /// which has just taken a snapshot.
     pub(super) fn is_base_due(&mut self, took: Duration, is_idle: bool) -> bool {
         if self.journal.is_empty() {
             return false;
@@ -147,22 +149,22 @@ impl History {
         self.base_time = took;
     }
 
-    /// The guest of the base; none for a fresh instance.
+    /// The guest's memory in the base snapshot. `None` for a fresh instance.
     pub fn image(&self) -> Option<&Image> {
         self.image.as_ref()
     }
 
-    /// The host's part of the base.
+    /// The `HostPart` (seats, timers and the like) of the base snapshot.
     pub fn part(&self) -> &HostPart {
         &self.part
     }
 
-    /// Makes the base know the rows of its synced state by their keys alone, as in a match that 0.2.0 has stored.
+    /// Makes the base snapshot identify the rows of its synced state by key alone, as in a match stored by 0.2.0.
     pub(crate) fn know_rows_by_key(&mut self) {
         self.part.tells_rows_apart = false;
     }
 
-    /// Makes the base refuse the short forms of `put`, `past` and inputs, as in a match that 0.3.0 has stored.
+    /// Makes the base snapshot refuse the short forms of `put`, `past` and inputs, as in a match stored by 0.3.0.
     pub(crate) fn refuse_short_forms(&mut self) {
         self.part.takes_short_forms = false;
     }
@@ -175,7 +177,7 @@ impl History {
         &self.journal
     }
 
-    /// Makes a copy of the match by replaying the journal on the base.
+    /// Makes a copy of the match by replaying the journal on the base snapshot.
     pub(super) fn rebuild(&self, module: &Module) -> Result<Match, Diverged> {
         let mut records = self.journal.records();
         let instance = |failure| Diverged {

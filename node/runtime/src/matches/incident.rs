@@ -1,6 +1,5 @@
-//! Incidents: aborted calls of the match logic, as they are kept for the author. An incident has the event, its input
-//! and where the guest was. Incidents are not part of the match's state: they are not replayed, and are dropped
-//! together with the match's room.
+//! Incidents: aborted calls of the match logic, as they are kept for the author. An incident has the event, its input and the guest's
+//! backtrace. Incidents are not part of the match's state: they are not replayed, and are dropped together with the match's room.
 
 use std::collections::VecDeque;
 
@@ -48,7 +47,7 @@ impl Incidents {
         });
     }
 
-    /// Adds to the last incident's reason why the match is over.
+    /// Appends `more` to the last incident's explanation of why the match is over.
     pub fn explain_end(&mut self, more: &str) {
         if let Some(why) = self.kept.back_mut().and_then(|last| last.why_over.as_mut()) {
             *why = format!("{why}; {more}");

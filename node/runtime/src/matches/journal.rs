@@ -1,6 +1,5 @@
-//! The journal: the records of a match since some point, as bytes. A record has the event, its outcome and a checksum
-//! of what came out. Together with the state at that point, the records give the match. [`machine`](super::machine)
-//! replays them.
+//! The journal: the records of a match since some point, as bytes. A record has the event, its outcome and a checksum of its outputs and
+//! effects. Applied to the state at that point, the records reproduce the match. [`machine`](super::machine) replays them.
 //!
 //! The encoding is compact, because every event of every match is written: a tick without outputs takes three bytes.
 //! Rare events are MessagePack maps, so that they can get new fields. Appending a record allocates nothing but room in
@@ -36,7 +35,7 @@ const NUMBER_MAX: u64 = 1 << 53;
 
 /// The kinds of events, in the low five bits of a record's first byte. Numbers are never reused.
 mod tag {
-    /// A MessagePack map, after its length.
+    /// The tag of a rare event, which is encoded as a length-prefixed MessagePack map.
     pub(super) const NAMED: u8 = 0;
     pub(super) const START: u8 = 1;
     pub(super) const SAVE: u8 = 2;
@@ -52,7 +51,7 @@ mod tag {
 
 const TAG_MASK: u8 = 0x1f;
 const OUTCOME_SHIFT: u8 = 5;
-/// Nothing came out of the event, so no checksum follows.
+/// The flag in a record's first byte for an event without outputs or effects, after which no checksum follows.
 const SILENT: u8 = 0x80;
 
 const LEAVE_REASONS: [LeaveReason; 5] = [
@@ -63,7 +62,7 @@ const LEAVE_REASONS: [LeaveReason; 5] = [
     LeaveReason::Ended,
 ];
 
-/// Records, one after the other.
+/// The encoded records of consecutive events of a match.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Journal {
     bytes: Vec<u8>,
@@ -80,7 +79,7 @@ pub struct Recorded {
     pub at_ms: u64,
     pub event: Event,
     pub outcome: Outcome,
-    /// The checksum of what came out, see [`Checksum`]. 0 if nothing did.
+    /// The checksum of the event's outputs and effects, see [`Checksum`]. 0 if it had none.
     pub sum: u64,
 }
 
@@ -104,7 +103,7 @@ impl Journal {
         }
     }
 
-    /// Starts again after this event, in the same buffer. If that has more than `keep_bytes`, the rest is given back.
+    /// Empties the journal so that it continues after this event. The buffer is reused, and shrunk to `keep_bytes` if it is larger.
     pub fn restart(&mut self, event_no: u64, at_ms: u64, keep_bytes: usize) {
         self.bytes.clear();
         self.bytes.shrink_to(keep_bytes);
@@ -144,7 +143,7 @@ impl Journal {
         self.bytes.len()
     }
 
-    /// Where the next record goes.
+    /// The memory region where the next record will be written, for prefetching.
     pub(super) fn end(&self) -> Region {
         Region::at(self.bytes.as_ptr_range().end.addr(), 1)
     }
@@ -219,7 +218,7 @@ impl Records {
         (self.no, self.at_ms)
     }
 
-    /// The encoded records that follow, up to the event `last`. Those of a journal can be appended to the encoding of the one before it.
+    /// Returns the remaining records up to the event `last`, still encoded. They can be appended to the encoding of the preceding journal.
     pub fn encoded_to(mut self, last: u64) -> Bytes {
         let from = self.reader.at;
         while self.no < last && self.next().is_some() {}

@@ -1,16 +1,16 @@
-//! A match: the guest, the host's part, and what each event does to both. [`Match::apply`] is the entry point. It is
-//! deterministic: the same start record and the same events at the same times give the same outputs, effects and state
-//! on any machine. There is no clock here, and effects are returned, not performed.
+//! Applies events to a match, which consists of the guest and the host's part (`HostPart`: seats, timers and the like). [`Match::apply`] is
+//! the entry point. It is deterministic: the same start record and the same events at the same times give the same outputs, effects and
+//! state on any machine. There is no clock here, and effects are returned, not performed.
 //!
-//! Each event has two shares. The host's share (an input is used up, a timer has fired, a seat is free) is final
-//! whatever the guest does. The guest's share (outputs, timers, random draws, published values, requests) counts only
-//! if the guest's call returned. Otherwise it is rolled back, as if the guest had not been called.
+//! Each event makes two sets of changes. The host's (an input is consumed, a timer has fired, a seat is free) are final whatever the guest
+//! does. The guest's (outputs, timers, random draws, published values, requests) count only if the guest's call returned. Otherwise they
+//! are rolled back, as if the guest had not been called.
 //!
-//! The guest's own memory cannot be rolled back, so it is rebuilt by a replay (`undo.rs`). A replay repeats the
-//! recorded decisions: calls that were aborted are skipped, and calls that returned run without a time limit.
+//! The guest's own memory cannot be rolled back, so it is rebuilt by a replay (`undo.rs`). A replay repeats the recorded decisions: calls
+//! that were aborted are skipped, and calls that returned run without a time limit.
 //!
-//! An event goes through `events.rs` (the host's share, then the guest's call; `seating.rs` and `leaving.rs` for
-//! seats) and `commit.rs`. What comes out is in `applied.rs`.
+//! An event goes through `events.rs` (the host's changes, then the guest's call; `seating.rs` and `leaving.rs` for seats) and `commit.rs`.
+//! Its results are defined in `applied.rs`.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -60,7 +60,7 @@ pub use self::upgrade::{NotUpgraded, Saved};
 pub use crate::wasm::Failure;
 pub use crate::wasm::host::LogLevel;
 
-/// So much input is copied to the guest within some 20 µs. The time for more is not the guest's.
+/// For an input above this size, the time to copy it into the guest is not charged to the guest. Copying this much takes some 20 µs.
 const MUCH_INPUT_BYTES: usize = 64 << 10;
 
 /// One running match.
@@ -71,24 +71,24 @@ pub struct Match {
     call_mode: CallMode,
     cpu: CpuBudgets,
     undo_time: UndoTime,
-    /// What the match can be rebuilt from, or why there is nothing.
+    /// The snapshot and journal from which the match can be rebuilt, or the reason why there are none.
     history: Result<History, Arc<str>>,
-    /// Records that were not taken for a copy on another node yet; none if the match is not copied.
+    /// The records that have not been taken for the backup yet. `None` if the match is not being replicated.
     uncopied: Option<Box<Journal>>,
-    /// Records that were not taken for the store yet; none unless the store has all before them.
+    /// The records that have not been taken for the database's journal yet. `None` unless the database has all records before them.
     unstored: Option<Box<Journal>>,
-    /// None unless the match is recorded whole.
+    /// The events that wait to be stored in the match's recording. `None` unless the whole match is recorded.
     recording_buffer: Option<Box<RecordingBuffer>>,
 }
 
 /// How calls of the guest are made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CallMode {
-    /// For the first time, within the budgets.
+    /// The event runs for the first time, and the guest's call is subject to its budgets.
     Live,
-    /// In a replay, without a time limit.
+    /// The event is being replayed, and the guest's call has no time limit.
     Replay,
-    /// In a replay, skipped: this event's call was aborted when it was recorded.
+    /// The event is being replayed, and the guest's call is skipped because it was aborted when it was recorded.
     Skip(TrapKind),
 }
 
@@ -113,19 +113,19 @@ impl Match {
         Self::restore(module, HostPart::new(start))
     }
 
-    /// Creates a fresh instance for a match that ran elsewhere, with its host's part. Its first event is
+    /// Creates a fresh instance for a match that ran elsewhere, with its `HostPart`. Its first event is
     /// [`Event::Load`]. The match may have run another version of the module before.
     pub fn restore(module: &Module, part: HostPart) -> Result<Match, Failure> {
         Self::assemble(module, part.under(module), None)
     }
 
-    /// Creates a match from an image of its guest and the host's part of the same moment. It continues as if it had
+    /// Creates a match from a snapshot of its guest's memory and the `HostPart` of the same moment. It continues as if it had
     /// never stopped.
     pub fn from_image(module: &Module, part: HostPart, image: &Image) -> Result<Match, Failure> {
         Self::assemble(module, part, Some(image))
     }
 
-    /// Creates a match from its host's part and the guest's image; without an image, the guest is a fresh instance.
+    /// Creates a match from its `HostPart` and a snapshot of the guest's memory. Without a snapshot, the guest is a fresh instance.
     pub(super) fn assemble(module: &Module, part: HostPart, image: Option<&Image>) -> Result<Match, Failure> {
         let mut instance = match image {
             Some(image) => module.restore(part, image)?,
@@ -149,7 +149,7 @@ impl Match {
         })
     }
 
-    /// Drops the match. A later one of its module may get its instance, with nothing of this match left in it.
+    /// Drops the match. A later match of the same module may reuse its instance, with nothing of this one left in it.
     pub fn retire(self) {
         if self.state != State::Failed {
             self.instance.retire(Use::Match);
@@ -168,7 +168,7 @@ impl Match {
         self.instance.image(previous)
     }
 
-    /// Memory that the next tick needs, the slowest to come first.
+    /// The memory regions that the next tick needs, for prefetching. The slowest to load comes first.
     pub fn regions(&mut self) -> [Region; 3] {
         let [guest, host] = self.instance.regions();
         [
@@ -229,7 +229,8 @@ impl Match {
         self.state == State::Running
     }
 
-    /// Does what [`Match::encode_part`] does, and adds the note that [`HostPart::take_seat_hold`] reads.
+    /// Like [`Match::encode_part`], but also encodes the match time until which no seat's grace period ends. [`HostPart::take_seat_hold`]
+    /// reads that back.
     pub fn encode_part_with_hold(&mut self, ring: IncludeRing, seats_held_until_ms: Option<u64>) -> Bytes {
         self.host().part.seats_held_until_ms = seats_held_until_ms.and_then(std::num::NonZeroU64::new);
         let bytes = self.encode_part(ring);
@@ -237,8 +238,8 @@ impl Match {
         bytes
     }
 
-    /// Encodes the host's part. Leave the ring out where the match continues as a new incarnation: its output numbers
-    /// start above all that are in the ring.
+    /// Encodes the match's `HostPart`. Leave out the ring of recent outputs if the match will continue as a new incarnation, whose output
+    /// numbers start above all that are in the ring.
     pub fn encode_part(&mut self, ring: IncludeRing) -> Bytes {
         let part = &mut self.host().part;
         part.drop_expired_forwards();
@@ -254,8 +255,8 @@ impl Match {
         }
     }
 
-    /// Every gateway has the outputs up to `seq`, so the match need not keep them. This is no event: no later event
-    /// depends on what is dropped here, and a replay does without it.
+    /// Drops the buffered outputs up to `seq`, which every gateway has confirmed. This is not an event: no later event depends on what is
+    /// dropped here, and a replay does without it.
     pub fn confirm_outputs(&mut self, seq: u64) {
         self.host().part.confirm_outputs(seq);
     }

@@ -1,9 +1,9 @@
-//! The host's part of a match: everything that the host keeps for it, as one value that can be encoded. Together with
-//! the guest's image it is the whole match. The rules that need no guest are here (who is admitted, what is due next,
-//! what a seat may see). What an event changes is decided in [`machine`](super::machine).
+//! The host's part of a match: everything that the host keeps for it, as one value that can be encoded. Together with the guest's memory it
+//! is the whole match. The rules that need no guest are here (who is admitted, what is due next, what a seat may see). What an event
+//! changes is decided in [`machine`](super::machine).
 //!
 //! Invariant: `decode(encode(part)) == part`, and everything in it follows from the start record and the events.
-//! Recordings, moves and saves rest on that.
+//! Recordings, moves and saves rely on that.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -49,7 +49,7 @@ pub use rookery_protocol::peer::backfill::Invitee;
 /// double (below 2^53).
 pub const SEQ_PER_INCARNATION: u64 = 1 << 40;
 
-/// How long a chain of follow-ups may get, each caused by the one before. They are applied immediately, so a guest that
+/// The maximum length of a chain of follow-up events, each caused by the one before. They are applied immediately, so a guest that
 /// answers each with another (a bot that is replaced whenever it is kicked, a request that is repeated whenever it is
 /// refused) would stop the match's clock.
 pub(crate) const FOLLOW_UP_DEPTH_MAX: u32 = 8;
@@ -58,22 +58,23 @@ pub(crate) const FOLLOW_UP_DEPTH_MAX: u32 = 8;
 /// read others again when it needs them.
 pub(crate) const WATCHED_COLLECTIONS_MAX: usize = 64;
 
-/// What a transferred player may have missed before their connection arrived and still gets in one piece. If it is
-/// more, the match logic is asked for the full view.
+/// The maximum number of outputs that a transferred player may miss before their connection arrives, and still have resent. Beyond it, the
+/// match logic is asked for a full view.
 const MISSED_MAX: usize = 256;
 const MISSED_BYTES_MAX: usize = 64 << 10;
 
-/// The most payload that a client gets in one piece when it comes back. More would fill the queue of its new socket
-/// (`limits.outbox`), which would be closed for it.
+/// The maximum size of the missed outputs that a reconnecting client gets at once. More would overflow the queue of its new socket
+/// (`limits.outbox`), which would then be closed.
 const RETURNED_BYTES_MAX: usize = 512 << 10;
 
-/// The first byte of an encoded part. The encoding has field names, so a new field with a default needs no new version.
+/// The first byte of an encoded `HostPart`. The encoding has field names, so a new field with a default needs no new version.
 const ENCODING_VERSION: u8 = 1;
 
-/// The same encoding, for a match with a password.
+/// The first byte of an encoded `HostPart` of a match with a password. The encoding is otherwise that of `ENCODING_VERSION`.
 const ENCODING_LOCKED: u8 = 2;
 
-/// Limits for values of a part that was decoded. No match reaches them, and sums of values below them do not overflow.
+/// The largest time that a decoded `HostPart` may contain. No match reaches this limit or those below, and sums of values within them do
+/// not overflow.
 pub(crate) const TIME_MS_MAX: u64 = 1 << 53;
 const INCARNATION_MAX: u32 = 1 << 22;
 pub(crate) const SEAT_MAX: Seat = 1 << 31;
@@ -85,7 +86,7 @@ pub enum Admission {
     Seated {
         seat: Seat,
     },
-    /// The seat to use in the event, and the team of the player's reservation.
+    /// The player may join. `seat` is the one to use in the `Join` event, and `team` is that of the player's reservation.
     Free {
         seat: Seat,
         team: Option<u32>,
@@ -95,7 +96,7 @@ pub enum Admission {
     Closed,
 }
 
-/// An encoded part that this version cannot read.
+/// Why an encoded `HostPart` cannot be read by this version.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     #[error("the match's state has encoding {found}, this version reads {ENCODING_VERSION} and {ENCODING_LOCKED}")]
@@ -112,7 +113,7 @@ pub enum DecodeError {
 /// A tick that is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DueTick {
-    /// When it was due, for the metric of late ticks.
+    /// When the tick was due, for the metric of late ticks.
     pub due_ms: u64,
     pub elapsed_ms: u32,
 }
@@ -120,7 +121,7 @@ pub struct DueTick {
 /// An event that was caused by another event.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FollowUp {
-    /// The number of causes before it; see [`FOLLOW_UP_DEPTH_MAX`].
+    /// The length of the chain of events that caused this one; see [`FOLLOW_UP_DEPTH_MAX`].
     pub(crate) depth: u32,
     pub(crate) event: Event,
 }
@@ -132,7 +133,8 @@ pub(crate) enum Finishing {
     Stopped { reason: EndReason },
 }
 
-/// The host's part of a match.
+/// Everything that the host keeps for a match outside the guest's memory: seats, timers, published values, pending effects and recent
+/// outputs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct HostPart {
     pub(crate) start: StartRecord,
@@ -156,7 +158,7 @@ pub struct HostPart {
     pub(crate) reservations: Vec<Invitee>,
     /// How many more players the match requests from the matchmaker.
     pub(crate) backfill: Option<u32>,
-    /// Players whom the matchmaker sent to the running match. Those who are gone are dropped when the next ones come.
+    /// Players whom the matchmaker sent to the running match. Players who have left are removed when the next ones are added.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) backfilled: Vec<Invitee>,
     /// Effects that are not settled yet.
@@ -164,12 +166,12 @@ pub struct HostPart {
     /// Follow-ups that have not been applied yet: a snapshot may be taken between an event and its follow-ups.
     #[serde(default)]
     pub(crate) pending: VecDeque<FollowUp>,
-    /// What was received from each sender of mail.
+    /// For each match that has sent mail here, the number of its last mail and which were refused.
     pub(crate) inbox: BTreeMap<MatchId, Mark>,
-    /// Mail whose target match is known, by its number. The effect itself is in the outbox.
+    /// The outgoing mail whose target match is known, by mail number. The effect itself is in the outbox.
     #[serde(default)]
     pub(crate) posted: BTreeMap<u64, Posted>,
-    /// How many mails have got a number, over all incarnations.
+    /// How many outgoing mails have been numbered, over all incarnations.
     #[serde(default)]
     pub(crate) mailed: u64,
     /// Players who were transferred to another match lately and have not returned.
@@ -177,7 +179,7 @@ pub struct HostPart {
     pub(crate) forwards: BTreeMap<PlayerId, Forward>,
     #[serde(default, skip_serializing_if = "Departures::is_empty")]
     pub(crate) departures: Box<Departures>,
-    /// The match is to end in this way, as soon as no transfer is under way.
+    /// How the match will end, once it has been told to. It ends as soon as no transfer is in progress.
     #[serde(default)]
     pub(crate) finishing: Option<Finishing>,
     /// The collections of shared content that the match has read: it is notified of their changes.
@@ -189,21 +191,24 @@ pub struct HostPart {
     #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
     pub(crate) traps_at_ms: VecDeque<u64>,
     pub(crate) last_tick_ms: u64,
-    /// The synced state as of its last step, if the module has a schema.
+    /// The synced state as of its last update, if the module has a schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<Box<Replica>>,
-    /// The guest has run since it last put its tables.
+    /// Whether the guest has run since it last put its synced tables, so that `state` may be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_state_stale: bool,
-    /// A row that was deleted and set again is a new one, and its past follows its own changes. False in what 0.2.0 has stored.
+    /// Whether a row of the synced state that was deleted and set again counts as a new row, with its own history. False in matches stored
+    /// by 0.2.0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tells_rows_apart: bool,
-    /// The guest may put patches and ask for the past of several rows, and gets inputs as records. False in what 0.3.0 has stored.
+    /// Whether the guest may put patches and ask for the past of several rows at once, and gets its inputs as records. False in matches
+    /// stored by 0.3.0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) takes_short_forms: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nap: Option<Box<Nap>>,
-    /// A note for the next owner, which only an encoded part has: see [`HostPart::take_seat_hold`].
+    /// The match time until which the next owner lets no seat's grace period end. It is set only in an encoded part: see
+    /// [`HostPart::take_seat_hold`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seats_held_until_ms: Option<NonZeroU64>,
 }
@@ -249,21 +254,21 @@ impl HostPart {
         }
     }
 
-    /// When the next timer is due, as a time of day, if the match has no ticks. Its clock may run until then without an event.
+    /// The Unix time at which the next timer is due, if the match has no ticks. Its clock may run until then without any event.
     pub fn quiet_until_unix_ms(&self) -> Option<u64> {
         let due_ms = self.next_timer_ms().filter(|_| self.next_tick_ms().is_none())?;
         Some(self.start.unix_start_ms.saturating_add(due_ms))
     }
 
-    /// Sets the clock of a saved match forward to the time of day until which it is known to have run, but not past its next timer.
+    /// Advances the clock of a saved match to the Unix time until which it is known to have run, but not past its next timer.
     pub fn ran_until(&mut self, unix_ms: u64) {
         let unix_ms = unix_ms.min(self.quiet_until_unix_ms().unwrap_or(0));
         self.now_ms = self.now_ms.max(unix_ms.saturating_sub(self.start.unix_start_ms));
     }
 
-    /// Continues the match on another node or as a new incarnation. Unless it slept, its clock was paused meanwhile, so the
-    /// start time is moved for the time of day to be right: `unix_now_ms` is the current time. A new incarnation draws other
-    /// random numbers than the past that was undone, in which they may have become keys of commits.
+    /// Prepares the part for continuing on another node or as a new incarnation. Unless the match slept, its clock was paused meanwhile, so
+    /// its start time is shifted to make its wall clock show `unix_now_ms`. A new incarnation draws different random numbers than the
+    /// events that were undone, in which they may have become keys of commits.
     pub fn resumed(mut self, incarnation: u32, unix_now_ms: u64) -> HostPart {
         self.sleep_until(unix_now_ms);
         self.start.unix_start_ms = unix_now_ms.saturating_sub(self.now_ms);
@@ -276,7 +281,8 @@ impl HostPart {
         self
     }
 
-    /// Removes the note of the match's time until which no grace period ends. It follows from no event, so no running match has it.
+    /// Takes the match time until which no seat's grace period may end, as noted by the previous owner. It does not follow from any event,
+    /// so it must not stay in a running match.
     pub fn take_seat_hold(&mut self) -> Option<u64> {
         self.seats_held_until_ms.take().map(NonZeroU64::get)
     }
@@ -305,7 +311,8 @@ impl HostPart {
         }
     }
 
-    /// Returns what in this part is impossible. Parts come from other nodes, and our arithmetic relies on these bounds.
+    /// Describes the first value in this part that no real match can have, if any. Parts come from other nodes, and our arithmetic relies
+    /// on these bounds.
     fn find_impossible(&self) -> Option<&'static str> {
         let times = [self.now_ms, self.last_tick_ms, self.start.unix_start_ms];
         let away = self.seats.iter().filter_map(|(_, state)| state.away_since_ms);
@@ -376,7 +383,7 @@ impl HostPart {
         self.admit_as_if(self.joinable, player, role)
     }
 
-    /// Like [`admit`](Self::admit), as if the match logic had said this of new players.
+    /// Like [`admit`](Self::admit), but as if the match logic had set its joinable flag to `joinable`.
     pub fn admit_as_if(&self, joinable: bool, player: PlayerId, role: Role) -> Admission {
         if let Some(seat) = self.seats.seat_of(player) {
             return Admission::Seated { seat };
@@ -444,22 +451,22 @@ impl HostPart {
             .collect()
     }
 
-    /// Players and bots.
+    /// The number of players and bots.
     pub fn player_count(&self) -> usize {
         self.seats.playing()
     }
 
-    /// Players who are not away, and bots.
+    /// The number of players who are not away, plus the bots.
     pub fn present_count(&self) -> usize {
         self.seats.present()
     }
 
-    /// Players and spectators without the bots, whether present or away.
+    /// The number of players and spectators, whether present or away. Bots are not counted.
     pub fn human_count(&self) -> usize {
         self.seats.humans()
     }
 
-    /// Players and spectators who are not away.
+    /// The number of players and spectators who are not away.
     pub fn connected_count(&self) -> usize {
         self.seats.connected()
     }
@@ -487,22 +494,24 @@ impl HostPart {
         self.published.get(to, key)
     }
 
-    /// The synced state as of its last step, if the module has a schema.
+    /// The synced state as of its last update, if the module has a schema.
     pub fn state(&self) -> Option<&Replica> {
         self.state.as_deref()
     }
 
-    /// Whether the rows of the synced state are told apart; false while they are known by their keys alone, as in a match that 0.2.0 has stored.
+    /// Whether a row of the synced state that is deleted and set again counts as a new row. If not, rows are identified by key alone, as in
+    /// a match stored by 0.2.0.
     pub fn tells_rows_apart(&self) -> bool {
         self.tells_rows_apart
     }
 
-    /// Whether the guest may use the short forms of `put`, `past` and inputs, which a match that 0.3.0 has stored lacks.
+    /// Whether the guest may put patches, ask for the past of several rows at once, and get its inputs as records. A match stored by 0.3.0
+    /// begins without these.
     pub fn takes_short_forms(&self) -> bool {
         self.takes_short_forms
     }
 
-    /// What lists of matches show and filter by.
+    /// The match's label: the key-value pairs that match lists show and filter by.
     pub fn label(&self) -> &[(String, String)] {
         &self.label
     }
@@ -541,7 +550,7 @@ impl HostPart {
         &self.outbox
     }
 
-    /// Whether the match is to end and only waits for its transfers, or a consistent zone for its leaves.
+    /// Whether the match has been told to end, and only waits for its transfers or, as a consistent zone, for its `leave` calls.
     pub fn is_finishing(&self) -> bool {
         self.finishing.is_some()
     }
@@ -563,16 +572,16 @@ impl HostPart {
         self.ring.expire(self.now_ms, self.droppable_to());
     }
 
-    /// Every gateway has the outputs up to `seq`: those that no event needs are dropped. While a player is away
-    /// nothing is, because they get what they miss when they come back.
+    /// Drops the buffered outputs up to `seq`, which every gateway has, unless an event may still need them. Nothing is dropped while a
+    /// player is away, because they get the missed outputs when they return.
     pub(crate) fn confirm_outputs(&mut self, seq: u64) {
         if self.seats.first_away().is_none() {
             self.ring.confirm(self.now_ms, seq.min(self.droppable_to()));
         }
     }
 
-    /// The outputs above `since` that a client missed which was in this seat before and comes back, up to the one
-    /// numbered `until`. None if some of them have been dropped, if they are too many, or if the seat is a new one.
+    /// The outputs between `since` and `until` that a client missed before it reconnected to this seat. `None` if some of them have been
+    /// dropped, if they are too many, or if the seat is a new one.
     pub fn missed_since(&self, seat: Seat, since: u64, until: u64) -> Option<Vec<Arc<Output>>> {
         let state = self.seats.get(seat)?;
         // The answer to a join comes one number before the news of it.
@@ -594,16 +603,15 @@ impl HostPart {
         (payload_bytes(&heard) <= RETURNED_BYTES_MAX).then_some(heard)
     }
 
-    /// The last output that no event will need: what a player without a connection has missed since they arrived
-    /// decides whether the guest is called when the connection comes
-    /// ([`missed_before_claim`](Self::missed_before_claim)). So a replay comes to the same state whatever was dropped
-    /// up to here, and when.
+    /// The number of the last output that can be dropped without affecting any event. When a transferred player's connection arrives, the
+    /// outputs that they have missed decide whether the guest is called ([`missed_before_claim`](Self::missed_before_claim)). Those are
+    /// kept, so a replay reaches the same state whatever was dropped up to here, and when.
     fn droppable_to(&self) -> u64 {
         self.seats.first_unclaimed_seq().unwrap_or(u64::MAX)
     }
 
-    /// Counts an aborted call. Returns true if there were too many within the window, so that the match fails. A consistent zone
-    /// does not, since what its players have would be lost with it.
+    /// Counts an aborted call. Returns true if there were too many within the window, so that the match fails. A consistent zone never
+    /// fails this way, since its players' belongings would be lost with it.
     pub(crate) fn note_trap(&mut self, kind: TrapKind) -> bool {
         *self.traps.entry(kind).or_default() += 1;
         let (max, window_ms) = (self.start.limits.traps_max, self.start.limits.traps_window_ms);
@@ -655,7 +663,7 @@ impl HostPart {
         self.timers.first().map(|(due_ms, _)| due_ms)
     }
 
-    /// The first timer that is due.
+    /// The id of the earliest timer, if it is due at `now_ms`.
     pub fn due_timer(&self, now_ms: u64) -> Option<u32> {
         self.timers
             .first()
@@ -663,15 +671,15 @@ impl HostPart {
             .map(|(_, id)| id)
     }
 
-    /// The tick that is due. Missed ticks are not made up for: after this one, the next is the next point of the grid.
+    /// The tick that is due at `now_ms`, if any. Missed ticks are skipped: the tick after this one is at the next point of the fixed
+    /// schedule.
     pub fn due_tick(&self, now_ms: u64) -> Option<DueTick> {
         let due_ms = self.next_tick_ms().filter(|due_ms| *due_ms <= now_ms)?;
         let elapsed_ms = u32::try_from(now_ms.saturating_sub(self.last_tick_ms)).unwrap_or(u32::MAX);
         Some(DueTick { due_ms, elapsed_ms })
     }
 
-    /// The first point after the last tick on the grid of 1000 / tick_hz milliseconds, each rounded up to a whole
-    /// millisecond.
+    /// When the next tick is due: the first multiple of 1000 / tick_hz milliseconds after the last tick, rounded up to a whole millisecond.
     pub fn next_tick_ms(&self) -> Option<u64> {
         let hz = u64::from(self.start.tick_hz);
         if hz == 0 || self.event_no == 0 {
@@ -681,8 +689,8 @@ impl HostPart {
         Some((number * 1_000).div_ceil(hz))
     }
 
-    /// What two copies of a match compare of the host's part. Seats are without their attachments, which say where a
-    /// player is connected and not what happened in the match.
+    /// Encodes the fields by which two copies of a match are compared. It leaves out the seats' attachments, which say where a player is
+    /// connected and not what happened in the match.
     pub(crate) fn comparable(&self) -> Vec<u8> {
         let seats: BTreeMap<Seat, SeatState> = self
             .seats

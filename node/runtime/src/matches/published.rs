@@ -66,7 +66,7 @@ impl Published {
         }
     }
 
-    /// Stores the number of a value when it is known. Returns the number of the output that it supersedes.
+    /// Sets the output number and time of a published value, once they are known. Returns the number of the output that it supersedes.
     pub(crate) fn set_seq(&mut self, to: Option<Seat>, key: &str, seq: u64, at_ms: u64) -> Option<u64> {
         let values = match to {
             None => &mut self.everyone,

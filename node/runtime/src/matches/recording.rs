@@ -1,4 +1,4 @@
-//! A recording: a match as a file. It has the component, the base of the journal, the journal and the final state. With
+//! A recording: a match as a file. It has the component, a snapshot (the base), the journal since and the final state. With
 //! the file, anybody can replay the match without a node and check that it comes to the same state.
 //!
 //! Invariant: a recording is read as it was written, byte for byte. A file with one flipped bit is refused.
@@ -34,7 +34,7 @@ pub struct MatchCapture {
 }
 
 impl MatchCapture {
-    /// Encodes all but the component, which the cluster has stored under its digest.
+    /// Encodes the capture as a recording. The component is left out, since the cluster stores it under its digest.
     pub fn record(&self) -> Recording {
         Recording {
             component: Bytes::new(),
@@ -48,7 +48,7 @@ impl MatchCapture {
 }
 
 impl RecordingPiece {
-    /// Encodes it as a recording whose sections are empty where it has nothing.
+    /// Encodes this piece as a recording, with empty sections for the parts that it lacks.
     pub fn record(&self) -> Recording {
         let encoded = |part: &HostPart| Bytes::from(part.encode());
         Recording {
@@ -65,14 +65,14 @@ impl RecordingPiece {
 /// The sections of a recording, not decoded yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recording {
-    /// Empty while the recording is sent between nodes.
+    /// The module's WebAssembly component. Empty while the recording is sent between nodes.
     pub component: Bytes,
-    /// The guest of the base; empty for a fresh instance.
+    /// The guest's memory in the starting snapshot; empty for a fresh instance.
     pub image: Bytes,
-    /// The host's part of the base; empty in a piece that continues a chapter of a whole recording.
+    /// The encoded `HostPart` of the starting snapshot; empty in a piece that continues a chapter of a whole-match recording.
     pub base: Bytes,
     pub journal: Bytes,
-    /// The host's part at the end, with its ring; empty in a chapter after which the match went on.
+    /// The encoded `HostPart` at the end, with its recent outputs; empty in a chapter after which the match went on.
     pub last: Bytes,
     /// The state hash at the end; none if the match failed and could not be rebuilt.
     pub hash: Option<Digest>,
@@ -169,18 +169,18 @@ impl Recording {
         Ok(recording)
     }
 
-    /// The digest of the module that runs in it.
+    /// The digest of the module that the recorded match runs.
     pub fn digest(&self) -> Result<Digest, UnplayableError> {
         let base = HostPart::decode(&self.base).map_err(UnplayableError::Part)?;
         Ok(base.start().digest)
     }
 
-    /// Sets the match up as it was at the base.
+    /// Compiles the recording's component, and sets the match up at the starting snapshot for replay.
     pub fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
         self.play_on(&engine.compile(&self.component).map_err(UnplayableError::Module)?)
     }
 
-    /// The same with the recording's component, compiled.
+    /// Sets the match up at the recording's starting snapshot for replay. `module` must be the recording's component, already compiled.
     pub fn play_on(&self, module: &Module) -> Result<Playback, UnplayableError> {
         let base = HostPart::decode(&self.base).map_err(UnplayableError::Part)?;
         let has_end = !self.last.is_empty();
@@ -250,8 +250,8 @@ impl Playback {
         Some(self.game.replay(recorded, applied))
     }
 
-    /// If the next event's call was aborted when it was recorded, makes that call on a copy. A replay itself skips it. None for other
-    /// events, and if it does not fail here: a call that was cut for its time may be in time on a faster machine.
+    /// If the next event's call was aborted when it was recorded, makes that call on a copy and returns its failure. A replay itself skips
+    /// the call. `None` for other events, and if the call does not fail here: one that ran out of time may finish on a faster machine.
     pub fn failure_ahead(&mut self) -> Option<MatchFailure> {
         let recorded = self.records.clone().next()?.ok()?;
         matches!(recorded.outcome, Outcome::Trapped(_))
@@ -263,7 +263,7 @@ impl Playback {
         &mut self.game
     }
 
-    /// The host's part at the end of the recording, or that of its base if it has no other.
+    /// The `HostPart` at the end of the recording, or that of its starting snapshot if the recording lacks the end.
     pub fn recorded(&self) -> &HostPart {
         &self.last
     }

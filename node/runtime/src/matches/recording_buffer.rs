@@ -1,7 +1,8 @@
-//! The tape of a match that is recorded whole: the records that were not handed out yet. It takes no image of its own. Now and then it
-//! keeps a base that the match's history has made anyway, and so begins a chapter, which can be replayed without those before.
+//! Buffers the records of a match that is recorded in full, until the caller takes them for storing. The buffer takes no snapshots of its
+//! own. Now and then it keeps a base (a snapshot that later records build on) that the match's history has made anyway. That begins a
+//! chapter, which can be replayed without the earlier ones.
 //!
-//! Invariant: a piece has a base, or continues the piece before it.
+//! Invariant: each piece of the recording either has a base or continues the previous piece.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,37 +15,40 @@ use super::journal::Journal;
 use super::part::HostPart;
 use crate::wasm::{Image, Module};
 
-/// How long the events of a chapter take, and so a jump to any of them. A large base is kept less often: once in 4 s for 500 kB.
+/// The minimum time that a chapter's events take to run before a new chapter begins. A seek replays up to one chapter. A large snapshot
+/// makes chapters longer: 4 s for 500 kB.
 const CHAPTER_TIME_MIN: Duration = Duration::from_millis(500);
 const CHAPTER_TIME_MAX: Duration = Duration::from_secs(5);
 const CHAPTER_US_PER_BASE_BYTE: u64 = 8;
 
-/// Where players seek in the recording, a base counts as this many times smaller: up to 2 MB, chapters have the shortest time.
+/// Divides a snapshot's size when the chapter length is computed for a recording in which players can seek. With it, snapshots of up to 2
+/// MB get the shortest chapters.
 const SOUGHT_DISCOUNT: u64 = 32;
 
-/// The match time of a chapter before the discount applies. Otherwise the bases of a heavy match would soon fill its recording.
+/// How much match time a chapter must span before `SOUGHT_DISCOUNT` may shorten it. Otherwise the snapshots of a heavy match would soon
+/// fill its recording.
 const SOUGHT_AFTER_MS: u64 = 20_000;
 
-/// The records after which a chapter ends however quick they are, unless its base is larger.
+/// A chapter ends once its records reach this size, however fast they run. If the snapshot is larger, its size is the limit instead.
 const CHAPTER_BYTES: usize = 1 << 20;
 
-/// A part of a whole recording as it was taken on the match's thread, to be encoded elsewhere.
+/// A piece of a full-match recording. It is collected on the match's thread and encoded elsewhere.
 #[derive(Debug)]
 pub struct RecordingPiece {
     pub(super) image: Option<Image>,
     pub(super) base: Option<Box<HostPart>>,
     pub(super) journal: Journal,
-    /// The host's part and the state hash of a match that is over.
+    /// The final host-side state and state hash, if the match ended in this piece.
     pub(super) end: Option<(Box<HostPart>, Option<Digest>)>,
 }
 
 impl RecordingPiece {
-    /// The version of the module, if the piece begins a chapter.
+    /// The digest of the match's module if this piece begins a chapter, otherwise `None`.
     pub fn begins(&self) -> Option<Digest> {
         self.base.as_ref().map(|base| base.start().digest)
     }
 
-    /// Its approximate size in memory.
+    /// The piece's approximate size in memory.
     pub fn bytes(&self) -> usize {
         let parts = self.base.iter().chain(self.end.as_ref().map(|(last, _)| last));
         let parts: usize = parts.map(|part| part_bytes(part)).sum();
@@ -62,18 +66,18 @@ fn part_bytes(part: &HostPart) -> usize {
 
 #[derive(Debug)]
 pub(super) struct RecordingBuffer {
-    /// The last pieces of earlier chapters.
+    /// The final pieces of earlier chapters, which the caller has not taken yet.
     closed: Vec<RecordingPiece>,
     open: RecordingPiece,
     chapter_time: Duration,
     chapter_began_ms: u64,
-    /// The chapter's records that were handed out.
+    /// The size of the current chapter's records that the caller has already taken.
     chapter_bytes: usize,
     has_ended: bool,
 }
 
 impl RecordingBuffer {
-    /// Begins with a piece that has a base.
+    /// Creates a buffer whose first piece is `first`, which must have a base snapshot.
     pub(super) fn of(first: RecordingPiece) -> Self {
         Self {
             closed: Vec::new(),
@@ -89,7 +93,8 @@ impl RecordingBuffer {
         self.open.journal.push(record, sum);
     }
 
-    /// The history has a new base, after events that took so long. Returns whether a chapter should begin with it.
+    /// Returns whether a new chapter should begin at the snapshot that the match's history has just made. `took` is how long the events
+    /// before that snapshot took to run.
     pub(super) fn wants_base(
         &mut self,
         image: Option<&Image>,
@@ -113,7 +118,7 @@ impl RecordingBuffer {
         (self.chapter_time, self.chapter_bytes) = (Duration::ZERO, 0);
     }
 
-    /// Whether the pieces that were handed out lack the present state of a match that is over.
+    /// For a match that has ended: whether its current, final state is still missing from the pieces taken so far.
     pub(super) fn lacks_end(&self) -> bool {
         !self.has_ended || !self.open.is_empty()
     }
@@ -122,7 +127,7 @@ impl RecordingBuffer {
         (self.open.end, self.has_ended) = (Some((Box::new(last), hash)), true);
     }
 
-    /// Hands out all that has come since the last call. `part` is the match's.
+    /// Takes all pieces recorded since the last call. `part` is the match's current host-side state.
     pub(super) fn cut(&mut self, part: &HostPart) -> Vec<RecordingPiece> {
         if !self.open.is_empty() {
             let next = RecordingPiece {

@@ -16,10 +16,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 mod packed;
 
-/// The most outputs that are kept.
+/// The most outputs that the ring keeps.
 pub const OUTPUTS_MAX: usize = 4_096;
 
-/// The most bytes that are kept: payloads and the host's overhead.
+/// The most bytes that the ring keeps, counting payloads and the host's overhead.
 pub const BYTES_MAX: usize = 1 << 20;
 
 /// The approximate size of an output without its payload.
@@ -29,11 +29,12 @@ const OUTPUT_OVERHEAD_BYTES: usize = 128;
 /// player was kicked, or that the match is over.
 const KEPT_MS: u64 = 60_000;
 
-/// A ring this small keeps older outputs too. A client resumes from the last one that it has heard, which in a quiet match is old.
+/// Outputs do not expire by age while the ring is at most this large. A client resumes from the last output that it received, which in a
+/// quiet match is old.
 const QUIET_BYTES: usize = 8 << 10;
 
-/// The last outputs are kept even if every gateway has them: a client whose socket died a while ago has not, and a
-/// recording shows them beside those of its replay. At least this many, and more as long as they are small and young.
+/// The minimum number of recent outputs that are kept after every gateway has confirmed them. More are kept while they are small and
+/// recent. A client whose socket died a while ago may still lack them, and a recording shows them beside the outputs of its replay.
 pub(crate) const CONFIRMED_MAX: usize = 256;
 const CONFIRMED_BYTES_MAX: usize = 128 << 10;
 const CONFIRMED_MS: u64 = 30_000;
@@ -41,7 +42,7 @@ const CONFIRMED_MS: u64 = 30_000;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Ring {
     outputs: VecDeque<Arc<Output>>,
-    /// The highest number that was dropped, or the number before the first output.
+    /// The highest sequence number that was dropped from the ring. Initially, the number before the first output.
     dropped_to: u64,
     bytes: usize,
 }
@@ -93,8 +94,8 @@ impl Ring {
         }
     }
 
-    /// An output at this time is not kept because the match is empty. Older outputs stay for a while, for the players
-    /// who have just left.
+    /// Called instead of storing an output at `at_ms` when the match is empty. Earlier outputs stay for a while, for players who have just
+    /// left, and are then cleared.
     pub(crate) fn skip(&mut self, at_ms: u64) {
         let Some(last) = self.outputs.back() else { return };
         if at_ms.saturating_sub(last.at_ms) > KEPT_MS {
@@ -111,7 +112,7 @@ impl Ring {
         }
     }
 
-    /// The outputs above a number, oldest first; none if some of them have been dropped.
+    /// The outputs with a sequence number above `seq`, oldest first. `None` if some of them have been dropped.
     pub(crate) fn since(&self, seq: u64) -> Option<impl Iterator<Item = &Arc<Output>>> {
         if seq < self.dropped_to {
             return None;
@@ -124,7 +125,7 @@ impl Ring {
         self.outputs.iter()
     }
 
-    /// Whether the numbers ascend, as the binary searches here require.
+    /// Whether the outputs are sorted by sequence number, as the ring's binary searches require.
     pub(crate) fn is_ordered(&self) -> bool {
         self.outputs.iter().is_sorted_by_key(|output| output.seq)
     }

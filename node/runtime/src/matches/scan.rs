@@ -1,5 +1,5 @@
-//! The cursor of `storage.scan`. It travels in the arguments and answers that match.wit has, so that a module which
-//! uses it loads on every node.
+//! Encodes the paging cursor of `storage.scan`. The cursor is embedded in the existing arguments and results of match.wit, so that a module
+//! which uses it loads on every node.
 
 use bytes::Bytes;
 
@@ -9,10 +9,10 @@ use crate::wasm::Manifest;
 /// The most values that one scan returns, whatever its limit.
 pub const SCAN_MAX: u32 = 1_000;
 
-/// Stands between the prefix and the cursor. No key can be written with U+0000.
+/// Separates the prefix from the cursor in a scan's `prefix` argument. No stored key can contain U+0000.
 const SEPARATOR: &str = "\0>";
 
-/// The key of the entry that follows the values when more remain. Its `version` is the cursor.
+/// The key of the extra entry that ends a scan's result when more values remain. That entry's `version` holds the cursor.
 const MORE: &str = "\0";
 
 /// Splits the `prefix` of a scan into the prefix itself and the key after which it continues.
@@ -23,7 +23,7 @@ pub fn split(prefix: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Cuts values off at the limit, and adds the entry with the cursor if any were beyond it.
+/// Truncates a scan's result to `limit` entries. If there were more, appends an entry that holds the cursor for the next page.
 pub fn page(mut entries: Vec<Entry>, limit: u32) -> Vec<Entry> {
     if entries.len() > limit as usize {
         entries.truncate(limit as usize);
@@ -37,7 +37,8 @@ pub fn page(mut entries: Vec<Entry>, limit: u32) -> Vec<Entry> {
     entries
 }
 
-/// Removes the cursor from the answer for a module that would take it for a value. Returns whether it did.
+/// Removes the cursor entry from a scan's result unless the module opts in to cursors, because it would mistake the entry for a value.
+/// Returns whether an entry was removed.
 pub fn withhold_cursor(entries: &mut Vec<Entry>, manifest: &Manifest) -> bool {
     let knows = |(key, value): &(String, String)| key == "scan" && value == "cursor";
     !manifest.extra.iter().any(knows) && entries.pop_if(|last| last.key == MORE).is_some()

@@ -9,17 +9,17 @@ use rookery_protocol::peer::seats::Via;
 use rookery_protocol::{PlayerId, Seat};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Who has a seat, and what the host knows about them.
+/// The host's record of one occupied seat and its occupant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatState {
-    /// None for a bot.
+    /// The id of the player in this seat. `None` for a bot.
     pub player: Option<PlayerId>,
     pub name: String,
     pub role: Role,
     pub team: Option<u32>,
     /// The connection that gets the seat's outputs; none for a bot.
     pub attachment: Option<Attachment>,
-    /// The last numbered input that was applied. It counts even if the guest trapped on it.
+    /// The number of this seat's last applied input. An input counts as applied even if the guest trapped on it.
     pub last_n: u64,
     pub away_since_ms: Option<u64>,
     /// The number of the output that announced this seat to the others.
@@ -27,7 +27,7 @@ pub struct SeatState {
     /// The player was transferred here, and their connection has not arrived yet.
     #[serde(default)]
     pub is_unclaimed: bool,
-    /// How the player has found the seat. None in what 0.3.0 has stored.
+    /// The request by which the player got this seat. `None` in data stored by 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
 }
@@ -38,7 +38,7 @@ pub struct Seats {
     by_seat: BTreeMap<Seat, SeatState>,
     away: BTreeSet<(u64, Seat)>,
     playing: usize,
-    /// Players and bots that are away.
+    /// How many of the players and bots are away.
     playing_away: usize,
     bots: usize,
     unclaimed: usize,
@@ -132,7 +132,7 @@ impl Seats {
         unclaimed.map(|state| state.joined_seq).min()
     }
 
-    /// Stores the number of an input; 0 is an input without a number. False if the seat is empty.
+    /// Records `n` as the seat's last applied input number. An `n` of 0 means an unnumbered input. Returns false if the seat is empty.
     pub(crate) fn note_input(&mut self, seat: Seat, n: u64) -> bool {
         self.by_seat.get_mut(&seat).is_some_and(|state| {
             state.last_n = state.last_n.max(n);
@@ -146,22 +146,22 @@ impl Seats {
         }
     }
 
-    /// Bots, which the match itself controls.
+    /// The number of bots, which the match itself controls.
     pub fn bots(&self) -> usize {
         self.bots
     }
 
-    /// Players and bots.
+    /// The number of players and bots, without spectators.
     pub fn playing(&self) -> usize {
         self.playing
     }
 
-    /// Players who are not away, and bots.
+    /// The number of players who are not away, plus the bots.
     pub fn present(&self) -> usize {
         self.playing - self.playing_away
     }
 
-    /// Players and spectators who are not away. No bot is ever away.
+    /// The number of players and spectators who are not away. Bots are not counted, and are never away.
     pub fn connected(&self) -> usize {
         self.humans().saturating_sub(self.away.len())
     }
@@ -170,7 +170,7 @@ impl Seats {
         self.by_seat.len() - self.playing
     }
 
-    /// Players and spectators without the bots, whether present or away.
+    /// The number of players and spectators, whether present or away. Bots are not counted.
     pub(crate) fn humans(&self) -> usize {
         self.by_seat.len() - self.bots
     }

@@ -1,19 +1,19 @@
-//! The module of a match that sends mail or a player, as the receiver gets it. It travels in the arguments that match.wit has, and only
-//! to a module that asks for it. Every other module is called as 0.2.0 called it.
+//! Tells a match which module the sender of mail or of a transferred player runs. The module's name is embedded in the existing arguments
+//! of match.wit, and only for a receiver that opts in. Other modules get the arguments without it.
 
 use rookery_protocol::MatchId;
 
 use crate::wasm::Manifest;
 
-/// The property of a transferred player that has the module.
+/// The key of the property that tells a receiving match which module a transferred player came from.
 pub(crate) const FROM_MODULE: &str = "from-module";
 
-/// Whether a module asks for the modules of senders.
+/// Whether the manifest opts in to receiving the sender's module name.
 pub(crate) fn is_asked_for(manifest: &Manifest) -> bool {
     (manifest.extra.iter()).any(|(key, value)| key == "sender" && value == "module")
 }
 
-/// The `sender` of `receive` for a module with this manifest.
+/// Builds the `sender` argument of the guest's `receive`: the sending match's id, followed by its module name if `receiver` opts in.
 pub fn text(from: MatchId, module: Option<&str>, receiver: &Manifest) -> String {
     match module.filter(|_| is_asked_for(receiver)) {
         Some(module) => format!("{from} {module}"),
@@ -21,7 +21,7 @@ pub fn text(from: MatchId, module: Option<&str>, receiver: &Manifest) -> String 
     }
 }
 
-/// Splits the `sender` of `receive` into the id and the module.
+/// Splits the `sender` argument of the guest's `receive` into the match id and the optional module name.
 pub fn split(sender: &str) -> (&str, Option<&str>) {
     match sender.split_once(' ') {
         Some((from, module)) => (from, Some(module)),
@@ -29,7 +29,8 @@ pub fn split(sender: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Removes the module for a receiver that would take it for a part of the id.
+/// Removes the module name from `sender` unless `receiver` opts in to it, because that receiver would read the name as part of the match
+/// id.
 pub fn withhold_module(sender: &mut String, receiver: &Manifest) {
     if !is_asked_for(receiver) {
         sender.truncate(split(sender).0.len());

@@ -1,5 +1,5 @@
-//! What a match takes from the version of its module, when it is created and when it is upgraded. It is a file of its
-//! own because `part` must not depend on compiled modules.
+//! Applies the settings of a module version to a match, when the match is created or upgraded. This is a separate file because `part` must
+//! not depend on compiled modules.
 
 use rookery_protocol::MatchId;
 
@@ -7,8 +7,8 @@ use super::part::{HostPart, StartRecord};
 use crate::wasm::Module;
 
 impl StartRecord {
-    /// The record of an unnamed match of this module, with default limits and no invitations. The caller changes what
-    /// it needs.
+    /// Creates the start record of an unnamed match of `module`, with default limits and no invitations. The caller overrides fields as
+    /// needed.
     pub fn new(match_id: MatchId, module: &Module, seed: u64, unix_start_ms: u64) -> StartRecord {
         Self::of_manifest(match_id, module.manifest(), module.digest(), seed, unix_start_ms)
     }
@@ -36,7 +36,8 @@ impl StartRecord {
 }
 
 impl HostPart {
-    /// Continues under this version of the module, which may be another one than before.
+    /// Returns this state adapted to run under `module`, which may be a different version than before. Unchanged if the version is the
+    /// same.
     pub fn under(mut self, module: &Module) -> HostPart {
         if self.start.digest == module.digest() {
             return self;

@@ -34,28 +34,28 @@ pub(super) const VERSION: u32 = 3;
 /// The prefix of names that authors may not use.
 const RESERVED: &str = "rookery:accessor/";
 
-/// The interface that the host implements, and its only function.
+/// The name of the interface that the host implements for the accessor. Its only function is `TAKE`.
 pub(super) const HOST: &str = "rookery:accessor/host";
 pub(super) const TAKE: &str = "take";
 
-/// The interface that the host calls.
+/// The name of the accessor's exported interface, which the host calls to read and write guest state.
 pub(super) const IMAGE: &str = "rookery:accessor/image";
 
-/// A component with its accessor.
+/// A component with the accessor appended: the core module through which the host reads and writes its memories and globals.
 pub(super) struct Accessor {
     pub(super) component: Vec<u8>,
     pub(super) layout: Layout,
 }
 
-/// What there is to capture.
+/// How many memories and words of mutable globals a snapshot of the component must capture.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Layout {
     pub(super) memories: u32,
-    /// Mutable globals in units of 64 bits: a vector has two, every other type one.
+    /// The size of all mutable globals in 64-bit words. A `v128` takes two words, and every other type one.
     pub(super) words: u32,
 }
 
-/// Why matches of a component cannot be captured. The text is for the component's author.
+/// Why the guest memory of a component's matches cannot be snapshotted. The error text is meant for the component's author.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotCapturable {
     #[error("it cannot be read: {0}")]
@@ -92,7 +92,7 @@ pub enum NotCapturable {
 }
 
 impl NotCapturable {
-    /// The message for an author who has not declined images: what is wrong, and what to do about it.
+    /// The message for an author whose manifest has not opted out of images (snapshots of guest memory): what is wrong, and how to fix it.
     pub fn remedy(&self) -> String {
         format!(
             "the node cannot take an image of a match: {self}; a manifest whose `extra` has (\"image\", \"none\") does without, and \
@@ -107,7 +107,7 @@ impl From<wasmparser::BinaryReaderError> for NotCapturable {
     }
 }
 
-/// The names of the functions for one memory.
+/// The names of the accessor's exported functions for one linear memory.
 pub(super) struct MemoryNames {
     pub(super) size: String,
     pub(super) grow: String,
@@ -126,13 +126,14 @@ impl MemoryNames {
     }
 }
 
-/// The names of the functions that exist only once.
+/// The name of the accessor function that sets the address of the next write to memory. Like `READ` and `WRITE`, it exists once, not per
+/// memory.
 pub(super) const SEEK: &str = "seek";
 pub(super) const READ: &str = "read";
 pub(super) const WRITE: &str = "write";
 
-/// The most memories and globals. More than any language makes: Python's interpreter, linked from several libraries,
-/// has some thousand.
+/// The most memories and mutable globals that a component may have in total. No language needs as many: Python's interpreter, linked from
+/// several libraries, has a few thousand.
 const STATE_MAX: usize = 50_000;
 
 /// Appends the accessor to a component.
@@ -140,7 +141,8 @@ pub(super) fn append(component: &[u8]) -> Result<Accessor, NotCapturable> {
     append_without(component, |_| None)
 }
 
-/// Appends the accessor, and leaves nothing but [`MARK`] of each core module that is `known`. The caller has to replace those.
+/// Appends the accessor to a component, and writes the placeholder [`MARK`] instead of each core module that `known` recognizes. The caller
+/// must replace the placeholders.
 pub(super) fn append_without<'a>(
     component: &'a [u8],
     known: impl FnMut(&'a [u8]) -> Option<CoreModule>,
@@ -186,7 +188,7 @@ fn global_export(global: u32) -> String {
 const AFTER_EXPORTS: [u8; 5] = [8, 9, 10, 11, 12];
 const EXPORTS: u8 = 7;
 
-/// A core module with additional exports of the memories and mutable globals that it defines.
+/// Returns a copy of a core module that also exports the memories and mutable globals that it defines.
 pub(super) fn with_state_exports(module: &[u8], defined: &CoreModule) -> Result<Vec<u8>, NotCapturable> {
     let count = (defined.memories.len() + defined.globals.len()) as u32;
     if count == 0 {
@@ -243,7 +245,7 @@ struct State {
 }
 
 impl State {
-    /// A module that is instantiated twice has its state twice.
+    /// Lists the memories and mutable globals of all core instances. A module that is instantiated twice contributes its state twice.
     fn of(survey: &Survey<'_>) -> Result<State, NotCapturable> {
         let mut state = State {
             memories: Vec::new(),
@@ -297,12 +299,12 @@ struct Appendix<'a> {
 /// One function of the interface that the host calls.
 struct Exported {
     name: String,
-    /// Relative to the first type of the appendix.
+    /// The function's type index, relative to the first type of the appended sections.
     ty: u32,
     options: Vec<CanonicalOption>,
 }
 
-/// The appendix's own types, in their order.
+/// The index of the byte list type among the appended types. The other `TYPE_` constants follow in order.
 const TYPE_BYTES: u32 = 0;
 const TYPE_HOST: u32 = 1;
 const TYPE_SIZE: u32 = 2;
@@ -454,7 +456,7 @@ impl<'a> Appendix<'a> {
         types
     }
 
-    /// An instance with everything that the accessor imports, and the accessor's own instance.
+    /// Builds the section with two core instances: one that bundles everything the accessor imports, and the accessor itself.
     fn instances(&self) -> InstanceSection {
         let spaces = self.spaces;
         let mut items = Vec::new();
@@ -569,7 +571,7 @@ impl<'a> Appendix<'a> {
         module
     }
 
-    /// Every word: its global, the global's type and which half of it.
+    /// Lists each 64-bit word of the mutable globals as the global's index, its type and its lane (which half of a `v128`).
     fn lanes(&self) -> Vec<(u32, NumberType, u8)> {
         let globals = self.state.globals.iter().enumerate();
         globals
@@ -577,7 +579,7 @@ impl<'a> Appendix<'a> {
             .collect()
     }
 
-    /// Returns the word whose number is the first parameter.
+    /// Emits the body of the accessor's `read`, which returns the 64-bit word of the globals whose index is its first parameter.
     fn read(&self, body: &mut Function) {
         self.switch(body, |body, global, word, lane| {
             let mut body = body.instructions();
@@ -593,7 +595,8 @@ impl<'a> Appendix<'a> {
         body.instructions().i64_const(0);
     }
 
-    /// Sets the word whose number is the first parameter to the second.
+    /// Emits the body of the accessor's `write`, which stores its second parameter in the 64-bit word of the globals whose index is its
+    /// first.
     fn write_word(&self, body: &mut Function) {
         self.switch(body, |body, global, word, lane| {
             let mut body = body.instructions();

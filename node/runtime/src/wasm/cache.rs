@@ -20,11 +20,12 @@ use wasmtime::component::Component;
 use self::directory::{Directory, UNFINISHED};
 use super::accessor;
 
-/// Of one directory. A compiled script with a physics engine leaves some 25 MiB.
+/// The size limit of one cache directory. A compiled script with a physics engine takes about 25 MiB.
 const BYTES_MAX: u64 = 2 << 30;
 
-/// A component with less code and more data than this, such as an interpreted script with packages, is compiled about as fast as its file
-/// would be read and verified, and faster than it would be written. Its file has no code, and only says that it has been compiled.
+/// The code size below which a component with a lot of data (over `BULKY_DATA_BYTES`) is not worth caching, such as an interpreted script
+/// with packages. Compiling it is about as fast as reading and verifying a cache file, and faster than writing one. Its cache file holds no
+/// code, and only records that it was compiled.
 const TRIVIAL_CODE_BYTES: usize = 4 << 10;
 const BULKY_DATA_BYTES: usize = 2 << 20;
 
@@ -118,7 +119,8 @@ impl Cache {
         }
     }
 
-    /// Several processes may share the directory. The last rename wins, and all of them write the same.
+    /// Writes a cache file atomically, then trims the directory. Several processes may share the directory: the last rename wins, and all
+    /// write the same content.
     fn write(&self, path: &Path, code: &[u8]) -> io::Result<()> {
         self.dir.create()?;
         let mut file = tempfile::Builder::new()
@@ -153,7 +155,7 @@ fn is_mostly_data(binary: &[u8]) -> bool {
         && bytes_of(SectionId::Data) > BULKY_DATA_BYTES
 }
 
-/// What came out of [`Code::to_cache`] of this product, and is intact.
+/// Compiled code that Rookery's own [`Code::to_cache`] produced, and whose checksum is valid.
 pub(super) struct Verified<'a>(&'a [u8]);
 
 /// The code in a cache file, if its checksum is valid.

@@ -45,13 +45,13 @@ pub struct Finding {
 #[derive(Debug, Clone)]
 pub struct Report {
     pub digest: Digest,
-    /// None if the component could not be compiled.
+    /// The component's manifest. `None` if the component could not be compiled.
     pub manifest: Option<Manifest>,
     pub findings: Vec<Finding>,
 }
 
 impl Report {
-    /// Whether it may be published.
+    /// Whether no finding is an error, so that the component may be published.
     pub fn is_ok(&self) -> bool {
         self.findings.iter().all(|finding| finding.severity != Severity::Error)
     }
@@ -142,7 +142,7 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
     report
 }
 
-/// What is wrong with the CPU time that a manifest asks for, on a node with default settings.
+/// Lists the problems with the CPU budgets that a manifest requests, judged by a node's default settings.
 fn asked_cpu(manifest: &Manifest) -> impl Iterator<Item = String> {
     let max_ms = Limits::default().cpu_max_us.unwrap_or(0) / 1_000;
     let asked = manifest
@@ -310,7 +310,7 @@ impl DryRun<'_> {
         self.game_match.is_running().then_some(())
     }
 
-    /// Says once for each export what a node does about a call that took so long.
+    /// Adds a finding that explains how a node treats a call that takes as much CPU time as `cpu`. Each export is reported at most once.
     fn note_time(&mut self, name: &str, cpu: Duration) {
         let (start, ms) = (self.game_match.part().start(), cpu.as_millis());
         let (hz, cpu_budgets) = (start.tick_hz, start.limits.cpu(self.manifest));

@@ -1,15 +1,15 @@
-//! The processor time of the calling thread, against which a call's budget is checked.
+//! Measures the CPU time of the calling thread, against which a guest call's budget is checked.
 //!
-//! The kernel has to be asked for it (some 0.5 µs), which is too dear at the beginning of every call. So a call begins
-//! with a bound: what the thread had used when it was last asked, and all the time since. Invariant: the bound is never
-//! below the true value, so no call is cut before it used up its budget; and above it by less than [`FRESH_FOR`].
+//! Reading it takes a system call (about 0.5 µs), which is too expensive at the start of every call. So a call starts from an upper bound:
+//! the last reading plus the wall time since. Invariant: the bound is never below the true value, so no call is aborted before it has used
+//! its budget. It exceeds the true value by less than [`FRESH_FOR`].
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use super::ticker::TICK;
 
-/// How old a reading may be. As much as a call may exceed its budget anyway.
+/// How long a reading of the thread's CPU time may be reused. It equals the time by which a call may overrun its budget anyway.
 const FRESH_FOR: Duration = TICK;
 
 /// The processor time that the calling thread has used.
@@ -17,7 +17,8 @@ pub fn thread_cpu_time() -> Duration {
     rookery_platform::clock::thread_cpu()
 }
 
-/// The same for the beginning of a call: the true value, or a little more.
+/// An upper bound on the calling thread's CPU time, for the start of a guest call: the true value or slightly more. It avoids a system call
+/// if the last reading is recent.
 pub(super) fn thread_cpu_time_at_most(now: Instant) -> Duration {
     thread_local! {
         static LAST: Cell<Option<Reading>> = const { Cell::new(None) };
@@ -30,7 +31,7 @@ pub(super) fn thread_cpu_time_at_most(now: Instant) -> Duration {
     })
 }
 
-/// What the thread had used at some time.
+/// A reading of the thread's CPU time, and when it was taken.
 #[derive(Debug, Clone, Copy)]
 struct Reading {
     at: Instant,
@@ -38,7 +39,7 @@ struct Reading {
 }
 
 impl Reading {
-    /// The most that the thread can have used until now; none if the reading is too old to say it well.
+    /// An upper bound on the thread's CPU time at `now`. `None` if the reading is too old to give a tight bound.
     fn bound_at(self, now: Instant) -> Option<Duration> {
         let since = now.saturating_duration_since(self.at);
         (since < FRESH_FOR).then_some(self.used + since)

@@ -23,15 +23,15 @@ use super::ticker::{Running, Ticker};
 /// 65,530 mappings a process allows fewer.
 const MEMORY_RESERVATION_BYTES: u64 = 4 << 30;
 
-/// The same with the guard regions of 32 MiB that wasmtime puts before and after it.
+/// The address space that one linear memory occupies: its reservation plus the 32 MiB guard regions that wasmtime puts before and after it.
 pub const MEMORY_ADDRESS_BYTES: u64 = MEMORY_RESERVATION_BYTES + (64 << 20);
 
-/// What may differ between two processes.
+/// The engine settings that may differ between processes.
 #[derive(Debug, Clone, Default)]
 pub struct EngineConfig {
     /// Where compiled code is kept between starts. Without it, every start compiles again.
     pub cache_dir: Option<PathBuf>,
-    /// The same for code that components share, such as the engine of scripts.
+    /// Where compiled code that several components share, such as the script engine, is kept between starts.
     pub shared_cache_dir: Option<PathBuf>,
 }
 
@@ -75,14 +75,14 @@ impl Engine {
         Self::with_match_memory(config, Limits::default().memory_bytes)
     }
 
-    /// Makes an engine for a node with this `limits.match_memory`. It compiles modules that begin with up to so much memory, or with up to
-    /// the default if that is more.
+    /// Creates an engine for a node whose `limits.match_memory` is `match_memory_bytes`. The engine accepts modules whose initial memory is
+    /// at most that size, or at most the default if that is larger.
     pub fn with_match_memory(config: EngineConfig, match_memory_bytes: u64) -> Result<Engine, EngineError> {
         Self::with_branch_hints(config, match_memory_bytes, true)
     }
 
-    /// Makes an engine that follows or ignores the branch hints of modules. Hints only move code aside, as compiled scripts ask for their
-    /// slow paths, so no result depends on them. The two kinds of engine share no cached code.
+    /// Creates an engine that follows or ignores modules' branch hints. Hints only move cold code out of line, which compiled scripts
+    /// request for their slow paths, so no result depends on them. The two kinds of engine share no cached code.
     pub fn with_branch_hints(
         config: EngineConfig,
         match_memory_bytes: u64,

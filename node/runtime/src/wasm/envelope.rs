@@ -11,7 +11,7 @@ pub fn seal(modder: &str, component: &[u8]) -> Bytes {
     [MAGIC, modder.as_bytes(), b"\0", component].concat().into()
 }
 
-/// The modder and the component. None for anything else, such as a module of the game.
+/// Splits a stored mod into the modder's name and the component. `None` if the bytes are not a mod, such as one of the game's own modules.
 pub fn open(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let mut parts = bytes.strip_prefix(MAGIC)?.splitn(2, |byte| *byte == 0);
     let modder = str::from_utf8(parts.next()?).ok().filter(|name| is_modder_name(name))?;

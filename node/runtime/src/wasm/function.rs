@@ -1,7 +1,7 @@
-//! One run of a function: a fresh instance gets the call as a signal, and then the answers to its requests. Which requests there are,
-//! and when the run is over, is the caller's business.
+//! Runs one invocation of a game's function. A fresh instance receives the call as a signal, and then the answers to its requests. The
+//! caller decides which requests exist and when the run is over.
 //!
-//! Invariant: all calls of the guest in one run share one budget of CPU time.
+//! Invariant: all guest calls in one run share one budget of CPU time.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::{Failure, Limits, Module};
 use crate::matches::effect::Effect;
 use crate::matches::part::{HostPart, StartRecord};
 
-/// The signal that brings the call.
+/// The topic of the signal that delivers a function call to the guest.
 const TOPIC: &str = "rookery.call";
 
 /// An instance that runs a function.
@@ -33,7 +33,7 @@ pub struct Run {
 #[derive(Debug)]
 pub struct Turn {
     pub log: Vec<(LogLevel, String)>,
-    /// The number and the JSON of each request. After a failure the run must be dropped.
+    /// The requests that the guest made in this call, each as its number and JSON. After a failure the run must be dropped.
     pub asked: Result<Vec<(u32, String)>, Failure>,
 }
 
@@ -53,7 +53,8 @@ impl Run {
         })
     }
 
-    /// Cuts each further call of the guest after [`GIVE_WAY_AFTER`], or not. A run that fails so may succeed without the limit.
+    /// Sets whether each further guest call is aborted after [`GIVE_WAY_AFTER`] of CPU time. A run that fails because of this limit may
+    /// succeed without it.
     pub fn set_brief(&mut self, is_brief: bool) {
         self.is_brief = is_brief;
     }
@@ -63,7 +64,7 @@ impl Run {
         self.instance.state().call.cpu_used
     }
 
-    /// Calls the function that this JSON names.
+    /// Starts the run by calling the function that the JSON in `call` names.
     pub fn begin(&mut self, call: &str) -> Turn {
         self.call(|guest, store| guest.call_signal(store, TOPIC, call))
     }
@@ -78,7 +79,7 @@ impl Run {
         self.call(|guest, store| guest.call_answer(store, request, Ok(&[entry])))
     }
 
-    /// Ends the run, and keeps the instance for another.
+    /// Ends the run, and keeps the instance for reuse by a later run.
     pub fn retire(self) {
         self.instance.retire(Use::Function);
     }

@@ -1,5 +1,5 @@
-//! A call that takes long gives way to other matches. It cannot be suspended, since it runs on its thread's own stack. So whoever runs
-//! matches is told, on that thread and in the middle of the call, and has another thread go on with the others.
+//! Keeps a long guest call from blocking other matches. The call cannot be suspended, since it runs on its thread's own stack. So a hook
+//! notifies the executor, on that thread and in the middle of the call, and the executor has another thread run the other matches.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -9,8 +9,8 @@ pub const GIVE_WAY_AFTER: Duration = Duration::from_millis(10);
 
 static HOOK: OnceLock<fn()> = OnceLock::new();
 
-/// Sets what is called about every millisecond by a call that has taken longer than [`GIVE_WAY_AFTER`], and before long work that
-/// cannot be interrupted. It holds for the whole process; only the first one counts.
+/// Installs the process-wide hook for long guest calls. It runs about every millisecond once a call has taken longer than
+/// [`GIVE_WAY_AFTER`], and before long work that cannot be interrupted. Only the first hook that is installed takes effect.
 pub fn on_long_call(hook: fn()) {
     HOOK.get_or_init(|| hook);
 }

@@ -55,7 +55,7 @@ pub enum LogLevel {
     Error,
 }
 
-/// The data of a wasmtime store: the match's host part, and what the running event has requested so far.
+/// The data of a wasmtime store: the host-side state of the match, and what the current event has requested so far.
 pub(crate) struct HostState {
     pub part: HostPart,
     pub(crate) call: Call,
@@ -63,18 +63,18 @@ pub(crate) struct HostState {
     /// The piece of linear memory that the accessor has just passed to the host.
     pub(crate) memory_view: Option<WasmList<u8>>,
     pub(crate) peak: PeakUsage,
-    /// Of a guest that is an interpreter.
+    /// What the host needs to walk the script's call stack. Set only if the guest is an interpreter.
     pub(super) stack: Option<Box<Stack>>,
-    /// While the match is profiled.
+    /// The profiler's sampler. Set only while the match is being profiled.
     pub(crate) samples: Option<Box<Sampler>>,
 }
 
 /// The peak usage of single calls of this instance.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PeakUsage {
-    /// CPU time of one call, without those of `start`, `save` and `load`.
+    /// The most CPU time that one call used, excluding calls of `start`, `save` and `load`.
     pub(crate) call_us: u32,
-    /// CPU time of one of these.
+    /// The most CPU time that one call of `start`, `save` or `load` used.
     pub(crate) state_us: u32,
     pub(crate) host_calls: u32,
     pub(crate) bytes: u64,
@@ -100,7 +100,7 @@ impl HostState {
         }
     }
 
-    /// Begins anew in the same instance, whose memories and tables stay counted.
+    /// Resets the host state so that the instance can be reused. The instance's memories and tables still count against its limits.
     pub(crate) fn renew(&mut self, part: HostPart) {
         self.guard = std::mem::replace(self, Self::new(part)).guard;
     }
@@ -148,8 +148,7 @@ impl HostState {
         Err(wasmtime::Error::new(Aborted(failure.clone())))
     }
 
-    /// Payloads of a `json` module are embedded in frames to clients as they are, so each must be exactly one JSON
-    /// text.
+    /// Aborts the call if a `json` module's payload is not exactly one JSON text. Payloads are embedded unchanged in frames to clients.
     fn check_payload(&mut self, what: &str, data: &[u8]) -> wasmtime::Result<()> {
         if self.part.start.codec == PayloadCodec::Binary {
             return Ok(());
@@ -160,7 +159,8 @@ impl HostState {
         }
     }
 
-    /// An output for a player who has left is usual. One for a seat that nobody ever had is the author's mistake.
+    /// Reports an output to a seat that nobody ever had, which is the author's mistake. An output to a player who has left is normal, and
+    /// is not reported.
     fn check_seat(&mut self, seat: Seat) {
         if seat == 0 || seat >= self.part.next_seat {
             let example = format!("an output for seat {seat} is dropped: nobody has had that seat");
@@ -168,7 +168,7 @@ impl HostState {
         }
     }
 
-    /// The audience without empty seats; none if nobody is left, so that no output is made.
+    /// Converts the guest's list of recipients, dropping empty seats. Returns `None` if no recipient remains, so that no output is created.
     fn audience(&self, to: bindings::Audience) -> Option<Audience> {
         let seated = |seat: &Seat| self.part.seats.contains(*seat);
         match to {
@@ -255,7 +255,7 @@ impl HostState {
         }
     }
 
-    /// Notes which timers a call of `save` has cancelled or set, before that is rolled back.
+    /// Records which timers a call of `save` has cancelled or set, before those changes are rolled back.
     pub(crate) fn note_timers(&mut self) {
         let mut notes = TimerNotes::default();
         for undo in &self.call.undo {

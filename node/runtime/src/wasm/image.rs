@@ -19,17 +19,17 @@ mod written;
 /// The unit in which memory is compared and stored.
 const PAGE_BYTES: usize = 4 << 10;
 
-/// A page of WebAssembly has 64 KiB.
+/// How many 4 KiB pages fit in one 64 KiB WebAssembly page.
 const PAGES_PER_WASM_PAGE: u32 = 16;
 
-/// The size of a full 32-bit memory.
+/// The size of a full 32-bit memory, in WebAssembly pages.
 const WASM_PAGES_MAX: u32 = 65_536;
 
-/// The first byte of an encoding.
+/// The format version, which is the first byte of an encoded image.
 const VERSION: u8 = 1;
 
-/// More memories than any component may have (`Limits::instances`). Detects a damaged number before anything is
-/// allocated for it.
+/// The most memories that an encoded image may declare, more than any component may have (`Limits::instances`). It catches a corrupt count
+/// before anything is allocated.
 const MEMORIES_MAX: u32 = 1_024;
 
 static ZEROS: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
@@ -37,17 +37,17 @@ static ZEROS: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
 /// The state of a guest. Successive images share the pages that did not change between them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
-    /// The module with whose fresh instance the state was compared.
+    /// The digest of the module whose fresh instance this image is a diff against.
     module: Digest,
     memories: Vec<Memory>,
-    /// Numbers and values of the words of mutable globals that differ.
+    /// The index and value of each 64-bit word of the mutable globals that differs from a fresh instance.
     words: Vec<(u32, u64)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Memory {
     wasm_pages: u32,
-    /// The pages that differ, in ascending order.
+    /// The pages that differ from a fresh instance, by ascending page index.
     pages: Vec<(u32, Arc<Page>)>,
 }
 
@@ -55,11 +55,11 @@ struct Memory {
 #[derive(Debug, PartialEq, Eq)]
 struct Page {
     hash: u128,
-    /// Compressed with LZ4. If the length is that of a page, it is uncompressed.
+    /// The page's content, compressed with LZ4. If it is exactly one page long, it is uncompressed.
     data: Box<[u8]>,
 }
 
-/// These bytes are not an image.
+/// Why bytes could not be decoded as an image (a snapshot of guest memory).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
     #[error("an image of version {0}, which this build does not know")]
@@ -69,7 +69,7 @@ pub enum ImageError {
 }
 
 impl Image {
-    /// The module whose guest this is.
+    /// The digest of the module that this image was taken from.
     pub fn module(&self) -> Digest {
         self.module
     }
@@ -142,8 +142,8 @@ impl Image {
         out
     }
 
-    /// About how much memory an instance with the state of an encoded image takes, beyond that of a fresh one. Reads only the beginning: further
-    /// memories are rare, and not counted.
+    /// Estimates how much more memory than a fresh instance an instance restored from this encoded image takes. Reads only the start of the
+    /// encoding, so only the first memory is counted; further memories are rare.
     pub fn instance_bytes(encoded: &[u8]) -> u64 {
         let pages = |mut input: Input<'_>| {
             let (_version, _module) = (input.byte()?, input.array::<32>()?);
@@ -157,7 +157,8 @@ impl Image {
         u64::from(pages.unwrap_or(0)) * PAGE_BYTES as u64
     }
 
-    /// What [`Image::instance_bytes`] says of this image.
+    /// Estimates how much more memory than a fresh instance an instance restored from this image takes, as [`Image::instance_bytes`] does
+    /// for an encoded one.
     pub fn resident_bytes(&self) -> u64 {
         self.memories
             .first()
@@ -252,7 +253,7 @@ struct Packer {
 }
 
 impl Packer {
-    /// Each thread keeps one, of 12 KiB.
+    /// Runs `pack` with this thread's reusable page compressor, which takes 12 KiB.
     fn of_this_thread<R>(pack: impl FnOnce(&mut Packer) -> R) -> R {
         thread_local! {
             static PACKER: RefCell<Packer> = RefCell::new(Packer::new());
@@ -326,7 +327,7 @@ impl<'a> Input<'a> {
         Err(ImageError::Damaged("a number is too large"))
     }
 
-    /// Decodes an index, which is encoded as the distance from the lowest possible one.
+    /// Decodes an index that is stored as a delta from `next`, the lowest possible index, and advances `next` past it.
     fn index(&mut self, next: &mut u32) -> Result<u32, ImageError> {
         let index = next.checked_add(self.number()?);
         let after = index.and_then(|index| index.checked_add(1));

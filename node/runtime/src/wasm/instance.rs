@@ -25,13 +25,13 @@ use super::trap::Failure;
 use crate::matches::part::HostPart;
 use crate::prefetch::Region;
 
-/// What lists and records cost the host beyond their bytes, for one call of a host function or one result.
+/// An allowance for the host-side overhead of lists and records beyond their payload, for one host function call or one result.
 const LIFT_SLACK_BYTES: u64 = 64 << 10;
 
 /// The epoch deadline of the host's own calls into an instance: longer than any process lives.
 const HOST_DEADLINE_TICKS: u64 = 1 << 60;
 
-/// About what wasmtime keeps of a store before the host's state.
+/// Roughly how many bytes of wasmtime's own data precede the host state in a store's allocation.
 const STORE_BYTES: usize = 640;
 
 /// A linked component, ready to be instantiated.
@@ -45,15 +45,16 @@ pub(crate) struct Instance {
     engine: Engine,
     store: Store<HostState>,
     component: wasmtime::component::Instance,
-    /// Its exported functions. They are looked up once; what wasmtime itself resolves in each call cannot be kept.
+    /// The guest's exported functions. They are looked up once; what wasmtime itself resolves on each call cannot be cached.
     guest: MatchLogic,
     /// How to take images of the guest; none if its module cannot be captured.
     capture: Option<Arc<Capture>>,
-    /// The top of the guest's stack, once it was asked for. Each guest has page tables of its own, and the way through them is long.
+    /// The memory at the top of the guest's stack, for prefetching. It is looked up on first use. Each guest has its own page tables, and
+    /// walking them is slow.
     stack: Option<Region>,
 }
 
-/// An instance without a match, as good as new. It does not hold the engine, which holds it.
+/// An idle instance that has been reset for reuse. It has no reference to the engine, because the engine owns it.
 pub(super) struct Spare {
     store: Store<HostState>,
     component: wasmtime::component::Instance,
@@ -172,7 +173,7 @@ impl Instance {
             .map_err(|error| Failure::from_wasmtime(&error, None, None))
     }
 
-    /// Memory that a call needs: the guest's, and the host's.
+    /// The memory to prefetch before a call: the top of the guest's stack, and the host's state.
     pub(crate) fn regions(&mut self) -> [Region; 2] {
         if self.stack.is_none() && self.state().part.start.tick_hz > 0 {
             let (capture, component) = (self.capture.clone(), self.component);
@@ -210,12 +211,13 @@ impl Instance {
         with_budgets(&self.engine, &mut self.store, |store| call(guest, store))
     }
 
-    /// Has the host follow the frames of a guest that is an interpreter.
+    /// Enables the host to walk the script's stack frames in a guest that is an interpreter.
     pub(super) fn follow(&mut self, chain: Chain) {
         self.state_mut().stack = Some(Box::new(Stack::new(chain)));
     }
 
-    /// The accessor cannot be called in the middle of a call, or after a trap. What it has shown before can be read then.
+    /// Gets a view of the guest's memory ahead of a call, for walking the interpreter's stack. The accessor cannot be called during a call
+    /// or after a trap, but an earlier view can still be read then.
     fn watch_memory(&mut self, bytes: u64) {
         let (capture, component) = (self.capture.clone(), self.component);
         let memory = capture.and_then(|capture| self.as_host(|store| capture.view(store, &component, bytes)));
@@ -224,7 +226,7 @@ impl Instance {
         }
     }
 
-    /// Asks for the logical state, which may be larger than other results.
+    /// Calls the guest's `save` and returns its serialized state, which may be larger than other results.
     pub(crate) fn save(&mut self) -> Result<Vec<u8>, Failure> {
         let limits = &self.state().part.start.limits;
         let (bytes_out, save_bytes) = (limits.bytes_out, limits.save_bytes);
@@ -288,14 +290,15 @@ fn with_budgets<R>(
     })
 }
 
-/// Where the guest is, if it is an interpreter.
+/// The script's current stack frames, if the guest is an interpreter.
 fn places(store: &impl AsContext<Data = HostState>) -> Option<Vec<u32>> {
     let store = store.as_context();
     let stack = store.data().stack.as_ref()?;
     Some(stack.chain.walk(stack.memory.as_ref()?.as_le_slice(store)))
 }
 
-/// Runs on the guest's thread, at its first check point after the epoch has moved.
+/// The epoch callback: takes a profiler sample if one is due, and interrupts a call that is over its CPU budget. Runs on the guest's
+/// thread, at its first epoch check after wasmtime's epoch has advanced.
 fn check_time(mut store: StoreHookState<'_, HostState>) -> wasmtime::Result<UpdateDeadline> {
     if let Some(mut samples) = store.data_mut().samples.take() {
         if samples.skip() {

@@ -7,24 +7,25 @@ use serde::{Deserialize, Serialize};
 
 use super::manifest::Manifest;
 
-/// The guest's stack. An executor thread needs this much, and some 256 KiB for the host's own frames.
+/// The size of the guest's stack. An executor thread needs this much, plus about 256 KiB for the host's own frames.
 pub(crate) const WASM_STACK_BYTES: usize = 512 << 10;
 
-/// The most memory with which a script's match can begin. Commands allow any module so much, since they do not know the operator's limit.
+/// The largest initial memory that a script's match can have. CLI commands allow any module this much, since they do not know the
+/// operator's limit.
 pub const INITIAL_MEMORY_BYTES_MAX: u64 = 1 << 30;
 
-/// A value of `limits.match_memory` that leaves room to a match that begins with so much memory.
+/// Suggests a value of `limits.match_memory` that leaves headroom for a match whose initial memory is `initial_bytes`.
 pub(super) fn ample_memory_bytes(initial_bytes: u64) -> u64 {
     (initial_bytes + (16 << 20)).next_multiple_of(64 << 20)
 }
 
-/// Says what to do, if a match begins with more memory than this limit allows.
+/// Returns advice on raising the limit if a match's initial memory exceeds `limit_bytes`. `None` if it fits.
 pub fn lack_of_memory(initial_bytes: u64, limit_bytes: u64) -> Option<String> {
     let limit = format!("{} MiB", limit_bytes as f64 / f64::from(1 << 20));
     (initial_bytes > limit_bytes).then(|| memory_advice(initial_bytes, &limit))
 }
 
-/// Says what to do, if a match begins with more memory than a node with default settings allows.
+/// Returns advice on raising the limit if a match's initial memory exceeds the default memory limit. `None` if it fits.
 pub(super) fn lack_of_default_memory(initial_bytes: u64) -> Option<String> {
     let limit_bytes = Limits::default().memory_bytes;
     (initial_bytes > limit_bytes)
@@ -47,42 +48,44 @@ pub struct Limits {
     /// Per call: CPU time of the calling thread in microseconds. Time in which the thread was not scheduled does not
     /// count, so a busy machine aborts no calls.
     pub call_cpu_us: u64,
-    /// The same for `start`, `save` and `load`. None if they have no more than other calls.
+    /// The CPU time limit for a call of `start`, `save` or `load`, in microseconds. `None` if they get the same as other calls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_cpu_us: Option<u64>,
-    /// The most that a manifest may ask for in place of either. None if it may only ask for less.
+    /// The most CPU time per call that a manifest may request instead of `call_cpu_us` or `state_cpu_us`. `None` if it may only request
+    /// less than those.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_max_us: Option<u64>,
-    /// All linear memories of the match together.
+    /// The most bytes in all linear memories of the match together.
     pub memory_bytes: u64,
-    /// All tables of the match together.
+    /// The most elements in all WebAssembly tables of the match together.
     pub table_elements: u64,
     /// The most core instances, the most memories and the most tables. A component of one module needs three or four.
     pub instances: u32,
-    /// Per call: calls of host functions.
+    /// The most host function calls in one guest call.
     pub host_calls: u32,
     /// Per call: bytes that the guest passes to host functions (payloads, keys, log lines, mail). Also the limit for
     /// one result.
     pub bytes_out: u64,
-    /// The size of the state that `save` returns.
+    /// The maximum size of the state that `save` returns.
     pub save_bytes: u64,
-    /// Per call: log lines.
+    /// The most log lines in one guest call.
     pub log_lines: u32,
-    /// Published keys at one time.
+    /// The most keys that a match may have published at one time.
     pub published_keys: u32,
-    /// Published keys and values together.
+    /// The maximum total size of all published keys and values.
     pub published_bytes: u64,
-    /// Effects that are not settled yet.
+    /// The most effects (requests to the outside, such as database writes) that may be pending at one time.
     pub outbox: u32,
-    /// The payloads of those effects together.
+    /// The maximum total payload size of all pending effects.
     pub outbox_bytes: u64,
-    /// Timers that are set at one time.
+    /// The most timers that may be set at one time.
     pub timers: u32,
-    /// The match fails when this many calls were aborted within the window. Fewer are undone, and the match continues.
+    /// The match fails once this many calls have been aborted within `traps_window_ms`. Below that, an aborted call is undone and the match
+    /// continues.
     pub traps_max: u32,
-    /// That window, in match time.
+    /// The window in which aborted calls are counted against `traps_max`, in match time.
     pub traps_window_ms: u64,
-    /// The guest's stack. The engine is always compiled for [`WASM_STACK_BYTES`]. It is recorded here because match
+    /// The size of the guest's stack. The engine is always compiled for [`WASM_STACK_BYTES`]. It is recorded here because match
     /// logic can observe at which depth a recursion fails.
     pub wasm_stack_bytes: u64,
 }
@@ -112,21 +115,22 @@ impl Default for Limits {
     }
 }
 
-/// The CPU time after which calls of one version of a module are cut.
+/// The CPU time limits for calls of one module version. A call that exceeds its limit is aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CpuBudgets {
     pub call: Duration,
-    /// Of `start`, `save` and `load`.
+    /// The CPU time limit for a call of `start`, `save` or `load`.
     pub state: Duration,
 }
 
 impl Limits {
-    /// Gives every call this much CPU time, whatever more its manifest asks for.
+    /// Sets the CPU time limit of every call to `cpu_us`, even if the manifest requests more.
     pub fn set_cpu_us(&mut self, cpu_us: u64) {
         (self.call_cpu_us, self.state_cpu_us, self.cpu_max_us) = (cpu_us, None, None);
     }
 
-    /// What the manifest asks for, as far as it may, and otherwise these limits.
+    /// Computes a module's CPU budgets: what its manifest requests, capped at the allowed maximum, or these limits' own values if it
+    /// requests nothing.
     pub fn cpu(&self, manifest: &Manifest) -> CpuBudgets {
         let granted = |asked_ms: Option<u32>, usual_us: u64| {
             let max_us = self.cpu_max_us.unwrap_or(0).max(usual_us);
@@ -166,7 +170,8 @@ mod tests {
         assert_eq!(granted(&earlier, "5", "500"), (5, 10));
     }
 
-    /// The SDK compares the same page with the budgets of its mock host.
+    /// Checks that the reference page for authors lists the default limits. The SDK checks the same page against the budgets of its mock
+    /// host.
     #[test]
     fn the_page_for_authors_has_these_figures() {
         let page = include_str!("../../../../docs/reference/matches.md");

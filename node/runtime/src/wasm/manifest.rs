@@ -5,7 +5,7 @@ use rookery_state::inputs::{self, InputSchema};
 use rookery_state::steps::StepRule;
 use serde::{Deserialize, Serialize};
 
-/// The answer of `describe`.
+/// A module's settings, as returned by its `describe` export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     pub name: String,
@@ -23,7 +23,7 @@ pub struct Manifest {
     pub extra: Vec<(String, String)>,
 }
 
-/// What a match survives. Each level includes the one before.
+/// Which failures a match survives. Each level includes the guarantees of the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Durability {
@@ -58,7 +58,8 @@ pub const GRACE_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
 /// The longest grace period in a match that sleeps: a leap year.
 pub const LONG_GRACE_MS_MAX: u64 = 366 * GRACE_MS_MAX as u64;
 
-/// A game that keeps seats for longer is played in several matches at once, such as chess by mail.
+/// The longest grace period that counts as short. A game that keeps seats for longer is assumed to be played in several matches at once,
+/// like correspondence chess.
 const SHORT_GRACE_MS_MAX: u32 = 300_000;
 
 /// Replaces `grace-ms`, whose 32 bits end at 49 days. That field then has its largest value.
@@ -93,7 +94,8 @@ impl Manifest {
         }
     }
 
-    /// Makes it the manifest of a mod: it gets the modder's prefix, and loses what would outlast its players. Returns what it has lost.
+    /// Restricts this manifest to what a mod may have: prefixes the name with the modder's, caps the seats and the grace period, and
+    /// disables sleep. Returns a sentence for each setting that was cut back.
     pub(super) fn make_mod(&mut self, modder: &str) -> Vec<String> {
         let mut withheld = Vec::new();
         self.name = format!("{modder}.{}", self.name);
@@ -118,18 +120,18 @@ impl Manifest {
         withheld
     }
 
-    /// Whether the author declines images. Matches of such a module are restored only by `save` and `load`.
+    /// Whether the author opts out of images (snapshots of guest memory). Matches of such a module are restored only by `save` and `load`.
     pub(crate) fn declines_images(&self) -> bool {
         self.extra.iter().any(|(key, value)| key == "image" && value == "none")
     }
 
-    /// Whether its matches take mail and transfers from every module. A value that this version does not know opens nothing.
+    /// Whether the module's matches accept mail and transfers from every module. An unknown value of `accepts` counts as no.
     pub fn accepts_any(&self) -> bool {
         let accepts = self.extra.iter().rfind(|(key, _)| key == "accepts");
         accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
     }
 
-    /// Whether they also take those of mods. That must be stated.
+    /// Whether the module's matches also accept mail and transfers from mods. This requires an explicit `accepts` of `any`.
     pub fn accepts_mods(&self) -> bool {
         self.value("accepts").is_some() && self.accepts_any()
     }
@@ -140,12 +142,13 @@ impl Manifest {
         asked.is_some_and(|(_, value)| value.trim().eq_ignore_ascii_case("remove"))
     }
 
-    /// The pace of its inputs; none if they are applied as they come.
+    /// The rule by which the module's inputs are paced across ticks. `None` if they are applied as they arrive.
     pub fn pace(&self) -> Option<StepRule> {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
     }
 
-    /// The schema of its inputs. With one that this version does not know, the module gets JSON.
+    /// The schema of the module's inputs, if it declares one. If this version of Rookery cannot parse the schema, returns `None` and the
+    /// module gets JSON.
     pub(super) fn inputs(&self) -> Option<InputSchema> {
         let text = self
             .value(inputs::MANIFEST_KEY)
@@ -161,7 +164,7 @@ impl Manifest {
         Some(json)
     }
 
-    /// False if the module has functions alone.
+    /// Whether the module has match logic. False if it only has backend functions.
     pub fn has_match(&self) -> bool {
         let declared = self
             .backend()
@@ -169,7 +172,7 @@ impl Manifest {
         declared.is_none_or(|declared| declared["match"] != false)
     }
 
-    /// Whether its backend declares this gate.
+    /// Whether the module's backend declares the named gate, a function that can refuse an action such as a join.
     pub fn has_gate(&self, name: &str) -> bool {
         let declared = self
             .backend()
@@ -183,12 +186,12 @@ impl Manifest {
         self.millis(CPU_KEYS[0])
     }
 
-    /// The same for `start`, `save` and `load`.
+    /// The CPU time that the author requests for each call of `start`, `save` and `load`.
     pub fn state_cpu_ms(&self) -> Option<u32> {
         self.millis(CPU_KEYS[1])
     }
 
-    /// How long the author wants a match to stay while it is empty.
+    /// How long the author wants an empty match to be kept before it ends.
     pub fn empty_ms(&self) -> Option<u32> {
         self.millis("empty-ms")
     }
@@ -204,12 +207,13 @@ impl Manifest {
         long.and_then(|ms| ms.parse().ok()).unwrap_or(self.grace_ms.into())
     }
 
-    /// Whether quick play and queues lead a player back to a seat that they have. Otherwise a search means another match.
+    /// Whether quick play and matchmaking queues return a player to a seat that they already hold. Otherwise a search finds them another
+    /// match.
     pub fn leads_back(&self) -> bool {
         self.comes_back() || self.grace_ms <= SHORT_GRACE_MS_MAX
     }
 
-    /// Whether a search may lead a player back to a match that sleeps.
+    /// Whether quick play or matchmaking may return a player to their seat in a sleeping match.
     pub fn may_await_asleep(&self) -> bool {
         self.sleep_after_ms().is_some() && self.leads_back()
     }
@@ -224,13 +228,13 @@ impl Manifest {
         self.millis(WATCH_DELAY_KEY).map_or(0, u64::from)
     }
 
-    /// Whether players whose grace period has run out still belong to their match.
+    /// Whether players may still return to their match after their grace period has expired.
     pub fn comes_back(&self) -> bool {
         self.value("come-back")
             .is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// Nobody gets a new seat while this timer is set.
+    /// The id of the manifest's `start-timer`, if it names one. Nobody gets a new seat while that timer is set.
     pub fn start_timer(&self) -> Option<u32> {
         self.value("start-timer")?.parse().ok()
     }

@@ -1,13 +1,14 @@
-//! Remembers what was computed from some megabytes, such as a core module, for the next time that the same bytes come.
+//! A small LRU cache for values computed from large byte strings, such as a core module of several megabytes.
 //!
-//! Invariant: a value is found only by exactly the bytes that it was made of. They are compared, which is many times faster than a digest.
+//! Invariant: a value is found only by exactly the bytes that it was computed from. Keys are compared directly, which is many times faster
+//! than computing a digest.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Beyond so many entries, or bytes of their keys, those that were used longest ago are dropped.
+/// The most entries in the cache. Beyond this, or beyond `BYTES_MAX` of keys, the least recently used are evicted.
 const ENTRIES_MAX: usize = 24;
 const BYTES_MAX: usize = 32 << 20;
 
@@ -21,7 +22,8 @@ impl<T> Memo<T> {
         Self(Mutex::default())
     }
 
-    /// Returns the value of these bytes. Errors are not remembered, and two threads that ask at once may both call `make`.
+    /// Returns the cached value for `key`, or computes it with `make` and caches it. Errors are not cached, and two threads that ask at
+    /// once may both call `make`.
     pub(super) fn get_or_make<E>(&self, key: &[u8], make: impl FnOnce() -> Result<T, E>) -> Result<Arc<T>, E> {
         if let Some(value) = self.get(key) {
             return Ok(value);

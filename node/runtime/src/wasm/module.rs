@@ -55,11 +55,11 @@ struct Inner {
     has_watch_gate: bool,
     has_replay_gate: bool,
     capture: Result<Arc<Capture>, NotCapturable>,
-    /// Of an interpreter that says where its frames are.
+    /// Where the interpreter keeps its stack frames in memory. Set only if the guest is an interpreter that reports this.
     chain: Option<Chain>,
 }
 
-/// Spare instances would keep the compiled code in memory.
+/// Drops the module's pooled spare instances, which would otherwise keep its compiled code in memory.
 impl Drop for Inner {
     fn drop(&mut self) {
         if let Ok(capture) = &self.capture {
@@ -98,14 +98,15 @@ pub enum ModuleError {
     World(String),
     #[error("{}", describe_text(.0))]
     Describe(#[source] Failure),
-    /// Not the component's fault: the machine has no room for one instance.
+    /// The machine has no memory or mappings left for one instance. This is not the component's fault.
     #[error("this machine has no memory or mappings left for the component: {0}")]
     NoRoom(#[source] Failure),
     #[error("the manifest is not valid: {}", .0.join("; "))]
     Manifest(Vec<String>),
 }
 
-/// An instance may have to copy most of its component's data (`rookery_component::initial_memory`).
+/// The extra CPU time allowed for instantiation, per MiB of the component. An instance may have to copy most of its component's data
+/// (`rookery_component::initial_memory`).
 const COPY_US_PER_MIB: u64 = 2_000;
 
 impl Module {
@@ -185,7 +186,7 @@ impl Module {
         &self.inner.manifest
     }
 
-    /// What the manifest of a mod has asked for beyond that which a mod gets, in sentences for its author.
+    /// The settings in a mod's manifest that exceed what mods are allowed, as sentences for its author.
     pub fn withheld(&self) -> &[String] {
         &self.inner.withheld
     }
@@ -205,7 +206,7 @@ impl Module {
         self.inner.has_backend
     }
 
-    /// Whether a client must pass the gate `join` before it gets a new seat.
+    /// Whether the module has a `join` gate, a function that must approve a client before it gets a new seat.
     pub fn has_join_gate(&self) -> bool {
         self.inner.has_join_gate
     }
@@ -224,23 +225,24 @@ impl Module {
         self.inner.digest
     }
 
-    /// The memory with which each of its matches begins, touched or not.
+    /// The initial memory size of each of the module's matches, including pages that are never touched.
     pub fn initial_memory_bytes(&self) -> u64 {
         self.inner.initial_memory_bytes
     }
 
-    /// Why images of its matches cannot be taken, if the author has not declined images.
+    /// Why the guest memory of this module's matches cannot be snapshotted. `None` if it can be, or if the author has opted out of images.
     pub fn lacks_images(&self) -> Option<&NotCapturable> {
         let reason = self.captures().err()?;
         (!self.manifest().declines_images()).then_some(reason)
     }
 
-    /// Whether images of its matches can be taken, and if not, why.
+    /// Checks whether the guest memory of this module's matches can be snapshotted. The error says why not.
     pub fn captures(&self) -> Result<(), &NotCapturable> {
         self.inner.capture.as_ref().map(|_| ())
     }
 
-    /// What the module's matches get in place of a backup, if they ask for one and cannot be captured.
+    /// A warning about what happens when a node dies, for a module whose durability calls for a backup but whose memory cannot be
+    /// snapshotted. Otherwise `None`.
     pub fn without_backup(&self) -> Option<&'static str> {
         self.captures().err()?;
         match self.manifest().durability {
@@ -271,12 +273,13 @@ impl Module {
         Ok(instance)
     }
 
-    /// Whether the host can follow the frames of its matches' interpreter.
+    /// Whether the guest is an interpreter whose script stack frames the host can read.
     pub(crate) fn is_interpreter(&self) -> bool {
         self.inner.chain.is_some() && self.captures().is_ok()
     }
 
-    /// What these places of an interpreter's frames are in the author's files, each or none. A fresh instance is asked.
+    /// Resolves an interpreter's code positions to locations in the author's source files, by asking a fresh instance. A position that
+    /// cannot be resolved gives `None`.
     pub(crate) fn name_places(&self, places: &[u32]) -> Vec<Option<Place>> {
         let mut start = StartRecord::of_manifest(MatchId::from_u128(0), self.manifest(), self.digest(), 0, 0);
         start.limits.memory_bytes = start.limits.memory_bytes.max(self.engine().match_memory_bytes());
@@ -288,7 +291,7 @@ impl Module {
         places.chunks(stack::ASKED_MAX).flat_map(name).collect()
     }
 
-    /// Gives a failure the frames of the guest's interpreter, if it had any.
+    /// Sets a failure's backtrace to the script's stack frames at `places`, if the guest is an interpreter that had any.
     pub(crate) fn name_frames(&self, mut places: Vec<u32>, failure: &mut Failure) {
         places.truncate(FRAMES_MAX);
         if !places.is_empty() {
@@ -319,7 +322,7 @@ fn schema_of(manifest: &Manifest) -> Result<Arc<Schema>, String> {
     Schema::parse(text).map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// The lines with which an interpreter answers [`stack::TOPIC`].
+/// Sends an interpreter the signal [`stack::TOPIC`] with these code positions, and returns the lines that it logs in reply.
 fn ask_stack(fresh: &mut Instance, places: &[u32]) -> Vec<String> {
     fresh.state_mut().call.log.clear();
     let asked = fresh.call(|guest, store| guest.call_signal(store, stack::TOPIC, &format!("{places:?}")));
@@ -442,7 +445,8 @@ fn describe_error(failure: Failure) -> ModuleError {
     }
 }
 
-/// Takes a fresh instance as the one that images are compared with, provided that all fresh instances are the same.
+/// Records the state of a fresh instance as the baseline that snapshots are diffed against. Refuses a component that called the host during
+/// instantiation, because its fresh instances may differ.
 fn capture(
     component: &Component,
     digest: Digest,

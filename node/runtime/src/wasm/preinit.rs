@@ -1,5 +1,6 @@
-//! Makes a component of an interpreter and its input: the interpreter evaluates the input once, and its memory after that is the
-//! component's initial memory. Matches share these pages until they write to them. (The technique is that of Wizer.)
+//! Pre-initializes an interpreter with a script (its input), and builds a component from the result: the interpreter evaluates the input
+//! once, and its memory after that is the component's initial memory. Matches share these pages until they write to them. (The technique is
+//! that of Wizer.)
 //!
 //! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
 //! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time
@@ -31,14 +32,14 @@ const ERROR: u32 = 3;
 #[derive(Debug, Clone, Copy)]
 pub struct Budget {
     pub cpu: Duration,
-    /// Packages with a large initial memory get theirs on top of this.
+    /// The memory limit of the evaluation. Packages with a large initial memory get that memory in addition.
     pub memory_bytes: usize,
 }
 
 /// Why no component was made. The text is for the author.
 #[derive(Debug, thiserror::Error)]
 pub enum PreinitError {
-    /// In the interpreter's words.
+    /// The evaluation failed. Holds the interpreter's error message.
     #[error("{0}")]
     Failed(String),
     #[error("the script is still running after {} s of CPU time; is there a loop without an end?", .0.as_secs_f64())]
@@ -47,7 +48,8 @@ pub enum PreinitError {
     Engine(String),
 }
 
-/// Answers the texts that tests send out of the sandbox. No node has one: the two imports that lead here mean something else in a match.
+/// A callback that answers the requests that tests send out of the sandbox. A node never installs one: in a match, the two imports that
+/// reach it mean something else.
 pub type TestHost = Box<dyn FnMut(&str) -> String>;
 
 /// What an evaluation is for.
@@ -61,7 +63,7 @@ enum Purpose {
 struct Evaluation {
     memory: MemoryLimit,
     log: fn(&str),
-    /// The last line, if it is an error: it may be the reason of a trap.
+    /// The last log line, if it is an error. It is held back because it may be the reason for a trap that follows.
     error: Option<String>,
     purpose: Purpose,
     test_host: Option<TestHost>,
@@ -80,7 +82,7 @@ impl Evaluation {
 
 struct MemoryLimit {
     bytes: usize,
-    /// An interpreter without memory cannot say so itself.
+    /// Whether the memory limit was hit. An interpreter that is out of memory cannot report that itself.
     was_reached: bool,
 }
 
@@ -118,7 +120,8 @@ impl Engine {
         self.run_input(interpreter, input, budget, log, Purpose::Compiled, None)
     }
 
-    /// Evaluates an input that runs tests. For them `clock.now` is the CPU time, by which they can hold calls against a node's budgets.
+    /// Evaluates a script that runs tests. In tests `clock.now` returns the CPU time, so that they can check calls against a node's
+    /// budgets.
     pub(crate) fn run_tests(
         &self,
         interpreter: &[u8],
@@ -299,7 +302,8 @@ fn unmade(why: impl std::fmt::Display) -> wasmtime::Error {
     wasmtime::format_err!("{why:#}")
 }
 
-/// A package traps without a word. The interpreter can still say where it was called.
+/// Adds the script's stack to the error after a trap in a package's WebAssembly. The package itself gives no message, but the interpreter
+/// can still report where it was called from.
 fn explain_trap(store: &mut Store<Evaluation>, interpreter: &wasmtime::Instance, error: &wasmtime::Error) {
     let is_unexplained = store.data().error.is_none() && !store.data().packages.is_empty();
     if let Some(trap) = error

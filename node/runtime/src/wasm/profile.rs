@@ -8,10 +8,10 @@ use super::module::Module;
 use super::sampler::Sampler;
 use super::stack::Place;
 
-/// The functions of a profile. The others took less time.
+/// The most functions listed in a profile. Those that took less time are left out.
 const FUNCTIONS_MAX: usize = 200;
 
-/// What has the samples in which none of the author's functions ran.
+/// The placeholder function name for samples in which none of the author's functions was running.
 const ELSEWHERE: &str = "(the SDK and the engine)";
 
 /// The samples of matches of one module. Sampling ends when they are dropped.
@@ -32,7 +32,8 @@ impl Samples {
         })
     }
 
-    /// Adds the samples up. An interpreter is asked for the names of its places, which can take a second.
+    /// Aggregates the samples into a profile by function. For a script, the interpreter is asked for the function names, which can take a
+    /// second.
     pub fn profile(self) -> MatchProfile {
         let names = self.names();
         let elsewhere = (ELSEWHERE.to_owned(), None);
@@ -76,5 +77,5 @@ impl Samples {
     }
 }
 
-/// Its name, and where it begins if that is known.
+/// A profiled function: its name, and its source location if known.
 type Function = (String, Option<String>);

@@ -1,5 +1,5 @@
-//! Samples of a match's call stack. A thread moves the engine's epoch at a steady rate, and the running call notes where it is. That
-//! changes nothing that the match can observe.
+//! Samples a match's call stack for profiling. A thread advances wasmtime's epoch at a steady rate, and the running call then records its
+//! stack. The match cannot observe this.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -13,15 +13,16 @@ use super::trap::function_name;
 
 const SAMPLE_EVERY: Duration = Duration::from_micros(500);
 
-/// Different stacks that are kept: some 10 MiB at most. Further ones count by their innermost place.
+/// The most distinct stacks that are kept, about 10 MiB at most. Further stacks are counted by their innermost frame only.
 const STACKS_MAX: usize = 20_000;
 
-/// What was found so far. Its thread ends when it is dropped.
+/// Collects the stack samples of a profile. Its timer thread ends when it is dropped.
 pub(crate) struct Sampler {
-    /// Counts the moments at which a sample is due.
+    /// A counter that the timer thread increments whenever a sample is due.
     moments: Arc<AtomicU64>,
     seen: u64,
-    /// How often each stack was found, innermost first: places of an interpreter, or indices of `compiled`.
+    /// How often each stack was sampled. A stack lists its frames innermost first, as an interpreter's code positions or as indices from
+    /// `compiled`.
     pub(super) stacks: HashMap<Vec<u32>, u64>,
     pub(super) compiled: BTreeMap<String, u32>,
     pub(super) calls: u64,
@@ -49,7 +50,7 @@ impl Sampler {
         })
     }
 
-    /// Passes over the moments until now. Returns whether there was one.
+    /// Marks all samples that have fallen due so far as handled. Returns whether any was due.
     pub(super) fn skip(&mut self) -> bool {
         let now = self.moments.load(Ordering::SeqCst);
         std::mem::replace(&mut self.seen, now) != now

@@ -26,18 +26,20 @@ use super::cache::Cache;
 use super::memo::Memo;
 use super::module::digest_of;
 
-/// The modules of one component that are shared: an engine and its packages. Further ones are compiled with the component.
+/// The most core modules of one component that are compiled as shared code: a script engine and its packages. Further ones are compiled
+/// with the component.
 const OFFERED_MAX: usize = 17;
 
-/// Compiled modules that are kept for the next component. There is one for each version of an engine or a package that is in use.
+/// The most compiled shared modules that are kept in memory for later components. There is one for each version of an engine or a package
+/// in use.
 const KEPT_MAX: usize = 24;
 
-/// The name of an import. Authors cannot import it: see `module::check_imports`.
+/// The import name that replaces a component's `nth` shared module. Authors cannot import it themselves: see `module::check_imports`.
 pub(super) fn import(nth: usize) -> String {
     format!("rookery-shared-code{nth}")
 }
 
-/// Filled by the first thread that needs it, while the others wait. None if it does not compile.
+/// A shared module's compiled code. The first thread that needs it compiles it while the others wait. Holds `None` if compiling fails.
 type Compiled = Arc<OnceLock<Option<wasmtime::Module>>>;
 
 #[derive(Debug)]
@@ -47,23 +49,24 @@ pub(super) struct SharedCode {
     examined: Memo<Examined>,
 }
 
-/// The remembered facts about an offered module that has passed the checks of its code.
+/// The cached analysis of a shareable core module whose code has passed the checks.
 #[derive(Debug)]
 struct Examined {
     code: CheckedCode,
     state: CoreModule,
-    /// Of the module with the accessor's exports, which is what is compiled.
+    /// The digest of the module after the accessor's exports were added, which is the form that is compiled.
     digest: Digest,
 }
 
-/// A component as wasmtime gets it: with its accessor if it can have one, and with imports for `codes`.
+/// A component ready for wasmtime to compile: the accessor is appended if possible, and its shared modules (`codes`) are replaced by
+/// imports.
 pub(super) struct Prepared {
     pub(super) component: Vec<u8>,
     pub(super) codes: Vec<wasmtime::Module>,
     pub(super) layout: Result<Layout, NotCapturable>,
 }
 
-/// An offered module that the accessor has left out.
+/// A shareable core module that was replaced by a placeholder when the accessor was appended, with its cached analysis.
 type LeftOut<'a> = (&'a [u8], Arc<Examined>);
 
 impl SharedCode {
@@ -75,12 +78,13 @@ impl SharedCode {
         }
     }
 
-    /// Does what [`bounds::check`] does.
+    /// Checks a component as [`bounds::check`] does, reusing the cached results for its shared modules.
     pub(super) fn check_bounds(&self, whole: &[u8]) -> Result<(), OutOfBounds> {
         bounds::check_knowing(whole, |module| Some(self.examine(module)?.code))
     }
 
-    /// Appends the accessor, and compiles what the component offers. Its bounds must have been checked.
+    /// Appends the accessor to a component, and compiles its shareable core modules separately. The component must already have passed
+    /// `check_bounds`.
     pub(super) fn prepare(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Prepared {
         let mut left_out = Vec::new();
         let accessor = accessor::append_without(whole, |module| {
@@ -108,7 +112,8 @@ impl SharedCode {
         }
     }
 
-    /// None if the module is not offered or fails a check. It is then read with its component, which finds the fault again.
+    /// Analyses a core module that is marked as shareable, and caches the result. `None` if it is not marked or fails a check. It is then
+    /// parsed with its component, which finds the fault again.
     fn examine(&self, module: &[u8]) -> Option<Arc<Examined>> {
         if !module.ends_with(MARK) {
             return None;
@@ -122,7 +127,8 @@ impl SharedCode {
         self.examined.get_or_make(module, || examine().ok_or(())).ok()
     }
 
-    /// None if the component offers nothing that can be shared. If that is because it is invalid, compiling it whole says why.
+    /// Compiles a component's shareable core modules, and replaces them with imports. `None` if nothing can be shared. If that is because
+    /// the component is invalid, compiling it whole reports why.
     fn split(
         &self,
         engine: &wasmtime::Engine,
@@ -165,7 +171,7 @@ impl SharedCode {
         Some((component, codes))
     }
 
-    /// Whether this offered module has been compiled before.
+    /// Whether this shareable core module has been compiled before.
     pub(super) fn has(&self, module: &[u8]) -> bool {
         self.examine(module)
             .map(|examined| examined.digest)
@@ -205,7 +211,8 @@ fn is_offered((id, bytes): &(u8, &[u8])) -> bool {
     *id == ComponentSectionId::CoreModule as u8 && bytes.ends_with(MARK)
 }
 
-/// None if it imports or exports more than functions and globals of numbers, plain memories and tables of functions.
+/// Builds the type with which a component imports this shared module. `None` if the module imports or exports anything other than numeric
+/// functions and globals, plain memories and function tables.
 fn type_of(module: &wasmtime::Module) -> Option<ModuleType> {
     let mut all = ModuleType::new();
     for import in module.imports() {
@@ -265,7 +272,7 @@ fn number(of: wasmtime::ValType) -> Option<ValType> {
 mod tests {
     use super::*;
 
-    /// An offered module with these items, and a component that has it so many times.
+    /// Builds a shareable core module from `items`, and a component that contains it `times` times.
     fn offering(items: &str, times: usize) -> (Vec<u8>, Vec<u8>) {
         let module = [&wat::parse_str(format!("(module {items})")).unwrap()[..], MARK].concat();
         let mut component = wasm_encoder::Component::new().finish();

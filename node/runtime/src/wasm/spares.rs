@@ -1,20 +1,20 @@
-//! Instances of matches and functions that are over, made fresh again, for the next ones of their modules. To map a memory, fault
-//! its pages in and unmap it is a third of what a short match costs a node.
+//! A pool of instances from finished matches and functions, reset for reuse by the same module. Mapping a memory, faulting its pages in and
+//! unmapping it is a third of what a short match costs a node.
 //!
-//! Invariant: a match cannot tell a spare instance from a new one. It was reset by all that an image covers, and it was
-//! instantiated under the same limits.
+//! Invariant: a match cannot tell a reused instance from a new one. All state that a memory snapshot covers was reset, and the instance was
+//! created under the same limits.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The most that are kept, of all modules together. At 4,000 matches a second some 300 end while a checkpoint of
-/// SQLite holds the new ones up.
+/// The most spare match instances that are pooled, across all modules. At 4,000 matches a second, about 300 end while a SQLite checkpoint
+/// delays the new ones.
 const SPARES_MAX: usize = 512;
 
-/// The most that are kept for functions, whose instances have more pages written.
+/// The most spare instances that are pooled for functions, whose instances have more written pages than those of matches.
 const OF_FUNCTIONS_MAX: usize = 64;
 
-/// The purpose of an instance. Each has spares of its own.
+/// What an instance is used for. Each use has its own pool of spare instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Use {
     Match,
@@ -22,8 +22,8 @@ pub(crate) enum Use {
 }
 
 impl Use {
-    /// The most written pages of an instance that is reset. They stay resident, whether the next one needs them or not. A call of a
-    /// script's function writes some fifty.
+    /// The most pages that an instance may have written and still be reset for reuse. Those pages stay resident, whether or not the next
+    /// user needs them. A call of a script's function writes about fifty.
     pub(super) fn pages_max(self) -> usize {
         match self {
             Self::Match => 16,
@@ -32,7 +32,7 @@ impl Use {
     }
 }
 
-/// The newest is last. Instances are dropped outside of the lock, because that takes system calls.
+/// A bounded pool of spare instances, newest last. Instances are dropped outside the lock, because dropping makes system calls.
 pub(super) struct Spares<T>(Mutex<VecDeque<T>>, usize);
 
 impl<T> Spares<T> {
@@ -44,7 +44,7 @@ impl<T> Spares<T> {
         Self(Mutex::default(), len_max)
     }
 
-    /// Keeps one, in place of the oldest if there is no room.
+    /// Adds a spare instance to the pool, evicting the oldest if the pool is full.
     pub(super) fn keep(&self, spare: T) {
         let mut kept = self.lock();
         let _oldest = (kept.len() == self.1).then(|| kept.pop_front());

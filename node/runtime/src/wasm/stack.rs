@@ -1,12 +1,13 @@
-//! The call stack of a guest that is an interpreter. Its WebAssembly frames say nothing about the author's code, and a call that is cut
-//! cannot be asked. So the host reads the interpreter's own frames from its memory, and has a fresh instance name them.
+//! Reads the script's call stack from a guest that is an interpreter. Its WebAssembly frames say nothing about the author's code, and an
+//! aborted call cannot be queried. So the host reads the interpreter's own frames from its memory, and has a fresh instance resolve them to
+//! source locations.
 //!
-//! A component with shared code (`shared_code.rs`) gets the signal [`TOPIC`] on a fresh instance, with a JSON array of places. An
-//! interpreter that knows it logs a line with three numbers: the address of the pointer to its innermost frame, and where a frame has
-//! the pointer to its caller's and its place. Then it logs a line for each place: file, line of the function, line, column and the
-//! function's name, separated by tabs. A place is any number but 0 that means the same in all instances.
+//! A component with shared code (`shared_code.rs`) gets the signal [`TOPIC`] on a fresh instance, with a JSON array of places (code
+//! positions). An interpreter that knows it logs a line with three numbers: the address of the pointer to its innermost frame, and the
+//! offsets within a frame of the pointer to the caller's frame and of the place. Then it logs a line for each place: file, line of the
+//! function, line, column and the function's name, separated by tabs. A place is any number but 0 that means the same in all instances.
 //!
-//! Invariant: nothing here changes a match. All that is read is the guest's word, and is only shown to its author.
+//! Invariant: nothing here changes a match. Everything read from the guest is untrusted, and is only shown to its author.
 
 use std::fmt;
 
@@ -16,16 +17,16 @@ use super::trap::short_name;
 
 pub(super) const TOPIC: &str = "rookery.stack";
 
-/// Places in one signal. Each takes one of a call's log lines.
+/// The most code positions that one signal asks the interpreter to resolve. Each answer uses one of the call's limited log lines.
 pub(super) const ASKED_MAX: usize = 64;
 
-/// The most frames that are read, so that a circle ends too.
+/// The most frames that are read, so that the walk ends even if the frames form a cycle.
 pub(super) const DEPTH_MAX: usize = 128;
 
-/// How the names of the SDK's own files begin.
+/// The prefix of the SDK's own file names.
 const SDK: &str = "rookery:";
 
-/// Where an interpreter has its frames.
+/// Where an interpreter keeps its linked list of stack frames in memory, and the layout of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Chain {
     innermost_at: u32,
@@ -43,7 +44,7 @@ impl Chain {
         })
     }
 
-    /// The places of the frames, innermost first.
+    /// Walks the interpreter's stack in `memory`, and returns each frame's code position, innermost first.
     pub(super) fn walk(&self, memory: &[u8]) -> Vec<u32> {
         let read = |at: u32, offset: u32| {
             let bytes = memory.get(at as usize + offset as usize..)?.first_chunk()?;
@@ -59,7 +60,7 @@ impl Chain {
 pub(super) struct Stack {
     pub(super) chain: Chain,
     pub(super) memory: Option<WasmList<u8>>,
-    /// The size of the guest's memory when it was shown.
+    /// The size of the guest's memory when the view in `memory` was taken.
     pub(super) memory_bytes: u64,
 }
 
@@ -73,7 +74,7 @@ impl Stack {
     }
 }
 
-/// A place in the author's files.
+/// A location in the author's source files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(super) function: String,
@@ -84,7 +85,8 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// None for a place that the interpreter does not know, and for one in the SDK.
+    /// Parses a source location from a line that the interpreter logged. `None` if the interpreter does not know the position, or if it is
+    /// inside the SDK.
     pub(super) fn parse(line: &str) -> Option<Place> {
         let mut fields = line.splitn(5, '\t');
         Some(Place {

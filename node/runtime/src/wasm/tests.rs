@@ -1,4 +1,4 @@
-//! What the sandbox refuses before a match begins, the cache of compiled code, and the findings of a check.
+//! Tests of what the sandbox refuses before a match begins, of the cache of compiled code, and of the findings of a module check.
 
 use rookery_protocol::trap::TrapKind;
 use rookery_test_guest::{Guest, component_of};
@@ -13,7 +13,7 @@ fn refusal(guest: &Guest) -> String {
     engine().compile(&guest.component()).unwrap_err().to_string()
 }
 
-/// A component that imports something else than our interfaces.
+/// Builds a component with an import that is not one of Rookery's interfaces.
 fn component_importing(import: &str) -> Vec<u8> {
     wat::parse_str(format!("(component (import \"{import}\" (instance)))")).unwrap()
 }
@@ -274,8 +274,8 @@ fn compiled_code_is_kept_and_damage_is_noticed() {
     });
 }
 
-/// Puts the code of the module `other` into a cache under the name of `kept`, changes that file and its directory, and returns the module
-/// that a new engine and one that was running make of `kept`.
+/// Plants the compiled code of the module `other` in a cache under the name of `kept`, and calls `change` on that file and its directory.
+/// Returns the name of the module that each of two engines then loads for `kept`: a new engine, and one that was already running.
 fn loaded_after(change: impl Fn(&std::path::Path, &std::path::Path)) -> [String; 2] {
     [true, false].map(|is_new| {
         let dir = tempfile::tempdir().unwrap();

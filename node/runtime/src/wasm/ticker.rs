@@ -20,23 +20,23 @@ mod pace;
 /// How often long calls check their budgets. A call may exceed its budget by this much.
 pub const TICK: Duration = Duration::from_millis(1);
 
-/// The longest time between two looks: a wake-up costs up to 30 µs of a processor, and a call of the usual budget of
-/// 10 ms is found soon enough.
+/// The longest interval between the ticker's polls of the running calls. A wake-up costs up to 30 µs of CPU time, and a call with a budget
+/// of 10 ms is still found soon enough.
 const LOOK_EVERY_MAX: Duration = Duration::from_millis(5);
 
-/// The time between two looks at calls with this budget: the second one after a call began is not later than the end of
-/// its budget.
+/// The ticker's polling interval for calls with this budget. It is chosen so that the second poll after a call begins comes no later than
+/// the end of its budget.
 fn look_every(budget: Duration) -> Duration {
     (budget / 2).clamp(TICK, LOOK_EVERY_MAX)
 }
 
-/// The count of one thread's calls, begun and ended ones together: it is odd while a call runs. Only its thread writes
-/// it, and has the cache line to itself.
+/// One thread's call counter, incremented when a guest call begins and when it ends, so it is odd while a call runs. Only that thread
+/// writes it, and it has its own cache line.
 #[derive(Debug)]
 #[repr(align(64))]
 struct Calls(AtomicU64);
 
-/// The counts of all threads that have called a guest, whatever the engine.
+/// The call counters of all threads that have called a guest, across all engines.
 static THREADS: Mutex<Vec<Arc<Calls>>> = Mutex::new(Vec::new());
 
 thread_local! {
@@ -82,10 +82,10 @@ fn look() -> Look {
     look
 }
 
-/// Shared by the ticker's thread and all callers of guests.
+/// The state of the thread that makes running guests check their CPU budgets. It is shared with all threads that call guests.
 #[derive(Debug)]
 pub struct Ticker {
-    /// The time between two looks, for the smallest budget of all calls so far.
+    /// The ticker's polling interval, derived from the smallest budget of any call so far.
     look_every_us: AtomicU64,
     asleep: AtomicBool,
     ended: AtomicBool,

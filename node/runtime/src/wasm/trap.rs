@@ -9,7 +9,7 @@ use wasmtime::WasmBacktrace;
 /// The most stack frames that are kept. An endless recursion has thousands that are all the same.
 pub(crate) const FRAMES_MAX: usize = 32;
 
-/// The frames that follow a message.
+/// The most stack frames that are printed after an error message.
 const FRAMES_SHOWN_MAX: usize = 8;
 
 /// The most characters that are kept of a function's name. Names of generic functions are long.
@@ -38,7 +38,7 @@ impl Failure {
         }
     }
 
-    /// The innermost frames, each on a new line, to follow a message.
+    /// Formats the innermost stack frames, each on a new line, for appending to an error message.
     pub fn frames(&self) -> String {
         let frames = self.backtrace.iter().take(FRAMES_SHOWN_MAX);
         frames.map(|frame| format!("\n    at {frame}")).collect()
@@ -58,8 +58,8 @@ impl Failure {
         }
     }
 
-    /// If the guest has logged an error and then trapped on purpose, that error is the cause. Lines at its end that begin with `at` are
-    /// the stack in the guest's own language.
+    /// Uses the error that the guest logged just before a deliberate trap as the failure's message. Trailing lines of that error which
+    /// begin with `at` are the stack in the guest's own language, and become the backtrace.
     pub(super) fn with_last_words(mut self, error: &wasmtime::Error, words: Option<&str>) -> Failure {
         let is_on_purpose = error.downcast_ref() == Some(&wasmtime::Trap::UnreachableCodeReached);
         let Some(words) = words.filter(|_| is_on_purpose) else {
@@ -152,7 +152,7 @@ pub(super) fn short_name(name: &str) -> String {
     printable(&name.chars().take(NAME_CHARS_MAX).collect::<String>())
 }
 
-/// A guest's text on one line, with nothing that controls a terminal.
+/// Replaces the control characters in a guest's text with spaces, so that it stays on one line and cannot control a terminal.
 fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

@@ -12,7 +12,7 @@ use wit_parser::Resolve;
 pub struct Guest {
     pub name: String,
     pub version: String,
-    /// 0 is `json`, 1 is `binary`.
+    /// The payload codec in the guest's manifest: 0 is `json`, 1 is `binary`.
     pub codec: u8,
     pub durability: u8,
     pub tick_hz: u32,
@@ -129,9 +129,9 @@ const IMPORTS: &[(&str, &str, &str, &str)] = &[
 
 /// The address of the manifest. Results of other exports are at 256.
 const MANIFEST: u32 = 512;
-/// The address from which bodies may use memory for themselves.
+/// The start of the guest memory that test function bodies may use freely.
 pub const SCRATCH: u32 = 768;
-/// The address of the first text.
+/// The address in guest memory of the first string constant.
 const TEXTS: u32 = 1_024;
 /// The address from which arguments are allocated. Everything below belongs to the guest.
 const HEAP: u32 = 65_536;
@@ -164,7 +164,7 @@ impl Guest {
         Guest { tick_hz, ..self }
     }
 
-    /// It imports the backend's `ask`.
+    /// Makes the guest import the backend's `ask`.
     pub fn with_backend(mut self) -> Guest {
         self.has_backend = true;
         self
@@ -174,12 +174,12 @@ impl Guest {
         Guest { pages, ..self }
     }
 
-    /// With `extra` (image, none) in its manifest.
+    /// Makes the guest opt out of memory snapshots, with the `extra` entry (image, none) in its manifest.
     pub fn declining_images(self) -> Guest {
         self.extra("image", "none")
     }
 
-    /// With this as the only `extra` of its manifest.
+    /// Sets the only `extra` entry of the guest's manifest.
     pub fn extra(self, key: &'static str, value: &'static str) -> Guest {
         Guest {
             extra: Some([key, value]),
@@ -282,7 +282,8 @@ impl Guest {
     }
 }
 
-/// Functions for the bodies, besides the imports. With `$lie` set, the allocator returns an address outside of memory.
+/// WebAssembly text of the guest's allocator and of helper functions for the export bodies. With `$lie` set, the allocator returns an
+/// address outside of memory.
 const REALLOC: &str = r#"
 (global $lie (mut i32) (i32.const 0))
 (func $realloc (export "cabi_realloc") (param $old i32) (param $old_len i32) (param $align i32) (param $len i32) (result i32)
@@ -319,7 +320,7 @@ const REALLOC: &str = r#"
     (i32.const 0) (i32.const 0) (i32.const 0)))
 "#;
 
-/// The texts of a guest and their addresses.
+/// The string constants of a guest, and their addresses in its memory.
 #[derive(Default)]
 struct Texts {
     data: String,
@@ -351,7 +352,7 @@ impl Texts {
 }
 
 /// A `json` guest that appends the first byte of each input to a tape, sends the tape to everyone as a string, and
-/// saves it. Its length is at [`SCRATCH`]. It refuses a state that begins with `#`.
+/// saves it. The tape's length is at [`SCRATCH`]. It refuses a state that begins with `#`.
 pub fn tape(version: &str) -> Guest {
     let mut guest = Guest::new("tape").json().on("message", TAPE_APPEND);
     guest.version = version.into();
@@ -367,7 +368,7 @@ pub fn tape(version: &str) -> Guest {
         )
 }
 
-/// What a [`tape`] does with an input.
+/// The `message` body of the [`tape`] guest: appends the input's first byte to the tape, and sends the tape to everyone.
 pub const TAPE_APPEND: &str = "
     (local.set $i (i32.load (i32.const 768)))
     (i32.store8 (i32.const 8192) (i32.const 34))
@@ -376,7 +377,7 @@ pub const TAPE_APPEND: &str = "
     (i32.store (i32.const 768) (i32.add (local.get $i) (i32.const 1)))
     (call $send_all (i32.const 8192) (i32.add (local.get $i) (i32.const 3)))";
 
-/// A [`tape`] at 50 Hz whose ticks fail once it has this many inputs.
+/// A [`tape`] guest at 50 Hz whose ticks trap once it has received this many inputs.
 pub fn breaking_tape(version: &str, inputs: u32) -> Guest {
     let tick = format!("(if (i32.ge_u (i32.load (i32.const 768)) (i32.const {inputs})) (then unreachable))");
     tape(version).ticking(50).on("tick", tick)
@@ -388,7 +389,7 @@ pub const STORE_SIGNAL: &str = "
     (call $storage_write (i32.const 1) (i32.const 1) (i32.const 4096) (i32.const 26) @'signals' (local.get $topic) (local.get $topic_len)
       (i32.const 1) (local.get $ptr) (local.get $len) (i32.const 0) (i32.const 0) (i32.const 0))";
 
-/// A body of `join` for [`STORE_SIGNAL`].
+/// A `join` body that copies the player's id to address 4096, where [`STORE_SIGNAL`] reads it.
 pub const KEEP_PLAYER: &str = "(memory.copy (i32.const 4096) (local.get $id) (local.get $id_len)) (call $ok)";
 
 /// Makes a component of the match-logic world from a core module.

@@ -16,22 +16,22 @@ use crate::namesake::{NameStatus, NameWatch};
 use crate::one_database;
 use crate::registration::{LOOK_EVERY, NameTaken};
 
-/// Connecting takes some eight round trips.
+/// The timeout for connecting to the database, which takes about eight round trips.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
-/// Finding out about a pooler must leave time for the other checks.
+/// The timeout for detecting a connection pooler. It must leave time for the other checks.
 const DETECT_WITHIN: Duration = Duration::from_secs(3);
 
-/// The greatest distance at which nodes are tested.
+/// The highest latency to the database with which nodes are tested. The doctor reports anything higher.
 const DISTANCE_MAX: Duration = Duration::from_millis(300);
 
-/// A database that has answered, and its nodes.
+/// An open connection to the database under examination, and the rows read from its table of nodes.
 pub(super) struct Visited {
     visit: Visit,
     until: Instant,
     server: Option<ServerFacts>,
     migrations: usize,
-    /// The first reading and its time, from which renewals are watched.
+    /// The first read of the table of nodes, and its time. Later reads are compared with it to detect lease renewals.
     first: (Vec<NodeRow>, u64),
     rows: Vec<NodeRow>,
 }
@@ -109,7 +109,7 @@ impl Visited {
         report.pass(Check::Database, detail);
     }
 
-    /// Reads the rows until it is clear which of these names a process renews, or the time is up.
+    /// Polls the table of nodes until it is clear which of these names have a running process that renews its lease, or until the deadline.
     async fn watch(&mut self, names: &[&NodeName]) -> Result<Vec<NameStatus>, StoreError> {
         let mut watches = Vec::from_iter(names.iter().map(|_| NameWatch::new(None)));
         let (first, first_ms) = &self.first;
@@ -145,7 +145,8 @@ impl Visited {
         self.rows.iter().find(|row| row.life.name == *name)
     }
 
-    /// A copy has the rows of the nodes that ran when it was made, but nobody renews them there.
+    /// Reports whether one peer uses this database. A copy of the database has the rows of the nodes that ran when it was made, but nobody
+    /// renews them there.
     fn peer(&self, peer: &NodeLife, status: NameStatus, report: &mut Report) {
         let (name, place) = (&peer.name, self.visit.place());
         let registered = self.row(name).map(|row| row.life.generation);

@@ -11,8 +11,8 @@ use super::offline::nearest_existing;
 use super::{Check, OwnNode, Report};
 use crate::{Listeners, open_files, sockets};
 
-/// The default of `limits.connections` is more than many machines allow, and few nodes need it. Unless that key is set, room for so many
-/// clients is enough.
+/// How many clients the open file limit must allow if `limits.connections` has its default. That default is more than many machines allow,
+/// and few nodes need it.
 const CLIENTS_ENOUGH: u32 = 4_096;
 
 pub(super) async fn examine(config: &Config, own: OwnNode, report: &mut Report) {
@@ -78,7 +78,8 @@ async fn bind(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Loading the configuration has checked the files. Only an expired certificate for players lets a node start.
+/// Reports on the node's certificates. Loading the configuration has already validated the files; the only fault with which a node still
+/// starts is an expired certificate for clients.
 fn certificates(config: &Config, report: &mut Report) {
     if config.certificate_files().is_some() {
         let detail = "cluster.cert names this node, and is valid under cluster.ca";

@@ -1,5 +1,5 @@
-//! What would stop a node whose configuration has loaded, and shows without a network. `rookery config check` reports it too, so nothing
-//! here depends on the user who asks.
+//! Finds problems that would stop a node with a valid configuration from starting, and that can be detected without a network. `rookery
+//! config check` runs these checks too, so none depends on the user who runs them.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use rookery_config::Config;
 use super::{Check, Finding};
 use crate::accounts;
 
-/// Each problem is the error with which the node would end.
+/// Runs the checks that need no network. Each finding's problem is the error with which the node would exit.
 pub fn offline(config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Err(error) = rookery_store::check_url(&config.store_url()) {

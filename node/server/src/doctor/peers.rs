@@ -1,4 +1,4 @@
-//! Has the mesh try each seed and name, and a peer dial back.
+//! Checks the connections to peers: tries each seed and DNS name, and asks a peer to dial back.
 
 use rookery_config::Config;
 use rookery_gossip::{Examination, Peer};
@@ -6,7 +6,7 @@ use rookery_gossip::{Examination, Peer};
 use super::{Check, Report};
 use crate::mesh;
 
-/// Returns the nodes that have answered.
+/// Checks the connections to the configured peers, and returns the nodes that answered.
 pub(super) async fn examine(config: &Config, report: &mut Report) -> Vec<Peer> {
     let Examination {
         peers,

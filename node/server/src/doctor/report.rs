@@ -33,7 +33,7 @@ impl From<Check> for &str {
     }
 }
 
-/// Something that an operator should mend.
+/// A problem that an operator should fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     pub check: Check,
@@ -49,7 +49,7 @@ impl Finding {
     }
 }
 
-/// Something that is in order.
+/// A check that passed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Passed {
     pub check: Check,
@@ -68,7 +68,7 @@ impl Report {
         self.passed.push(Passed { check, detail });
     }
 
-    /// A fault that two checks see is reported once.
+    /// Adds a finding to the report. A problem that two checks detect is reported only once.
     pub fn find(&mut self, check: Check, problem: impl ToString, remedy: impl ToString) {
         let finding = Finding::new(check, problem, remedy);
         if !self.findings.iter().any(|known| known.problem == finding.problem) {

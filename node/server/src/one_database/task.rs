@@ -1,4 +1,4 @@
-//! Reads the row of each peer that connects, and has peers that were admitted in doubt judged again.
+//! Checks that each connecting peer is registered in this node's database, and rechecks peers that were admitted provisionally.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -16,10 +16,10 @@ use tokio::time::{sleep, timeout};
 use super::{Kind, REMEDY, Reading, Verdict, judge, judges, problem, settle};
 use crate::NameTaken;
 
-/// The mesh waits 2 s for a verdict.
+/// The timeout for reading a peer's row from the database. The mesh waits only 2 s for the verdict.
 const READ_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// The pause before peers that were admitted in doubt are judged again.
+/// The pause before provisionally admitted peers are checked again.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// The most verdicts that are kept. Beyond them all are forgotten, which costs a read for each peer that connects again.
@@ -31,15 +31,15 @@ pub(crate) struct Admission {
     local: NodeLife,
     /// `store.url` without secrets and parameters.
     place: String,
-    /// The last life of each name. One that was admitted stays so, whatever a failover loses.
+    /// The generation and verdict of the latest run of each peer name. An admitted peer stays admitted, whatever a database failover loses.
     verdicts: Mutex<BTreeMap<NodeName, (u64, Verdict)>>,
-    /// The lives that have started while this node could not write, and were admitted in doubt, until they prove to use its database.
-    /// A later life of the same name proves nothing about them.
+    /// The peer runs that started while this node could not write, and were admitted provisionally. Each stays here until it proves to use
+    /// this node's database. A later run with the same name proves nothing about it.
     unproven: Mutex<BTreeSet<NodeLife>>,
     undecided: Mutex<BTreeSet<NodeId>>,
     has_undecided: Notify,
     members: OnceLock<watch::Receiver<Arc<Members>>>,
-    /// An earlier life of this node that has answered from another SQLite file.
+    /// An older process with this node's name that answered from a different SQLite file, if one was found.
     original: OnceLock<NameTaken>,
 }
 
@@ -58,7 +58,7 @@ impl Admission {
         })
     }
 
-    /// The error is for the operators of both nodes.
+    /// Admits a connecting peer unless it is found to use a different database. The error text is meant for the operators of both nodes.
     pub(crate) async fn admit(self: Arc<Self>, peer: Peer) -> Result<(), String> {
         let kind = self.store.gate().map_or(Kind::Sqlite, |_| Kind::Postgres);
         let Some(life) = life_of(&peer).filter(|life| judges(kind, self.local.generation, life.generation)) else {
@@ -126,7 +126,8 @@ impl Admission {
         self.unproven.lock().contains(life)
     }
 
-    /// The running node whose data directory this one's is a copy of, database and all. It counts only if that node refuses this one.
+    /// The running node from which this node's data directory, including its database, was copied, if one was found. It only matters if
+    /// that node refuses this one.
     pub(crate) fn original(&self) -> Option<NameTaken> {
         self.original.get().cloned()
     }
@@ -137,7 +138,7 @@ impl Admission {
         member.is_some_and(|member| !member.departed && member.peer.generation < peer.generation)
     }
 
-    /// Runs until the node stops. It sleeps unless a peer is undecided and the database answers.
+    /// Rechecks provisionally admitted peers until the node stops. It sleeps unless a peer is undecided and the database is reachable.
     pub(crate) async fn judge_again(self: Arc<Self>, cluster: Cluster) {
         let _ = self.members.set(cluster.members());
         let mut up = self.store.up();
@@ -164,7 +165,7 @@ impl Admission {
         })
     }
 
-    /// Returns whether the verdict is another one than before.
+    /// Records the verdict on a peer. Returns whether it differs from the previous one.
     fn note(&self, life: &NodeLife, verdict: Verdict) -> bool {
         let mut verdicts = self.verdicts.lock();
         if verdicts.len() >= VERDICTS_MAX {

@@ -1,10 +1,10 @@
-//! The channels that are open on this node: which sessions are in them, the lines and changes that these
-//! are sent, and which other nodes subscribe to a channel. Pure: the caller gives the time and the
-//! store's answers, and performs the effects in their order. Sessions are known by id and player only.
+//! Tracks the chat channels that are open on this node: which sessions are in them, which lines and membership changes those are sent, and
+//! which other nodes subscribe to each channel. It does no IO: the caller supplies the time and the database's answers, and performs the
+//! effects in order. Sessions are known only by id and player.
 //!
-//! `order` puts lines in order and `members` collects who joined and left; `nodes` has what nodes send
-//! each other, and `task` is the driver. Invariants: a member receives every line above its floor once
-//! and in order; and no line of a conversation overtakes the missed lines that a session has asked for.
+//! `order` puts lines in order, and `members` collects who joined and left. `nodes` has the messages between nodes, and `task` is the
+//! driver. Invariants: a member receives every line above its `floor` (the last line that it got on joining) once and in order. No new line
+//! of a direct conversation overtakes the missed lines that a session has asked for.
 #![deny(clippy::disallowed_methods)]
 
 mod nodes;
@@ -41,8 +41,8 @@ pub(super) enum Effect {
         id: Option<i64>,
         message: ServerMessage,
     },
-    /// Send what this node subscribes to, or its members, to other nodes. A full queue is reported by [`Channels::queue_full`], and the
-    /// node gets no more of these until the machine sends it everything again: see [`Channels::needs_resync`].
+    /// Sends this node's subscriptions or channel members to other nodes. The driver reports a full queue with [`Channels::queue_full`].
+    /// That node then gets no further state updates until a full resync: see [`Channels::needs_resync`].
     SendState { nodes: Vec<NodeName>, message: ChatWord },
     /// Send a new line to other nodes. A full queue is reported by [`Channels::queue_full`].
     SendLines { nodes: Vec<NodeName>, message: ChatWord },
@@ -55,7 +55,7 @@ pub(super) struct LocalSession {
     pub(super) session: SessionId,
 }
 
-/// A request that waits for its turn.
+/// A session's queued chat request.
 #[derive(Debug)]
 pub(super) struct PendingRequest {
     pub(super) id: Option<i64>,
@@ -69,7 +69,7 @@ pub(super) struct Join {
     pub(super) id: Option<i64>,
     /// The channel, as the client named it.
     pub(super) channel: String,
-    /// The last line that the client has; none if it wants no past lines.
+    /// The number of the last line that the client already has. `None` if it wants no past lines.
     pub(super) since: Option<u64>,
 }
 
@@ -79,14 +79,14 @@ struct Channel {
     order: Order,
     players: Members,
     sessions: BTreeMap<SessionId, Member>,
-    /// Sessions whose join is under way.
+    /// The number of sessions whose join of this channel is in progress.
     joining: u32,
-    /// The number under which the other nodes were told that this one subscribes to it.
+    /// The sequence number of this node's subscription to the channel, which the other nodes acknowledge.
     subscribed_as: u64,
     last_line_ms: u64,
 }
 
-/// A session in a channel. It has every line up to `floor`.
+/// A session that has joined a channel. It only receives lines numbered above `floor`.
 #[derive(Debug)]
 struct Member {
     player: PlayerId,
@@ -98,22 +98,22 @@ struct Member {
 struct Client {
     player: PlayerId,
     joined: BTreeSet<ChannelName>,
-    /// Conversations that the session asked to join from a line on. It receives
-    /// none of their lines before it is served the ones that it missed.
+    /// The direct conversations that the session asked to join from a given line number. Their new lines are withheld until it has been
+    /// sent the ones that it missed.
     catching_up: BTreeMap<ChannelName, CatchingUp>,
     requests: VecDeque<PendingRequest>,
-    /// Whether a task serves its requests.
+    /// Whether a task is currently serving this session's requests.
     is_served: bool,
 }
 
-/// The lines of a conversation that are withheld from a session.
+/// New lines of a direct conversation, withheld from a session until it has been sent the ones that it missed.
 #[derive(Debug)]
 struct CatchingUp {
-    /// The session has the lines up to this one.
+    /// The number of the last line that the session already has.
     since: u64,
     /// The newest [`MISSED_MAX`] of the lines that were withheld.
     withheld: VecDeque<ChatLine>,
-    /// Joins that were not served yet.
+    /// The number of the session's queued joins of this conversation.
     joins: u32,
 }
 
@@ -132,7 +132,7 @@ pub(super) struct Channels {
     open: BTreeMap<ChannelName, Channel>,
     clients: HashMap<SessionId, Client>,
     nodes: BTreeMap<NodeName, Node>,
-    /// The number of the last change of this node's subscriptions.
+    /// The sequence number of the latest change to this node's subscriptions.
     subscription_seq: u64,
     /// Channels in which players may have joined or left since clients and nodes were last notified.
     changed: BTreeSet<ChannelName>,
@@ -143,8 +143,8 @@ pub(super) struct Channels {
 impl Channels {
     // Sessions
 
-    /// Queues a request of a session. Returns it if `waiting_max` requests wait
-    /// already. [`Channels::begin_serving`] says whether a task serves them.
+    /// Queues a session's request. Returns the request as an error if `waiting_max` are already queued. Use [`Channels::begin_serving`] to
+    /// find out whether a task must be started for it.
     pub(super) fn queue(
         &mut self,
         client: LocalSession,
@@ -180,14 +180,15 @@ impl Channels {
         Ok(())
     }
 
-    /// Whether a session has requests that no task serves. The caller that gets `true` must serve them.
+    /// Claims the job of serving a session's queued requests. Returns `true` if no task had it, and the caller must then serve them.
     pub(super) fn begin_serving(&mut self, session: SessionId) -> bool {
         self.clients
             .get_mut(&session)
             .is_some_and(|client| !std::mem::replace(&mut client.is_served, true))
     }
 
-    /// The next requests of a session: one, or several lines that it writes. None when all are served or the session is gone.
+    /// Takes a session's next batch of requests: a single request, or several consecutive ones that send lines. `None` if the queue is
+    /// empty or the session is gone.
     pub(super) fn next_requests(&mut self, session: SessionId) -> Option<Vec<PendingRequest>> {
         let client = self.clients.get_mut(&session)?;
         let is_line = |pending: &PendingRequest| matches!(pending.request, ChannelRequest::Send { .. });
@@ -200,8 +201,8 @@ impl Channels {
         client.is_served.then_some(requests)
     }
 
-    /// A join of a conversation was served. Returns what was withheld from the
-    /// session; none if another join of the conversation waits, so that it still is.
+    /// Marks one join of a direct conversation as served, and returns the lines that were withheld from the session. Returns `None` and
+    /// keeps withholding if another join of it is still queued.
     fn stop_withholding(&mut self, session: SessionId, name: &ChannelName) -> Option<CatchingUp> {
         let client = self.clients.get_mut(&session)?;
         let catching_up = client.catching_up.get_mut(name)?;
@@ -212,8 +213,8 @@ impl Channels {
         client.catching_up.remove(name)
     }
 
-    /// A join from a line on was refused. The session receives the conversation as if it
-    /// had not asked: first the lines that were withheld since, up to as many as a join is served.
+    /// Handles a refused join that had asked for the missed lines of a direct conversation. The session receives the conversation as if it
+    /// had not asked. It first gets the lines withheld meanwhile, up to the limit for a join.
     pub(super) fn join_refused(&mut self, session: SessionId, name: &ChannelName, out: &mut Vec<Effect>) {
         let Some(CatchingUp { since, withheld, .. }) = self.stop_withholding(session, name) else {
             return;
@@ -242,8 +243,9 @@ impl Channels {
 
     // Joining and leaving
 
-    /// Begins a join: opens the channel, and subscribes to it at the other nodes if it was not open. Returns the number of that
-    /// subscription; none if the session is in `joined_max` other channels. [`Channels::join`] or [`Channels::end_join`] must follow.
+    /// Begins a join: opens the channel, and subscribes to it at the other nodes if it was not open. Returns the subscription's sequence
+    /// number, or `None` if the session is already in `joined_max` other channels. [`Channels::join`] or [`Channels::end_join`] must
+    /// follow.
     pub(super) fn begin_join(
         &mut self,
         now_ms: u64,
@@ -269,10 +271,11 @@ impl Channels {
         Some(channel.subscribed_as)
     }
 
-    /// Completes a join with what the store returned a moment ago: answers
-    /// it, and sends the missed lines. `local`: see [`Channels::receive`].
+    /// Completes a join with the `view` just read from the database: answers the request and sends the missed lines. For `local`, see
+    /// [`Channels::receive`].
     ///
-    /// Returns `false` if more lines were delivered since than are kept. The caller must then read the view again, or end the join.
+    /// Returns `false` if more lines have been delivered since that read than are kept in memory. The caller must then read the view again,
+    /// or end the join.
     pub(super) fn join(
         &mut self,
         now_ms: u64,
@@ -316,7 +319,7 @@ impl Channels {
         true
     }
 
-    /// How the session joins; see [`Order::enter`].
+    /// Computes the missed lines to send to a joining session, and the number after which live delivery starts; see [`Order::enter`].
     fn entry(&self, name: &ChannelName, join: &Join, view: ChannelView) -> Option<Entry> {
         let channel = self.open.get(name)?;
         let mut entry = channel.order.enter(join.since, view)?;
@@ -353,7 +356,7 @@ impl Channels {
         is_here
     }
 
-    /// A join that was begun is over, whether or not the session is a member now.
+    /// Ends a join that `begin_join` started, whether or not it succeeded. Closes the channel if it is now unused.
     pub(super) fn end_join(&mut self, now_ms: u64, name: &ChannelName, out: &mut Vec<Effect>) {
         if let Some(channel) = self.open.get_mut(name) {
             channel.joining -= 1;
@@ -376,7 +379,7 @@ impl Channels {
         }
     }
 
-    /// The groups in whose channels a session is.
+    /// The groups whose chat channels a session has joined.
     pub(super) fn groups_of(&self, session: SessionId) -> Vec<GroupId> {
         let joined = self.clients.get(&session).into_iter().flat_map(|client| &client.joined);
         joined.filter_map(ChannelName::group).collect()
@@ -400,7 +403,7 @@ impl Channels {
         }
     }
 
-    /// Whether a member was served lines that have not reached this node yet.
+    /// Whether a member got lines from the database on joining that this node has not delivered yet.
     fn is_ahead(&self, name: &ChannelName, session: SessionId) -> bool {
         self.open.get(name).is_some_and(|channel| {
             let member = channel.sessions.get(&session);
@@ -439,7 +442,7 @@ impl Channels {
         }
     }
 
-    /// Closes conversations that had no line for a while.
+    /// Closes direct conversations that have no joined session and have had no line for `DM_QUIET_MS`.
     pub(super) fn close_quiet(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
         let is_dm = |name: &&ChannelName| name.players().is_some();
         let dms: Vec<ChannelName> = self.open.keys().filter(is_dm).cloned().collect();
@@ -456,7 +459,7 @@ impl Channels {
         }
     }
 
-    /// Sends to the members of a channel here, and to the nodes that subscribe to it, who joined and left since the last time.
+    /// Sends who joined and left a channel since the last notification, to its members on this node and to the nodes that subscribe to it.
     fn notify_members(&mut self, name: &ChannelName, out: &mut Vec<Effect>) {
         let Some(channel) = self.open.get_mut(name) else {
             return;
@@ -490,7 +493,7 @@ impl Channels {
         }
     }
 
-    /// Sends who joined and left in all channels.
+    /// Sends the pending join and leave notifications of all channels.
     pub(super) fn notify_changes(&mut self, out: &mut Vec<Effect>) {
         for name in std::mem::take(&mut self.changed) {
             self.notify_members(&name, out);
@@ -506,7 +509,7 @@ impl Channels {
         self.open.len()
     }
 
-    /// The highest number that this node or its clients have seen, of each channel with lines.
+    /// For each channel with lines, the highest line number that this node or its clients have seen.
     pub(super) fn last_numbers(&self) -> Vec<(String, u64)> {
         let lasts = self.open.iter().map(|(name, channel)| {
             let floors = channel.sessions.values().map(|member| member.floor);
@@ -515,7 +518,7 @@ impl Channels {
         lasts.filter(|(_, last)| *last > 0).collect()
     }
 
-    /// The names of all channels whose last line is known here, as the store has them.
+    /// The database names of all channels whose last line number is known on this node.
     pub(super) fn names(&self) -> Vec<String> {
         let open = self
             .open
@@ -526,8 +529,8 @@ impl Channels {
 
     // Lines
 
-    /// The store has lines of the channel up to `last`. They count as delivered, and
-    /// lines that arrived since are delivered now. `local`: see [`Channels::receive`].
+    /// Starts delivery in a channel whose last line in the database is `last`. Lines up to it count as delivered, and later lines that have
+    /// already arrived are delivered now. For `local`, see [`Channels::receive`].
     pub(super) fn open(
         &mut self,
         now_ms: u64,
@@ -539,14 +542,14 @@ impl Channels {
         self.step_order(now_ms, name, local, out, |order, lines| order.open(now_ms, last, lines));
     }
 
-    /// Whether lines of a channel are held until its last number is known.
+    /// Whether a channel's lines are being held back because its last line number has not been read from the database yet.
     pub(super) fn is_unopened(&self, name: &ChannelName) -> bool {
         let channel = self.open.get(name);
         channel.is_some_and(|channel| channel.order.delivered().is_none())
     }
 
-    /// This node has committed a line: delivers it here, and sends it to the
-    /// nodes that subscribe to the channel. See [`Channels::receive`].
+    /// Delivers a line that this node has committed to the local sessions, and sends it to the nodes that subscribe to the channel. For
+    /// `local` and the result, see [`Channels::receive`].
     pub(super) fn write(
         &mut self,
         now_ms: u64,
@@ -567,11 +570,11 @@ impl Channels {
         must_open
     }
 
-    /// A line was committed, by any node. `local` has the sessions here of a `dm:`'s two
-    /// players, who receive its lines without having joined; other channels do not use it.
+    /// Delivers a committed line, from any node, to the sessions on this node. For a `dm:`, `local` lists its two players' sessions here,
+    /// which receive its lines without having joined. Other channels ignore `local`.
     ///
-    /// Returns `true` for the first line of a `dm:` in a while. The caller must
-    /// then read from the store what was before it, and call [`Channels::open`].
+    /// Returns `true` for the first line of a `dm:` in a while. The caller must then read the preceding lines from the database, and call
+    /// [`Channels::open`].
     pub(super) fn receive(
         &mut self,
         now_ms: u64,
@@ -598,14 +601,15 @@ impl Channels {
         must_open
     }
 
-    /// The store has lines of a channel up to `last`.
+    /// Records that the database has lines of a channel up to `last`, so that missing ones are detected as a gap.
     pub(super) fn set_last_known(&mut self, now_ms: u64, name: &ChannelName, last: u64) {
         self.step_order(now_ms, name, &[], &mut Vec::new(), |order, _| {
             order.set_last_known(now_ms, last);
         });
     }
 
-    /// The gaps that are to be read from the store now. Each is answered by [`Channels::fill_gap`] or [`Channels::read_failed`].
+    /// The gaps (ranges of missing lines) that should be read from the database now. The caller reports each result with
+    /// [`Channels::fill_gap`] or [`Channels::read_failed`].
     pub(super) fn due_gaps(&mut self, now_ms: u64) -> Vec<(ChannelName, Gap)> {
         let mut gaps = Vec::new();
         for name in &self.with_gaps {
@@ -620,7 +624,7 @@ impl Channels {
         gaps
     }
 
-    /// The lines that the store has in a gap. `local`: see [`Channels::receive`].
+    /// Fills a gap in a channel with the lines read from the database, and delivers them. For `local`, see [`Channels::receive`].
     pub(super) fn fill_gap(
         &mut self,
         now_ms: u64,
@@ -635,12 +639,12 @@ impl Channels {
         });
     }
 
-    /// The store did not answer the read of a gap.
+    /// Reports that reading a channel's missing lines from the database failed, which schedules a retry.
     pub(super) fn read_failed(&mut self, now_ms: u64, name: &ChannelName) {
         self.step_order(now_ms, name, &[], &mut Vec::new(), |order, _| order.read_failed(now_ms));
     }
 
-    /// Steps a channel's order, and sends the lines that it delivers.
+    /// Applies `step` to a channel's reorder buffer, and sends the lines that become deliverable.
     fn step_order(
         &mut self,
         now_ms: u64,
@@ -667,7 +671,7 @@ impl Channels {
         }
     }
 
-    /// Sends a line to the sessions here that have not been served it: the channel's members, or all sessions of a `dm:`'s two players.
+    /// Sends a line to the local sessions that do not have it yet: the channel's members, or all sessions of a `dm:`'s two players.
     fn deliver(&mut self, name: &ChannelName, line: ChatLine, local: &[LocalSession], out: &mut Vec<Effect>) {
         let Some(channel) = self.open.get(name) else { return };
         let Some(players) = name.players() else {

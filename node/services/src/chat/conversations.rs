@@ -1,13 +1,13 @@
-//! To which nodes the lines of a `dm:` go: the conversations that were written to on this node
-//! lately, on which nodes their two players are, and which of these have been sent the last
-//! line. Pure: it takes what the directory knows of players, and `task` performs its effects.
+//! Decides which nodes receive the lines of a direct conversation (`dm:`). It tracks the conversations recently written to on this node,
+//! which nodes their two players are on, and which of those have been sent the last line. It does no IO: it is given the directory's data
+//! on players, and `task` performs its effects.
 //!
-//! A line goes once to each node with a session of either player. A session that opens while a
-//! line is being sent may reach the directory too late for it. So a node that turns up shortly
-//! afterwards is sent the last line, and finds by its number that lines before it are missing.
+//! A line goes once to each node with a session of either player. A session that opens while a line is being sent may reach the directory
+//! too late for it. So a node that appears shortly afterwards is sent the last line, and detects from its number that earlier lines are
+//! missing.
 //!
-//! Not here: lines in order and without duplicates (`order`), and which sessions receive them. The invariant: a line is never sent to fewer
-//! nodes than the directory knew of; if it knew nothing, every node gets the line.
+//! Ordering and deduplicating lines (`order`), and choosing the sessions that receive them, happen elsewhere. Invariant: a line is never
+//! sent to fewer nodes than the directory knew of. If the directory knew nothing, every node gets the line.
 #![deny(clippy::disallowed_methods)]
 
 // The driver has tasks.
@@ -22,22 +22,22 @@ use rookery_protocol::{NodeLife, PlayerId};
 pub(super) use self::task::Routes;
 use super::name::ChannelName;
 
-/// How long a line waits until all replicas of its players' directory entries have answered;
-/// an answer takes some 60 ms. After that, the answers that have arrived are used.
+/// How long a direct message waits for all directory replicas to report where its players are. An answer takes about 60 ms. After this
+/// time, the answers that have arrived are used.
 pub(super) const ANSWER_WITHIN_MS: u64 = 250;
 
-/// A node that turns up this long after a line is still sent it. Entries are known after some 60 ms, and after seconds when a replica died.
-/// It is less than the 3 s for which a player who reconnects elsewhere stays online.
+/// How long after a direct message it is still sent to a node on which one of its players newly appears. Directory entries are known after
+/// about 60 ms, or after seconds if a replica died. This is less than the 3 s for which a player who reconnects elsewhere stays online.
 pub(super) const LATE_MS: u64 = 2_000;
 
 /// How long the players of a conversation are watched after its last line, so that a reply needs no new lookup.
 pub(super) const QUIET_MS: u64 = 60_000;
 
-/// Lines of one conversation that wait for an answer. The oldest is dropped
-/// beyond that; a node that receives a later one reads it from the store.
+/// The most lines of one conversation that may wait for the directory to locate its players. Beyond that the oldest is dropped; a node that
+/// receives a later line reads the dropped one from the database.
 const UNROUTED_MAX: usize = 64;
 
-/// Conversations that are tracked. Beyond that, the one that has been quiet for longest is dropped.
+/// The most conversations that are tracked. Beyond that, the one that has been idle longest is dropped.
 const TRACKED_MAX: usize = 1 << 16;
 
 /// Which replicas of a player's directory entries have answered.
@@ -59,7 +59,7 @@ pub(super) struct Location {
 /// What the driver must do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// Watch a player in the directory. What it knows already is to be given to [`Conversations::locate`].
+    /// Start watching a player's location in the directory. The driver must pass what is already known to [`Conversations::locate`].
     Watch(PlayerId),
     Unwatch(PlayerId),
     /// Send lines to a node.
@@ -80,7 +80,7 @@ pub(super) enum Effect {
 pub(super) struct Conversations {
     open: BTreeMap<ChannelName, Conversation>,
     players: BTreeMap<PlayerId, Player>,
-    /// Conversations with lines that wait for an answer.
+    /// The conversations with lines that are waiting for the directory to locate their players.
     unrouted: BTreeSet<ChannelName>,
     /// All conversations, by the time of their last line.
     by_age: BTreeSet<(u64, ChannelName)>,
@@ -103,7 +103,7 @@ struct Conversation {
 }
 
 impl Conversations {
-    /// A line was written here. Does nothing for other channels than a `dm:`.
+    /// Routes a line that was written on this node. Does nothing unless the channel is a `dm:`.
     pub(super) fn write(&mut self, now_ms: u64, name: &ChannelName, line: ChatLine, out: &mut Vec<Effect>) {
         let Some(players) = name.players() else { return };
         if !self.open.contains_key(name) {
@@ -146,7 +146,7 @@ impl Conversations {
         }
     }
 
-    /// The directory has a new answer where a player is.
+    /// Updates a player's location from the directory. Sends waiting lines, and sends a recent last line to nodes that have newly appeared.
     pub(super) fn locate(&mut self, now_ms: u64, player: PlayerId, location: Location, out: &mut Vec<Effect>) {
         let Some(known) = self.players.get_mut(&player) else {
             return;
@@ -206,7 +206,7 @@ impl Conversations {
         !self.unrouted.is_empty()
     }
 
-    /// The players for whose location lines wait.
+    /// The players whose location is needed to route waiting lines.
     pub(super) fn awaited_players(&self) -> BTreeSet<PlayerId> {
         self.unrouted
             .iter()
@@ -215,7 +215,7 @@ impl Conversations {
             .collect()
     }
 
-    /// How complete the answers for both players are.
+    /// How completely the directory has answered for a conversation's two players: the less complete of the two answers.
     fn answered(&self, name: &ChannelName) -> Answered {
         let players = name.players().into_iter().flatten();
         let answers = players.map(|player| {
@@ -312,7 +312,7 @@ mod tests {
         }
     }
 
-    /// Runs the machine and keeps a list of what it did.
+    /// A test harness that runs the routing state machine and records its effects.
     #[derive(Default)]
     struct World {
         machine: Conversations,

@@ -1,7 +1,7 @@
-//! Keeps the channels of groups to their members: a session whose player is out of a group is taken out of its channel.
+//! Restricts group channels to the group's members: a session whose player has left a group is removed from its channel.
 //!
-//! Who may join or write is checked in `requests`. The invariant: every join, and every membership that ends, is followed by a check against
-//! the store, so that neither can slip past the other.
+//! Who may join or write is checked in `requests`. Invariant: every join, and every membership that ends, is followed by a check against
+//! the database, so that a race between the two is always caught.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use rookery_protocol::{GroupId, PlayerId, SessionId};
 use super::Chat;
 use super::name::ChannelName;
 
-/// Players in one check.
+/// The most players whose group memberships are checked in one batch.
 const PLAYERS_MAX: usize = 500;
 
-/// How long the answer to a removal waits for a node.
+/// How long a request that removes players from a group waits for another node to confirm that they have left its channel.
 const REMOVED_WITHIN: Duration = Duration::from_secs(1);
 
 impl Chat {
-    /// These players are out of their groups: their sessions here leave the groups' channels.
+    /// Removes these players' local sessions from the channels of the groups that they no longer belong to.
     pub fn remove_from_groups(&self, removed: &[(PlayerId, GroupId)]) {
         for (player, group) in removed {
             for session in self.channels.sessions().of_player(*player) {
@@ -30,8 +30,8 @@ impl Chat {
         }
     }
 
-    /// Waits until the other nodes that have these groups' channels have taken the players out. The announcement alone is not enough,
-    /// because the next line travels on another stream, or from another node, and can overtake it.
+    /// Waits until the other nodes that subscribe to these groups' channels have removed the players. A broadcast alone is not enough,
+    /// because the next chat line travels on another stream, or from another node, and can overtake it.
     pub(crate) async fn until_removed_everywhere(&self, removed: &[(PlayerId, GroupId)]) {
         let mut nodes = Vec::new();
         for (_, group) in removed {
@@ -45,14 +45,15 @@ impl Chat {
         self.peers.ask_those(&is_asked, &request, REMOVED_WITHIN).await;
     }
 
-    /// Has it checked whether these players are still members of the groups in whose channels they are.
+    /// Schedules a check that these players still belong to the groups whose channels they have joined.
     pub(crate) fn check_groups_of(&self, players: &[PlayerId]) {
         let is_in_one = |player: &PlayerId| !self.groups_of(*player).is_empty();
         self.unchecked
             .add(players.iter().copied().filter(is_in_one).collect::<Vec<_>>());
     }
 
-    /// Makes the checks. Runs until the node stops.
+    /// Checks queued players' group memberships against the database, and removes former members from the groups' channels. Runs until the
+    /// node stops.
     pub(super) async fn check_groups(self: Arc<Self>) {
         loop {
             self.unchecked.changed().await;
@@ -92,7 +93,7 @@ impl Chat {
         }
     }
 
-    /// The groups in whose channels the sessions of a player are.
+    /// Lists each local session of a player with each group whose channel it has joined.
     fn groups_of(&self, player: PlayerId) -> Vec<(SessionId, GroupId)> {
         let mut joined = Vec::new();
         for session in self.channels.sessions().of_player(player) {

@@ -1,16 +1,16 @@
-//! How many past lines one answer has, when a client joins a channel or reads its history. Pure.
+//! Limits how many past lines one answer contains, when a client joins a channel or reads its history. It does no IO.
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::client::ChatLine;
 
-/// Missed lines that follow the answer to a join.
+/// The most missed lines that are sent after the answer to a join.
 pub(super) const MISSED_MAX: u32 = 500;
 
-/// Lines in one answer to `channel.history`: at most, and when the client sets no limit.
+/// The most lines in one answer to `channel.history`.
 pub(super) const HISTORY_MAX: u32 = 200;
 pub(super) const HISTORY: u32 = 50;
 
-/// Bytes of past lines sent at once: a quarter of what a socket's outbox holds.
+/// The most bytes of past lines sent at once: a quarter of what a socket's outbox holds.
 pub(super) const PAST_BYTES_MAX: usize = 256 << 10;
 
 /// Drops the oldest lines until at most `count_max` lines and [`PAST_BYTES_MAX`] bytes are left.

@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::{NodeName, PlayerId};
 
-/// Members that one node lists to another, and that a client gets when it joins.
+/// The most channel members that one node reports to another, and that a client gets when it joins.
 pub(super) const LISTED_MAX: usize = 1_000;
 
-/// In a channel with more members clients get no changes, because each change goes to every member.
+/// The largest channel in which clients are notified of joins and leaves. Larger channels get no notifications, because each one goes to
+/// every member.
 pub(super) const NOTIFIED_MAX: usize = 200;
 
 /// Players who joined and players who left.
@@ -39,7 +40,7 @@ impl Change {
 /// The members of one channel.
 #[derive(Debug, Default)]
 pub(super) struct Members {
-    /// Players who are in it through this node, with the number of their sessions.
+    /// The players who are in the channel through this node, each with the number of their sessions in it.
     local: BTreeMap<PlayerId, u32>,
     remote: BTreeMap<NodeName, BTreeSet<PlayerId>>,
     /// The members that the clients here know of.
@@ -95,24 +96,24 @@ impl Members {
         }
     }
 
-    /// Another node has no members any more.
+    /// Removes all members that are in the channel through `node`.
     pub(super) fn remove_node(&mut self, node: &NodeName) {
         self.changed.extend(self.remote.remove(node).unwrap_or_default());
     }
 
-    /// The members of this node, as other nodes are sent them.
+    /// The channel's members on this node, as they are reported to other nodes.
     pub(super) fn local(&self) -> Vec<PlayerId> {
         self.local.keys().copied().take(LISTED_MAX).collect()
     }
 
-    /// The members of all nodes, as a client gets them when it joins.
+    /// The channel's members across all nodes, as a client gets them when it joins.
     pub(super) fn all(&self) -> Vec<PlayerId> {
         let remote = self.remote.values().flatten();
         let players: BTreeSet<_> = self.local.keys().chain(remote).copied().collect();
         players.into_iter().take(LISTED_MAX).collect()
     }
 
-    /// Takes the change that the clients here are to be sent; empty in a channel with more than [`NOTIFIED_MAX`] members.
+    /// Takes the pending joins and leaves to send to this node's clients. Empty in a channel with more than [`NOTIFIED_MAX`] members.
     pub(super) fn take_change(&mut self) -> Change {
         let was_large = self.known_to_clients.len() > NOTIFIED_MAX;
         let mut change = Change::default();
@@ -130,7 +131,7 @@ impl Members {
         change
     }
 
-    /// Takes the change of this node's members that the other nodes are to be sent.
+    /// Takes the pending joins and leaves of this node's members, to send to the other nodes.
     pub(super) fn take_change_for_nodes(&mut self) -> Change {
         let mut change = Change::default();
         for (player, was_member) in std::mem::take(&mut self.changed_for_nodes) {

@@ -1,4 +1,4 @@
-//! Names of channels, as clients write them and as the store and other nodes have them. Pure.
+//! Parses and formats chat channel names, both as clients write them and as the database and other nodes use them.
 //!
 //! A `dm:` is one channel of two players, and each names it by the other; all other channels have one name. Not here: whether a player may
 //! use a channel (it needs a seat in the match, a membership, or a world that is configured); `requests` checks that.
@@ -12,18 +12,18 @@ use rookery_protocol::{GroupId, MatchId, PlayerId};
 /// The most characters of a room's name.
 const ROOM_NAME_MAX: usize = 64;
 
-/// A channel.
+/// The name of a chat channel.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ChannelName {
-    /// Open to every player.
+    /// A named chat room, open to every player.
     Room(String),
-    /// For the players who have a seat in the match.
+    /// A match's channel, for the players who have a seat in it.
     Match(MatchId),
-    /// Open to every player, if the world is configured.
+    /// A world's channel, open to every player if the world is configured.
     World(String),
-    /// Between two players; the lower id comes first.
+    /// A direct conversation between two players. The lower id comes first.
     Dm(PlayerId, PlayerId),
-    /// For the members of the group.
+    /// A group's channel, for its members.
     Group(GroupId),
 }
 
@@ -78,7 +78,7 @@ impl ChannelName {
         }
     }
 
-    /// The name that this player uses.
+    /// The channel's name as `player` sees it. A direct conversation is named after the other player.
     pub fn seen_by(&self, player: PlayerId) -> String {
         match self {
             Self::Dm(low, high) => format!("dm:{}", if *low == player { high } else { low }),
@@ -86,7 +86,8 @@ impl ChannelName {
         }
     }
 
-    /// The sender of a line that a match says here. A private match's id admits its holder, so only its own channel shows it.
+    /// The sender shown for a line that a match posts in this channel. Anyone who knows a private match's id can join it, so that id is
+    /// shown only in the match's own channel.
     pub(crate) fn sender_for(&self, match_id: MatchId, is_private: bool) -> String {
         match is_private && *self != Self::Match(match_id) {
             true => "match:private".into(),

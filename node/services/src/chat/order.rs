@@ -15,25 +15,26 @@ use rookery_store::ChannelView;
 /// nodes that commit lines send them independently, so lines may arrive out of order.
 pub(super) const GAP_MS: u64 = 100;
 
-/// The pause after a read that failed.
+/// The delay before retrying a failed database read of missing lines.
 pub(super) const AGAIN_MS: u64 = 500;
 
-/// Lines held behind a gap. Lines beyond that are dropped and read from the store later.
+/// The most out-of-order lines that are buffered behind a gap. Further lines are dropped, and read from the database later.
 const HELD_MAX: usize = 1_024;
 
-/// Delivered lines that are kept for sessions that join: lines that are delivered while such a session's read of the store is under way.
+/// How many recently delivered lines are kept. A joining session needs the lines that were delivered while its database read was in
+/// progress.
 const RECENT_MAX: usize = 128;
 
-/// One channel's lines.
+/// The reorder buffer of one chat channel, which delivers its lines once each and in order.
 #[derive(Debug, Default)]
 pub(super) struct Order {
-    /// The last number delivered; none until the store has returned the channel's last number.
+    /// The number of the last delivered line. `None` until the channel's last line number has been read from the database.
     delivered: Option<u64>,
     held: BTreeMap<u64, ChatLine>,
     recent: VecDeque<ChatLine>,
-    /// The highest number known to exist.
+    /// The highest line number known to exist.
     last_known: u64,
-    /// When the gap after the delivered lines is to be read.
+    /// When the missing lines after the last delivered one should be read from the database.
     gap_due_ms: Option<u64>,
     reading: bool,
     /// A caller is reading the channel's last number.
@@ -47,7 +48,7 @@ pub(super) struct Gap {
     pub(super) through: u64,
 }
 
-/// How a session joins: it is sent the lines that it missed, and then receives every line above `last`.
+/// What a joining session gets: the lines that it missed, and then every line numbered above `last`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) last: u64,
@@ -55,12 +56,12 @@ pub(super) struct Entry {
 }
 
 impl Order {
-    /// The last number delivered; none before the channel is open.
+    /// The number of the last delivered line. `None` before the channel is open.
     pub(super) fn delivered(&self) -> Option<u64> {
         self.delivered
     }
 
-    /// The highest number known to exist.
+    /// The highest line number known to exist.
     pub(super) fn last_known(&self) -> u64 {
         self.last_known
     }
@@ -70,7 +71,7 @@ impl Order {
         self.delivered.is_none() && !std::mem::replace(&mut self.opening, true)
     }
 
-    /// Lines up to `last` count as delivered; held lines above it are delivered now.
+    /// Opens the channel at line number `last`. Lines up to it count as delivered, and buffered lines that follow it are appended to `out`.
     pub(super) fn open(&mut self, now_ms: u64, last: u64, out: &mut Vec<ChatLine>) {
         if self.delivered.is_none() {
             self.delivered = Some(last);
@@ -100,18 +101,20 @@ impl Order {
         self.advance(now_ms, out);
     }
 
-    /// The store has lines up to `last`. Missing ones may still arrive, so they get the same time as any other gap.
+    /// Records that the database has lines up to `last`. Missing ones may still arrive, so they are read only after the usual delay for a
+    /// gap.
     pub(super) fn set_last_known(&mut self, now_ms: u64, last: u64) {
         self.last_known = self.last_known.max(last);
         self.settle(now_ms);
     }
 
-    /// When [`Order::due_gap`] returns a gap.
+    /// The time from which [`Order::due_gap`] will return a gap. `None` if there is no gap, or a read is in progress.
     pub(super) fn next_wake(&self) -> Option<u64> {
         self.gap_due_ms.filter(|_| !self.reading)
     }
 
-    /// The gap to read now. There is no other one until [`Order::fill`] or [`Order::read_failed`] is called.
+    /// Returns the range of missing lines to read from the database now, if one is due. No other is returned until [`Order::fill`] or
+    /// [`Order::read_failed`] is called.
     pub(super) fn due_gap(&mut self, now_ms: u64) -> Option<Gap> {
         let after = self.delivered?;
         self.next_wake().filter(|due_ms| *due_ms <= now_ms)?;
@@ -125,7 +128,8 @@ impl Order {
         Some(Gap { after, through })
     }
 
-    /// The lines that the store has in a gap. The read went up to `through`; numbers without a line were deleted.
+    /// Fills a gap with the lines read from the database, and appends the deliverable lines to `out`. The read covered up to `through`;
+    /// numbers without a line were deleted.
     pub(super) fn fill(&mut self, now_ms: u64, gap: Gap, lines: Vec<ChatLine>, out: &mut Vec<ChatLine>) {
         let Gap { after, through } = gap;
         if self.delivered.is_none_or(|delivered| delivered < after) {
@@ -152,17 +156,18 @@ impl Order {
         }
     }
 
-    /// The store did not answer the read of a gap.
+    /// Reports that reading the missing lines from the database failed, which schedules a retry.
     pub(super) fn read_failed(&mut self, now_ms: u64) {
         self.reading = false;
         self.gap_due_ms = Some(now_ms + AGAIN_MS);
     }
 
-    /// How a session joins that has the lines up to `since`, or wants no past lines. `view` is what the store returned a moment ago, with
-    /// the lines above `since`. None when more lines were delivered since than are kept: the caller must read the view again.
+    /// Computes what a joining session gets. `since` is the last line that it has, or `None` if it wants no past lines. `view` is a fresh
+    /// database read with the lines above `since`. Returns `None` if more lines have been delivered since that read than are kept: the
+    /// caller must read the view again.
     ///
-    /// The store may be ahead of this node, and so may the client, if it comes from a node that received its last line earlier. Such a line
-    /// is still on its way here. The session would receive it twice if it joined at the number that this node has delivered.
+    /// The database may be ahead of this node. So may the client, if it comes from a node that received its last line earlier. Such a line
+    /// is still on its way here, and the session would receive it twice if it joined at the number that this node has delivered.
     pub(super) fn enter(&self, since: Option<u64>, view: ChannelView) -> Option<Entry> {
         let delivered = self.delivered?;
         let Some(since) = since else {

@@ -1,4 +1,4 @@
-//! What clients ask of chat: to join and leave channels, to write lines, and to read past ones. The requests of a session are served in
+//! Serves clients' chat requests: joining and leaving channels, sending lines, and reading past ones. A session's requests are served in
 //! turn, so that its lines appear in the order in which it wrote them.
 
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use super::channels::{Join, PendingRequest};
 use super::history::{HISTORY, HISTORY_MAX, MISSED_MAX, keep_newest};
 use super::name::ChannelName;
 
-/// How long a join waits until the other nodes have acknowledged the subscription. A node that does not answer in time gets it when it
-/// does; its lines are then found by comparing with the store.
+/// How long a join waits for the other nodes to acknowledge the subscription. A node that is late still gets the subscription afterwards,
+/// and its lines from meanwhile are found by comparing with the database.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(1);
 
-/// How often a join reads the channel again because more lines were delivered
-/// since than are kept. A channel at full speed has some lines a read.
+/// The most times that a join reads the channel from the database. It reads again if more lines were delivered during the read than are
+/// kept in memory. A channel at full speed delivers only a few lines per read.
 const READS_MAX: usize = 8;
 
 const LOOK_FOR_SEAT: Duration = Duration::from_millis(20);
@@ -84,7 +84,7 @@ impl Chat {
         }
     }
 
-    /// Returns the request with its channel, if the session may make it.
+    /// Checks whether the session may make this request. Returns the request with its channel, or with the refusal.
     async fn check(&self, session: &Session, pending: PendingRequest) -> (PendingRequest, Checked) {
         let name = match &pending.request {
             ChannelRequest::Join { channel, .. } | ChannelRequest::History { channel, .. } => {
@@ -163,7 +163,8 @@ impl Chat {
         Ok(name)
     }
 
-    /// The channel that a session names, if it may write this line there. Two players with a block between them keep their history.
+    /// Checks that the session may send this text to the named channel, and returns the channel. A block between two players stops new
+    /// direct messages, but they keep their history.
     async fn may_send(&self, session: &Session, channel: &str, text: &str) -> Checked {
         check_text(text, self.context.config().chat.text_max.as_usize())?;
         let Some([low, high]) = ChannelName::read(channel, session.player())?.players() else {
@@ -220,8 +221,8 @@ impl Chat {
         joined.map(|()| None)
     }
 
-    /// Reads from the store where the channel stands, and completes the join with
-    /// it. The machine sends the answer, so that it is queued before any later line.
+    /// Reads the channel's current state from the database, and completes the join with it. The channel state machine sends the answer
+    /// itself, so that it is queued before any later line.
     async fn try_join(&self, session: &Session, name: &ChannelName, join: &Join) -> Result<(), Refusal> {
         for _ in 0..READS_MAX {
             let (above, limit) = join.since.map_or((u64::MAX >> 1, 0), |since| (since, MISSED_MAX));
@@ -253,7 +254,7 @@ impl Chat {
         Err(Refusal::new(ErrorCode::Unavailable, message))
     }
 
-    /// Waits until every node that answers has acknowledged our subscription with this number.
+    /// Waits until every reachable node has acknowledged this node's subscription with this sequence number, or until a timeout.
     async fn until_acknowledged(&self, subscribed_as: u64) {
         let all = async {
             loop {
@@ -280,7 +281,7 @@ impl Chat {
         })
     }
 
-    /// The other nodes that answer.
+    /// The other nodes that are reachable according to gossip: joining, ready or draining.
     pub(super) fn reachable(&self) -> Vec<NodeLife> {
         let members = self.context.cluster().members().borrow().clone();
         let answers = |state: MemberState| match state {
@@ -361,7 +362,7 @@ impl Chat {
     }
 }
 
-/// Begins a request under the player's share. Lines that are served together are one request, so that no pause changes their order.
+/// Starts a request under the player's quota. Lines that are served together count as one request, so that throttling cannot reorder them.
 async fn begin(session: &Session) -> Result<Payer, Refusal> {
     let payer = session.share().request()?;
     payer.clone().run(share::begin()).await.map(|()| payer)

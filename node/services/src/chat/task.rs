@@ -1,5 +1,6 @@
-//! What chat does by the clock: it reads missing lines, sends who joined and left, compares the channels here with the store, sends new
-//! nodes the subscriptions of this one, and deletes old lines. It also reads what was before the first line of a conversation.
+//! Chat's background tasks: reading missing lines, sending who joined and left, comparing this node's channels with the database, sending
+//! new nodes this node's subscriptions, and deleting old lines. It also reads the lines that precede the first one to arrive in a direct
+//! conversation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use super::Chat;
 use super::name::ChannelName;
 use super::order::Gap;
 
-/// How often gaps and conversations are checked while there are any. Changes of members are sent at every second tick.
+/// How often missing lines and unrouted direct messages are checked, while there are any. Joins and leaves are sent on every second tick.
 const TICK: Duration = Duration::from_millis(50);
 const CHANGES_EVERY_TICKS: u64 = 2;
 
@@ -23,25 +24,25 @@ const COMPARE_EVERY: Duration = Duration::from_secs(5);
 /// How often conversations without new lines are closed.
 const QUIET_EVERY: Duration = Duration::from_secs(10);
 
-/// Lines in one read from the store.
+/// The most lines in one read from the database.
 const READ_MAX: u32 = 500;
 
-/// Channels compared with the store by one statement.
+/// The most channels that one statement compares with the database.
 const COMPARED_AT_ONCE: usize = 1_000;
 
-/// The pause after a comparison that failed.
+/// The delay before retrying a failed comparison of the channels with the database.
 const COMPARE_AGAIN: Duration = Duration::from_millis(500);
 
-/// The time between two sweeps, and the channels that one sweep covers. The youngest node sweeps.
+/// The interval between sweeps that delete old chat lines. Only the most recently started node sweeps.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 const SWEPT_CHANNELS: u32 = 200;
 
-/// The pause after a sweep that has deleted as many rows as it covers channels. Every match may have a channel, so more may
-/// come than the usual pace removes.
+/// The shortened pause after a sweep that deleted at least `SWEPT_CHANNELS` rows. Every match may have a channel, so old lines can pile up
+/// faster than the normal interval removes them.
 const SWEEP_ON_AFTER: Duration = Duration::from_millis(100);
 
-/// When a `dm:` is opened on a node, lines that were written this shortly before may still be on their way here, and at most this many. Two
-/// players at their limit of 10 lines/s and 20 at once write 80 lines while the directory learns of a session.
+/// When a `dm:` is opened on a node, lines written up to this long before may still be in flight to it, and are delivered too, up to
+/// `BEFORE_FIRST` lines. Two players at their rate limit (10 lines/s, burst of 20) write 80 lines while the directory learns of a session.
 const BEFORE_FIRST_MS: u64 = 10_000;
 const BEFORE_FIRST: u64 = 200;
 
@@ -117,7 +118,7 @@ impl Chat {
         }
     }
 
-    /// Compares the last lines of all channels here with the store's.
+    /// Periodically compares the last line number of each open channel with the database, to detect missed lines.
     async fn compare(self: Arc<Self>) {
         loop {
             tokio::select! {
@@ -145,7 +146,8 @@ impl Chat {
         }
     }
 
-    /// Keeps the numbers of lines that the store has lost from being used again: nodes and clients would drop those lines as repeats.
+    /// After the database has lost writes, raises the channels' line counters so that lost numbers are not reused. Nodes and clients would
+    /// drop such lines as duplicates.
     async fn keep_numbers(self: Arc<Self>) {
         let (store, mut losses) = (self.context.store(), self.context.store().losses());
         while losses.changed().await.is_ok() {
@@ -211,8 +213,8 @@ impl Chat {
         }
     }
 
-    /// Opens a `dm:` whose first line in a while has arrived, with this number.
-    /// The line is held until the store has returned what was before it.
+    /// Opens a `dm:` when its first line in a while has arrived, with this `number`. That line is held back until the preceding lines have
+    /// been read from the database.
     pub(super) async fn open_conversation(self: Arc<Self>, name: ChannelName, number: u64, at_ms: u64) {
         let before = number - 1;
         let opened = retry::while_needed(
@@ -247,7 +249,7 @@ impl Chat {
         Ok(())
     }
 
-    /// Opens a `dm:` whose lines up to `delivered` count as delivered, and delivers these.
+    /// Opens a `dm:`, treating the lines up to `delivered` as already delivered, and then delivers `lines`.
     fn open(&self, name: &ChannelName, delivered: u64, lines: Vec<ChatLine>) {
         self.channels.step(|channels, now_ms, out| {
             let local = self.channels.sessions_of(name);

@@ -1,5 +1,5 @@
-//! Reads the store as the replica decides, announces writes to the other
-//! nodes, and notifies matches of changed values that they may have read.
+//! The driver of the content replica: reads the database when the replica asks, announces writes to the other nodes, and notifies matches
+//! of changed values that they may have read.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,14 +19,15 @@ use tokio::sync::{Notify, watch};
 
 use super::{COMPARE_EVERY_MS, Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
 
-/// The group of all nodes. Writes are announced to it.
+/// The name of the broadcast group, joined by all nodes, to which content writes are announced.
 pub const GROUP: &str = "content";
 
-/// How long a write waits until this node's own replica has it. After that it returns all the same: the value is written.
+/// How long a content write waits for this node's own replica to catch up with it. After that it returns anyway, since the value is
+/// written.
 const OWN_REPLICA_WITHIN: Duration = Duration::from_secs(2);
 
-/// How often old deletions are dropped from the store, how old they must be, and how many
-/// are dropped at once. A node that was suspended for longer reads everything again.
+/// How often old records of deleted content are purged from the database. A node that was suspended for longer than `DELETIONS_KEPT`
+/// reloads everything.
 const SWEEP_EVERY: Duration = Duration::from_secs(600);
 const DELETIONS_KEPT: Duration = Duration::from_secs(24 * 3_600);
 const SWEPT_AT_ONCE: u32 = 1_000;
@@ -36,18 +37,19 @@ pub struct Content {
     context: Arc<NodeContext>,
     executor: Executor,
     replica: Mutex<Replica>,
-    /// The replica's version; none before it was complete once.
+    /// The replica's version. `None` until all content has been loaded once.
     version: watch::Sender<Option<u64>>,
     /// The highest version that any node announced.
     announced: AtomicU64,
     news: Notify,
-    /// Keeps this node in the group. None if the mesh refused the group: writes are then found by comparing with the store.
+    /// This node's membership in the broadcast group for content writes. `None` if the mesh refused it: writes are then found by comparing
+    /// with the database.
     _group: Option<Membership>,
 }
 
 #[boxed]
 impl Content {
-    /// Starts reading. Reads are refused before [`Content::loaded`] returns.
+    /// Starts loading the shared content in the background. Reads are refused until [`Content::loaded`] returns.
     pub fn start(context: &Arc<NodeContext>, executor: &Executor) -> Arc<Self> {
         let group = context.cluster().join(GROUP).map_err(|error| {
             tracing::warn!(%error, "writes of content will be noticed late");
@@ -96,7 +98,7 @@ impl Content {
         let _ = self.version.subscribe().wait_for(Option::is_some).await;
     }
 
-    /// Another node has written something.
+    /// Handles another node's announcement that it has written content.
     pub fn announced(&self, bytes: &Bytes) {
         match peer::decode::<ContentNews>(bytes) {
             Ok(news) => self.set_announced(news.version),
@@ -194,7 +196,8 @@ impl Content {
         }
     }
 
-    /// Waits at least this long, and then for as long as the store shows the version that the replica has.
+    /// Waits for at least `wait`, and until the database's content version differs from the replica's. If the replica is not loaded or its
+    /// reads are failing, waits only for `wait`.
     async fn until_due(&self, wait: Duration) {
         let version = {
             let replica = self.replica();
@@ -228,7 +231,7 @@ impl Content {
     }
 }
 
-/// Drops old deletions from the store until the node stops.
+/// Periodically purges old records of deleted content from the database, until the node stops.
 async fn sweep(context: Arc<NodeContext>) {
     loop {
         tokio::time::sleep(SWEEP_EVERY).await;

@@ -1,5 +1,5 @@
-//! Replicas of one store: announcements are lost, reads are late or fail, deletions are dropped, and an older database is restored. When
-//! all of that is over, every replica is equal to the store.
+//! Simulates nodes' replicas of the game content in one database. Change announcements are lost, reads are late or fail, deletions are
+//! dropped, and an older database is restored. Once the faults end, every replica must equal the database.
 
 use std::collections::VecDeque;
 
@@ -58,7 +58,7 @@ impl Rows {
         }
     }
 
-    /// A snapshot that was read at once.
+    /// Returns a snapshot of all content, as one complete read would give.
     fn whole(&self) -> Snapshot {
         let mut copy = Snapshot::default();
         for row in self.rows.values() {
@@ -69,7 +69,7 @@ impl Rows {
     }
 }
 
-/// One node: its replica, and the reads that are under way.
+/// A simulated node: its replica of the content, and its database reads in flight.
 #[derive(Default)]
 struct Node {
     replica: Replica,
@@ -124,12 +124,12 @@ enum Deed {
     Pass {
         ms: u64,
     },
-    /// The store answers this late from now on, or not at all.
+    /// From now on the database answers with this delay. With `Down`, it does not answer at all.
     Slow {
         ms: u64,
     },
     Down,
-    /// The database is put back to what it was at the last one of these.
+    /// Takes a backup of the database. `Restore` resets the database to the latest backup.
     Keep,
     Restore,
 }

@@ -1,5 +1,5 @@
-//! The effects of mods' matches. Each modder has a queue of their own, which goes at the pace of their quota. A match that asks for more
-//! fills its outbox, and is answered `busy`.
+//! Performs the effects of mods' matches. Each modder has a separate queue, rate-limited by their quota. A match that requests more fills
+//! its outbox, and is answered `busy`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use super::queue::{self, Attempt};
 use super::work::{Job, Work};
 use super::{Answers, Effects, effects_of, is_http};
 
-/// What a value is taken to add to the database beside its texts.
+/// The estimated database overhead of a stored value, in addition to the bytes of its key and data.
 const ROW_BYTES: usize = 256;
 
-/// The connections to the database that the matches of all mods use together.
+/// How many database connections the matches of all mods share.
 pub(super) const CONNECTIONS: usize = 1;
 
-/// Lets one modder's attempts go one at a time, each when the one before is paid for.
+/// Rate-limits one modder's batches of effects. They run one at a time, each once the modder's quota has covered the previous one.
 pub(super) struct Pace {
     of: Mod,
     pub(super) turn: Mutex<()>,
@@ -42,7 +42,7 @@ impl Pace {
         }
     }
 
-    /// Charges for the values that were read.
+    /// Charges the modder's quota for the bytes of the values that a batch has read.
     pub(super) fn charge(&self, attempt: &Attempt<Work>, answers: &Answers) {
         for ((_, item), answer) in effects_of(attempt).zip(answers) {
             if let (Job::Read(_) | Job::Scan { .. }, Ok(Ok(entries))) = (&item.work.job, answer) {
@@ -88,7 +88,8 @@ impl Effects {
         sender
     }
 
-    /// Checks an effect as [`Effects::item`] does, and also by the table and the quotas.
+    /// Validates a mod's effect as [`Effects::item`] does, and also checks it against the table of what mods may do and against the
+    /// modder's quotas.
     async fn admit(&self, of: &Mod, mut wanted: EffectOf) -> queue::Item<Work> {
         let match_id = wanted.match_id;
         let row = match &mut wanted.effect {

@@ -1,12 +1,12 @@
-//! The effects of a node's matches that have no definite answer yet: which of them are attempted together, and when an attempt is
-//! repeated. Pure: what an effect does is the driver's business.
+//! Queues the effects of a node's matches until they have a definite answer. It decides which are batched into one attempt, and when a
+//! failed attempt is retried. It does no IO: the driver performs the effects.
 //!
 //! Invariants:
-//! - A match has at most one attempt under way, with its first effects. So they happen, and are answered, in their order.
-//! - An effect leaves only with an answer, or with its epoch.
-//! - Nothing waits for a batch to fill. An attempt begins as soon as it has a place, with whatever has come meanwhile.
-//! - If the database objects to an attempt, its matches go on separately, in places of their own. So a match that is stuck costs
-//!   the others one attempt, not one for each repeat.
+//! - A match has at most one attempt in progress, which holds its oldest effects. So its effects happen, and are answered, in order.
+//! - An effect is removed only when it is answered or its match's epoch ends.
+//! - Nothing waits for a batch to fill. An attempt starts as soon as a slot is free, with whatever has arrived by then.
+//! - If the database rejects an attempt, its matches are retried separately, in slots of their own. So a stuck match costs the others one
+//!   attempt, not one per retry.
 //!
 //! The queue refuses nothing: a match has no more effects here than its outbox holds.
 
@@ -18,29 +18,29 @@ use rookery_base::backoff::{self, Backoff};
 use rookery_protocol::MatchId;
 use rookery_runtime::matches::effect::EffectId;
 
-/// The most writes in one attempt, and their bytes beyond the first. On SQLite other writers wait meanwhile.
+/// The most writes in one batch. On SQLite other writers wait while it runs.
 const WRITES_MAX: usize = 256;
 const BYTES_MAX: usize = 1 << 20;
 
-/// The most reads in one attempt. How large their values are is not known before.
+/// The most reads in one batch. The size of their values is not known in advance.
 const READS_MAX: usize = 64;
 
 /// How an effect is performed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Way {
-    /// In one transaction with other writes.
+    /// Performed in one transaction with other writes.
     Write,
-    /// In one transaction with other commits.
+    /// Performed in one transaction with other backend commits.
     Commit,
-    /// In one statement with other reads.
+    /// Performed in one statement with other reads.
     Read,
-    /// By a request of its own.
+    /// Performed by its own database request, without batching.
     Single,
-    /// Without the database. It passes the earlier effects of its match while these are being repeated.
+    /// Performed without the database. It overtakes its match's earlier effects while those are being retried.
     Local,
 }
 
-/// The places for attempts. An attempt waits only for those of its own place.
+/// The concurrency classes for batches of effects. A batch waits only for others of its own class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     Local,
@@ -48,7 +48,7 @@ enum Place {
     Commits,
     Reads,
     Singles,
-    /// For matches of an attempt that the database has objected to.
+    /// The class for matches whose last batch the database rejected. They are retried one match at a time.
     Suspects,
 }
 
@@ -62,7 +62,7 @@ impl Place {
         Self::Suspects,
     ];
 
-    /// How many attempts may be under way there.
+    /// How many batches of this class may be in progress at once.
     fn attempts_max(self) -> usize {
         match self {
             Self::Local => usize::MAX,
@@ -90,23 +90,23 @@ pub(super) struct Run<T> {
     pub(super) items: Vec<Item<T>>,
 }
 
-/// Effects of one way to be performed together. It must come back to [`Queue::succeeded`] or [`Queue::failed`].
+/// A batch of effects of the same `Way`, to be performed together. It must be passed back to [`Queue::succeeded`] or [`Queue::failed`].
 #[derive(Debug)]
 pub(super) struct Attempt<T> {
     pub(super) way: Way,
     pub(super) runs: Vec<Run<T>>,
-    /// None for local effects that pass others.
+    /// The concurrency class that this batch occupies. `None` for effects without the database that overtake others.
     place: Option<Place>,
 }
 
-/// Why an attempt has no answers.
+/// Why a batch of effects failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Failure {
     /// The database did not answer. The effects may have happened.
     Outage,
-    /// The database objects to something in the attempt, but may take it later.
+    /// The database rejected something in the batch, but may accept it later.
     Objection,
-    /// The database will never take something in the attempt.
+    /// The database rejected something in the batch, and will never accept it.
     Lasting,
 }
 
@@ -114,18 +114,18 @@ pub(super) enum Failure {
 #[derive(Debug)]
 struct Lane<T> {
     epoch: u64,
-    /// Without those of the attempt that is under way.
+    /// The match's queued effects, excluding those in the batch that is in progress.
     items: VecDeque<Item<T>>,
     is_suspect: bool,
-    /// So many of the first effects are attempted one by one, to find the one that is at fault.
+    /// How many of the next effects must be attempted one at a time, to find the one that the database rejects.
     one_by_one: usize,
-    /// Set from a failed attempt until one succeeds.
+    /// The retry backoff. Set after a failed attempt, until one succeeds.
     backoff: Option<Backoff>,
 }
 
 #[derive(Debug)]
 pub(super) struct Queue<T> {
-    /// Each is in `ready` or in `paused`, or has an attempt under way.
+    /// The queue of each match that has effects. Each such match is in `ready` or in `paused`, or has an attempt in progress.
     lanes: BTreeMap<MatchId, Lane<T>>,
     ready: BTreeMap<Place, VecDeque<MatchId>>,
     paused: BTreeSet<(u64, MatchId)>,
@@ -151,7 +151,8 @@ impl<T> Queue<T> {
         self.len
     }
 
-    /// Adds a match's next effect. One under a later epoch replaces the earlier ones: the match repeats those that it still needs.
+    /// Queues a match's next effect. An effect with a later epoch discards the match's earlier ones, since the match reissues those that it
+    /// still needs.
     pub(super) fn push(&mut self, match_id: MatchId, epoch: u64, item: Item<T>) {
         match self.lanes.get_mut(&match_id) {
             Some(lane) if lane.epoch > epoch => return,
@@ -207,12 +208,13 @@ impl<T> Queue<T> {
         Some(self.gather(place))
     }
 
-    /// When [`Queue::next_attempt`] has something, if nothing happens before.
+    /// When the earliest retry is due, so that [`Queue::next_attempt`] should be called again.
     pub(super) fn next_wake_ms(&self) -> Option<u64> {
         self.paused.first().map(|(due_ms, _)| *due_ms)
     }
 
-    /// All effects of an attempt are answered, but for those of the `fenced` matches, whose epoch is over. These lose all theirs.
+    /// Reports that a batch succeeded and its effects are answered. The `fenced` matches, whose epoch has ended, get no answers and lose
+    /// all their queued effects.
     pub(super) fn succeeded(&mut self, attempt: Attempt<T>, fenced: &BTreeSet<MatchId>) {
         self.len -= attempt.runs.iter().map(|run| run.items.len()).sum::<usize>();
         let Some(place) = attempt.place else { return };
@@ -228,8 +230,8 @@ impl<T> Queue<T> {
         }
     }
 
-    /// An attempt has failed, and is repeated. Returns an effect that the database will never take: the caller answers it.
-    /// `chance` is a random number from 0 to 1.
+    /// Reports that a batch failed, and requeues its effects for a retry. Returns an effect that the database will never accept, which the
+    /// caller must answer. `chance` is a random number from 0 to 1, for the backoff's jitter.
     pub(super) fn failed(&mut self, now_ms: u64, chance: f64, attempt: Attempt<T>, failure: Failure) -> Option<Run<T>> {
         if let Some(place) = attempt.place {
             *self.under_way.entry(place).or_default() -= 1;
@@ -271,12 +273,12 @@ impl<T> Queue<T> {
         None
     }
 
-    /// The lane that a run was taken from; none if a later epoch has replaced it.
+    /// The match's queue from which `run` was taken. `None` if a later epoch has replaced it.
     fn lane_of(&mut self, run: &Run<T>) -> Option<&mut Lane<T>> {
         self.lanes.get_mut(&run.match_id).filter(|lane| lane.epoch == run.epoch)
     }
 
-    /// Puts a match behind those that are ready for the same place, or drops it if it has no effect left.
+    /// Appends a match to the ready list for its next effect's concurrency class, or removes the match if it has no effects left.
     fn go_on(&mut self, match_id: MatchId) {
         match self.lanes.get(&match_id).and_then(Lane::place) {
             Some(place) => self.ready.entry(place).or_default().push_back(match_id),
@@ -288,7 +290,7 @@ impl<T> Queue<T> {
         self.len -= self.lanes.remove(&match_id).map_or(0, |lane| lane.items.len());
     }
 
-    /// Takes the first effects of the matches that have waited longest for this place.
+    /// Builds a batch from the oldest effects of the matches that have waited longest in this concurrency class.
     fn gather(&mut self, place: Place) -> Attempt<T> {
         let ready = self.ready.entry(place).or_default();
         let (mut way, mut runs, mut len, mut bytes) = (Way::Local, Vec::new(), 0, 0);
@@ -327,7 +329,7 @@ impl<T> Queue<T> {
 }
 
 impl<T> Lane<T> {
-    /// Where its first effect is attempted; none if it has none.
+    /// The concurrency class of this match's next effect. `None` if it has no effects.
     fn place(&self) -> Option<Place> {
         Some(match self.items.front()?.way {
             Way::Local => Place::Local,

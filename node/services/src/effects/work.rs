@@ -1,4 +1,4 @@
-//! What an effect asks of the node, once its arguments are checked.
+//! Validates a match's effect, and turns it into a job for the node to perform.
 
 use bytes::Bytes;
 use rookery_backend::requests;
@@ -18,7 +18,7 @@ use super::queue::{Item, Way};
 /// An effect that is ready to be performed.
 #[derive(Debug)]
 pub(super) struct Work {
-    /// The number under which the match expects an answer, if it does.
+    /// The request number under which the match expects an answer. `None` if it expects none.
     pub(super) request: Option<u32>,
     pub(super) job: Job,
 }
@@ -27,7 +27,7 @@ pub(super) struct Work {
 pub(super) enum Job {
     Write(Change),
     Read(ValueKey),
-    /// The key is the prefix.
+    /// Lists stored values. The `key` of `prefix` is the key prefix to match.
     Scan {
         prefix: ValueKey,
         limit: u32,
@@ -39,14 +39,14 @@ pub(super) enum Job {
         key: String,
     },
     Note(RecordingNote),
-    /// A read of the backend.
+    /// A read request to the backend, as JSON.
     Ask {
         module: String,
         json: String,
     },
-    /// It is not performed, and the match gets this error of the backend.
+    /// The effect is not performed, and the match gets this rejection as the backend's answer.
     Reject(Rejection),
-    /// It is not performed, and the match gets this error.
+    /// The effect is not performed, and the match gets this error code.
     Refuse(&'static str),
 }
 
@@ -82,7 +82,8 @@ impl Effects {
         }
     }
 
-    /// Whether a name is a zone's, whether or not that runs, or has the prefix of a modder and is claimed by the game.
+    /// Whether a match may not claim this name. It is reserved if it is a zone's name, even if that zone is not running, or if it has a
+    /// modder's prefix and `module` is not a mod.
     fn is_reserved(&self, module: &str, name: &str) -> bool {
         let is_zone = name.contains('/') && self.backend.matches().world_rules().of(name).is_some();
         is_zone || !is_mod(module) && self.context.mods().is_reserved(name)

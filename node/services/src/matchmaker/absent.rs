@@ -1,5 +1,5 @@
-//! Marks players who have closed their sessions as absent in the store, so that they are not matched. Without this they would count as
-//! present until they were not seen for a while.
+//! Marks players who have closed their sessions as absent in the database, so that they are not matched. Otherwise they would count as
+//! present until their last report timed out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use rookery_protocol::PlayerId;
 
 use super::Matchmaker;
 
-/// Players who leave within this time are written together.
+/// How long departing players are collected, to be marked absent in one batch.
 const GATHER_FOR: Duration = Duration::from_millis(20);
 
-/// They are written a second time after this: a report that a player is present,
-/// sent a moment before they left, may be written after the first time.
+/// The delay before players are marked absent a second time. A report that a player is present, sent just before they left, may reach the
+/// database after the first write.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
 
-/// Players in one statement.
+/// The most players that one statement marks as absent.
 const PLAYERS_MAX: usize = 1_000;
 
 impl Matchmaker {

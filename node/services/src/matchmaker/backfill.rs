@@ -1,7 +1,8 @@
-//! Backfill on the node that forms a queue's matches: asks for vacancies, has seats reserved, and claims the tickets.
+//! Sends waiting players to running matches (backfill). It runs on the node that forms a queue's matches: it asks for vacancies, has seats
+//! reserved, and claims the tickets.
 //!
-//! Seats are reserved first, so that a player who hears of a match has a seat there, and a refusal leaves the tickets as they were. If
-//! this node dies in between, the next pass on any node finds the seats and claims their tickets.
+//! Seats are reserved first, so that a player who is notified of a match has a seat there, and a refusal leaves the tickets as they were.
+//! If this node dies in between, the next pass on any node finds the seats and claims their tickets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,24 +20,24 @@ use super::pool::Pool;
 use super::vacancies::RESERVED_WITHIN;
 use super::{Matchmaker, Queue, seat};
 
-/// How long a pass waits for a node's vacancies.
+/// How long a matchmaking pass waits for a node to list its matches with free seats.
 const LISTED_WITHIN: Duration = Duration::from_millis(700);
 
-/// The seats that one match is given in one pass. Each is a call of its match logic.
+/// The most seats that are filled in one running match in one matchmaking pass. Each costs a call of its match logic.
 const SEATS_MAX: u32 = 64;
 
-/// Matches that are given players in one transaction.
+/// The most running matches whose backfill tickets are claimed in one transaction.
 const MATCHES_MAX: usize = 64;
 
-/// For how long a match gets no tickets after it has refused some, so that they find another.
+/// How long a running match is skipped after it has refused some tickets, so that they find another match.
 const PASSED_OVER_FOR: Duration = Duration::from_secs(1);
 
 /// The state of backfill that a queue's worker keeps between its passes.
 #[derive(Default)]
 pub(super) struct Backfill {
-    /// The last match of each node's last answer.
+    /// A paging cursor for each node: the last match in its latest list of vacancies.
     listed_to: BTreeMap<NodeName, MatchId>,
-    /// The nodes of the matches of this pass.
+    /// The owner node of each running match considered in this pass.
     owners: BTreeMap<MatchId, NodeName>,
     passed_over: BTreeMap<MatchId, Instant>,
 }
@@ -155,7 +156,8 @@ impl Matchmaker {
     }
 }
 
-/// Whether a match takes players of this queue. One that no queue is known to have sent anybody takes those of every queue of its module.
+/// Whether a running match with free seats takes players from this queue. A match to which no queue is known to have sent anybody takes
+/// players from every queue of its module.
 fn is_for(queue: &Queue, vacancy: &Vacancy) -> bool {
     let ticket = vacancy.first.as_ref().and_then(|first| first.ticket.as_ref());
     ticket.is_none_or(|ticket| ticket.queue == queue.name)

@@ -1,8 +1,9 @@
-//! Ends the tickets that a release has left without a chance: those of a removed queue, and parties that are larger than a team now.
-//! Their players get `queue.expired`.
+//! Expires the tickets that can no longer be matched after a game release: those of a removed queue, and those of parties that are now
+//! larger than a team. Their players get `queue.expired`.
 //!
-//! Tickets are read first, then the active release, and only those tickets end. So a node that lags, for however long, never ends a ticket
-//! that was taken under a newer release. Every node closes a removed queue, since each takes tickets until it hears of the removal.
+//! The tickets are read first and the active game release second, and only the tickets that were read expire. So a lagging node never
+//! expires a ticket that was created under a newer release, however far it lags. Every node closes a removed queue, since each accepts
+//! tickets until it learns of the removal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,20 +14,22 @@ use rookery_store::{PoolRow, StoreError};
 
 use super::{Matchmaker, Queue};
 
-/// The pause between two looks for tickets of a removed queue.
+/// The pause between two checks for remaining tickets of a removed queue.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// Rounds beyond `queues.reserve`, for requests and starts of matches that were under way.
+/// How many rounds beyond `queues.reserve` a removed queue is checked for tickets, to cover requests and match starts that were in
+/// progress.
 const EXTRA_ROUNDS: u64 = 5;
 
-/// The most tickets that end in one round.
+/// The most tickets of a removed queue that are expired in one round.
 const TICKETS_MAX: u32 = 2_000;
 
-/// Reaches back to before 1970, which includes the tickets of players who have left.
+/// A "last seen within" window that reaches back before 1970, so that the tickets of absent players are read too.
 const EVER_MS: u64 = 1 << 50;
 
 impl Matchmaker {
-    /// Ends the tickets of a removed queue, for as long as a matched one may wait again. Returns false if the queue is back before that.
+    /// Keeps expiring the tickets of a removed queue, for as long as a matched ticket could still return to waiting. Returns false if the
+    /// queue is added again before that.
     pub(super) async fn close_queue(self: &Arc<Self>, name: &str) -> bool {
         let mut rounds = self.context.config().queues.reserve.as_secs() + EXTRA_ROUNDS;
         while rounds > 0 {
@@ -49,7 +52,7 @@ impl Matchmaker {
         true
     }
 
-    /// Ends waiting tickets of a queue that this node does not have. Returns whether there was nothing to end.
+    /// Expires the waiting tickets of a queue that is not in this node's settings. Returns true if there was nothing to expire.
     pub(super) async fn end_tickets_of_removed(self: &Arc<Self>, name: &str) -> Result<bool, StoreError> {
         if self.differs_between_nodes(name) {
             return Ok(true);
@@ -87,7 +90,7 @@ impl Matchmaker {
         Ok(())
     }
 
-    /// Whether the nodes' own files differ about a queue. Another node may then serve the tickets that this one cannot.
+    /// Whether the nodes' configuration files disagree about a queue. Another node may then serve tickets that this one cannot.
     fn differs_between_nodes(&self, name: &str) -> bool {
         let below = format!("queues.{name}.");
         let differences = differences(&self.context);

@@ -12,7 +12,8 @@ use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow
 use super::Matchmaker;
 
 impl Matchmaker {
-    /// The answer to `player.current`. A ticket becomes a seat, so the tickets are read first.
+    /// Builds the answer to `player.current`: the player's seats and tickets. Tickets are read first, because a ticket can turn into a seat
+    /// meanwhile.
     pub(crate) async fn places(&self, session: &Session) -> Result<PlayerMessage, Refusal> {
         let player = session.player();
         let rows = match self.is_serving() {
@@ -66,8 +67,9 @@ impl Matchmaker {
         })
     }
 
-    /// Answers a `queue.join` with `resume` if its player has a match from that queue, other than the `held` ones, or a ticket in it.
-    /// Returns whether it has. Another page may turn the ticket into a seat at any moment, so the tickets are read first.
+    /// Answers a `queue.join` with `resume` if the player already has a ticket in that queue, or a match from it that is not in `held`.
+    /// Returns whether it answered. Tickets are read first, because another client of the player may turn the ticket into a seat at any
+    /// moment.
     pub(crate) async fn lead_back(
         &self,
         session: &Session,
@@ -123,14 +125,16 @@ impl Matchmaker {
         }))
     }
 
-    /// Answers a session that is `joining` with its player's ticket, and has it sent what becomes of that.
+    /// Answers a session's pending `queue.join` with the ticket that its player already has, and subscribes the session to that ticket's
+    /// updates.
     pub(super) fn resume_ticket(&self, session: &Session, id: Option<i64>, ticket: TicketId) {
         session.refuse(id, has_ticket(ticket));
         self.notifications().resumed(session.player(), session.id(), ticket);
         self.changes.add([session.player()]);
     }
 
-    /// Adds tickets. One that is in their way is deleted first if it is spent: nothing more would ever be said of it.
+    /// Adds tickets to a queue. If a player's existing ticket blocks that but is used up, it is deleted first, since no further update
+    /// would ever come for it.
     pub(super) async fn add_tickets(&self, new: NewTickets) -> Result<QueueOutcome, StoreError> {
         let store = self.context.store();
         let outcome = store.join_queue(new.clone()).await?;
@@ -146,7 +150,8 @@ impl Matchmaker {
         store.join_queue(new).await
     }
 
-    /// The match of a ticket whose row only waits to be deleted: its player has taken the seat, or the match has ended.
+    /// If a ticket is used up and its row only awaits deletion, returns its match. That is so once its player has taken the seat, or the
+    /// match has ended.
     fn spent_on(&self, row: &TicketRow) -> Option<MatchId> {
         let TicketStatus::Matched { match_id, status, .. } = row.standing else {
             return None;

@@ -21,12 +21,12 @@ pub use self::conditions::{Blocks, Conditions};
 pub use self::fill::{Filled, Opening};
 use super::property::{Properties, Query};
 
-/// Comparisons of two groups in one pass, divided among the groups: a pool of ten thousand tickets costs as much as one of a thousand. In
-/// the test profile a pass takes some 50 ms.
+/// The budget of comparisons between groups (single tickets or parties) in one matchmaking pass. It is divided among the groups, so a pool
+/// of ten thousand tickets costs as much as one of a thousand. In the test profile a pass takes about 50 ms.
 const COMPARISONS_MAX: usize = 400_000;
 
-/// Comparisons that each group has in any case, or four for each player of a match if that is more. Groups that it does not reach now are
-/// compared in a later pass, when older ones are gone.
+/// The minimum number of comparisons that each group (a ticket or a party) gets in a pass, or four per player of a match if that is more.
+/// Groups that it does not reach are compared in a later pass, when older ones are gone.
 const COMPARISONS_MIN: usize = 48;
 
 /// The rules of a queue's matches.
@@ -44,7 +44,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// The most players that may stay together.
+    /// The largest party that the queue accepts, which is the size of a full team.
     pub(crate) fn party_max(&self) -> usize {
         self.max_players / self.teams.max(1)
     }
@@ -62,7 +62,7 @@ pub struct Skill {
 }
 
 impl Skill {
-    /// How far apart the skills may be when the longest wait in the match is this long.
+    /// The largest skill difference allowed in a match whose longest-waiting ticket has waited `waited_ms`.
     pub(crate) fn window_after(&self, waited_ms: u64) -> f64 {
         let times = waited_ms.checked_div(self.every_ms).unwrap_or(0);
         self.window + self.widen * times as f64
@@ -86,19 +86,19 @@ pub struct Formed {
     pub members: Vec<(usize, u32)>,
 }
 
-/// Where the tickets of a pool go. No ticket goes to two matches.
+/// The result of a matchmaking pass: the tickets sent to running matches, and the new matches. No ticket goes to two matches.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     pub filled: Vec<Filled>,
     pub formed: Vec<Formed>,
 }
 
-/// Returns all matches that can start now, in a cluster without regions, blocks and openings.
+/// Returns all matches that can start now, ignoring regions, blocks between players and backfill of running matches.
 pub fn form(rules: &Rules, pool: &[Waiting]) -> Vec<Formed> {
     plan(rules, pool, &Conditions::default(), &[]).formed
 }
 
-/// Returns the tickets for running matches, and all matches that can start now with the others.
+/// Assigns tickets to running matches that have free seats, and forms all matches that can start now from the remaining tickets.
 pub fn plan(rules: &Rules, pool: &[Waiting], conditions: &Conditions, openings: &[Opening]) -> Plan {
     let mut groups = groups_of(rules, pool);
     groups.retain(|group| !conditions.separate(&group.members, &group.members));
@@ -130,14 +130,14 @@ struct Group {
     /// The longest wait among its tickets.
     waited_ms: u64,
     first: TicketId,
-    /// The values of the properties that its match must have in common.
+    /// The group's values of the `match_on` properties, which all tickets of a match must share.
     key: Vec<String>,
     skill: f64,
-    /// Members with a query.
+    /// The pool indices of the members whose tickets have a query.
     asking: Vec<usize>,
 }
 
-/// The groups that are not matched yet.
+/// The state of the search for new matches among the groups (single tickets or parties) that are not matched yet.
 struct Search<'a> {
     rules: &'a Rules,
     pool: &'a [Waiting],
@@ -148,7 +148,7 @@ struct Search<'a> {
     comparisons: usize,
 }
 
-/// The groups that accept one region. Those of the same key are linked in the order of waiting and of skill.
+/// The groups of tickets that accept one region. Groups with equal `match_on` values are linked in two lists: by waiting time and by skill.
 struct Region {
     by_age: Chain,
     by_skill: Chain,
@@ -176,7 +176,7 @@ struct Chain {
 }
 
 impl Chain {
-    /// Links each list in its order.
+    /// Builds the linked lists, linking the indices of each of `lists` in the order given.
     fn of<'l>(len: usize, lists: impl Iterator<Item = &'l Vec<usize>>) -> Self {
         let mut chain = Self {
             before: vec![None; len],
@@ -299,7 +299,8 @@ impl<'a> Search<'a> {
         self.groups[place].members.len()
     }
 
-    /// Groups that may be in a match with this one: those nearest in skill first, or without skills the oldest.
+    /// Lists the groups that could share a match with the group `anchor`: nearest in skill first, or oldest first if the queue has no
+    /// skills.
     fn candidates(&self, region: &Region, anchor: usize, window: Option<f64>) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut comparisons = self.comparisons;
@@ -370,7 +371,7 @@ impl<'a> Search<'a> {
         starts.iter().map(range).collect()
     }
 
-    /// Whether the queries of two groups accept each other, and no block stands between them.
+    /// Whether two groups' queries accept each other, and none of their players blocks one of the other group.
     fn agree(&self, a: usize, b: usize) -> bool {
         self.accepts(a, b)
             && self.accepts(b, a)
@@ -486,7 +487,7 @@ impl<'a, 'b> Packing<'a, 'b> {
         }
     }
 
-    /// Fills the teams from these candidates; when it fails everything is as before.
+    /// Tries to fill the teams from `candidates[from..]`, with backtracking. On failure the teams are left unchanged.
     fn fill(&mut self, candidates: &[usize], from: usize) -> bool {
         if self.missing == 0 {
             return true;

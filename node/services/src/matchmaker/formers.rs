@@ -1,8 +1,9 @@
-//! Keeps the leases of the queues whose matches this node forms, and knows whether there are any tickets.
+//! Holds the leases of the queues whose matches this node forms, and tracks whether any tickets exist.
 //!
-//! Without tickets the workers rest, and all leases of a node are renewed in one statement, half as often. The node that takes the first
-//! ticket announces it, which wakes them. If that is lost, the store's pulse shows the ticket within a second. The pulse also shows the
-//! other nodes when a lease ends. A node leaves the leases to those that are nearer to the database.
+//! Without tickets the queue workers sleep, and all of a node's leases are renewed in one statement, half as often. The node that accepts
+//! the first ticket announces it, which wakes the workers. If the announcement is lost, the change poll (one shared statement a second)
+//! shows the ticket within a second. The change poll also shows other nodes when a lease expires. A node leaves the leases to nodes with
+//! lower latency to the database.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,26 +23,27 @@ use super::{Matchmaker, Queue};
 /// How often this node checks whether a lease is to be renewed, acquired or released, while there are tickets.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
-/// The least time between two attempts to acquire a lease. It is less than a beat, so that each beat may have one.
+/// The minimum time between two attempts to acquire a queue's lease. It is below the node's shared 900 ms timer, so that every firing of
+/// that timer can make one.
 const ASK_EVERY_MS: u64 = 800;
 
-/// How long the workers go on after the last sign of a ticket. It spans three pulses, so they are awake whenever any node's last pulse has
-/// shown one.
+/// How long the queue workers stay awake after the last evidence of a ticket. It spans three change polls, so they are awake whenever any
+/// node's latest poll has shown a ticket.
 const AWAKE_FOR_MS: u64 = 3_000;
 
 /// How often a node that forms matches sweeps the tickets of queues that no node serves any more.
 const SWEEP_ALL_EVERY_MS: u64 = 60_000;
 
-/// What the workers of all queues share.
+/// The state that the workers of all queues share: this node's queue leases, and whether there may be tickets.
 #[derive(Debug, Default)]
 pub(super) struct Formers(Mutex<State>, Notify);
 
 #[derive(Debug, Default)]
 struct State {
-    /// By the names of the leases.
+    /// The queue leases that this node holds, by lease name.
     held: BTreeMap<String, Held>,
     deference: BTreeMap<String, Deference>,
-    /// None if the last one has failed.
+    /// The result of the latest change poll for tickets and leases. `None` if it failed.
     change_poll: Option<Polled>,
     awake_until_ms: u64,
     sweep_all_ms: Option<u64>,
@@ -50,18 +52,19 @@ struct State {
 #[derive(Debug, Clone, Copy)]
 struct Held {
     epoch: u64,
-    /// The lease counts from its request, so that it ends here before it ends in the store.
+    /// When the lease was requested. It is counted from then, so that it expires on this node before it expires in the database.
     asked_ms: u64,
 }
 
 impl Formers {
-    /// There may be tickets.
+    /// Wakes the queue workers for `AWAKE_FOR_MS`, because there may be tickets.
     pub(super) fn wake(&self) {
         self.0.lock().awake_until_ms = boot_ms() + AWAKE_FOR_MS;
         self.1.notify_waiters();
     }
 
-    /// Sleeps until the next beat while there are no tickets, and for at most `every` once there may be some.
+    /// Pauses a worker between passes: until the node's shared 900 ms timer next fires while there are no tickets, and for at most `every`
+    /// once there may be some.
     pub(super) async fn rest(&self, every: Duration) {
         let woken = self.1.notified();
         if !self.is_awake() {
@@ -77,7 +80,7 @@ impl Formers {
         boot_ms() < self.0.lock().awake_until_ms
     }
 
-    /// Whether the workers of other nodes may rest, so that a new ticket must be announced.
+    /// Whether other nodes' queue workers may be asleep, so that a new ticket must be announced to wake them.
     pub(super) fn may_rest(&self) -> bool {
         self.0
             .lock()
@@ -86,7 +89,7 @@ impl Formers {
             .is_none_or(|change_poll| change_poll.mark == 0)
     }
 
-    /// True for one worker in each period.
+    /// Claims the periodic sweep of tickets in queues that no node serves. Returns true for one caller every `SWEEP_ALL_EVERY_MS`.
     pub(super) fn take_sweep_of_all(&self) -> bool {
         let (mut state, now_ms) = (self.0.lock(), boot_ms());
         let due_ms = state.sweep_all_ms.get_or_insert(now_ms + SWEEP_ALL_EVERY_MS);
@@ -108,7 +111,7 @@ impl Matchmaker {
         held.is_some_and(|held| boot_ms() < held.asked_ms + times.lasts_ms - times.margin_ms) && self.member.is_ready()
     }
 
-    /// Runs while the node has queues.
+    /// Follows the database's change poll, and wakes the queue workers when it shows tickets or fails. Runs while the node has queues.
     pub(super) async fn follow_change_poll(self: Arc<Self>) {
         loop {
             let change_poll = self.context.store().change_poll(Watched::Tickets, POLL_EVERY).await;
@@ -119,7 +122,7 @@ impl Matchmaker {
         }
     }
 
-    /// Runs while the node has queues.
+    /// Acquires and renews the queues' leases while this node is ready, and releases them otherwise. Runs while the node has queues.
     pub(super) async fn keep_leases(self: Arc<Self>) {
         let (mut asked, mut away) = (BTreeMap::new(), false);
         let mut changes = self.member.changes();
@@ -145,7 +148,8 @@ impl Matchmaker {
         }
     }
 
-    /// `asked` has the time of the last attempt for each lease.
+    /// Renews this node's queue leases, releases those that it should not hold, and tries to acquire free ones. `asked` has the time of the
+    /// last attempt for each lease.
     async fn renew_and_acquire(&self, asked: &mut BTreeMap<String, u64>) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         let nearer = self.member.nearer_to_store();
@@ -205,7 +209,7 @@ impl Matchmaker {
             .may_hold(boot_ms(), nearer, holder)
     }
 
-    /// Whether it is worth asking for a lease.
+    /// Whether it is worth requesting a lease: this node does not hold it, and the last change poll does not show it as held by another.
     fn may_be_free(&self, name: &str, now_ms: u64) -> bool {
         let state = self.formers.0.lock();
         let is_taken = state.change_poll.as_ref().is_some_and(|change_poll| {

@@ -1,9 +1,8 @@
-//! What each session on this node has been sent about its player's tickets, and what it is to be sent next.
+//! Decides which ticket notifications each session on this node is sent, and tracks what it has been sent already.
 //!
-//! Pure: it takes the tickets' rows as they were read, and returns what to push. Invariants: a session is notified once that a ticket was
-//! matched with a match, however often the row is read, unless it asks to resume the ticket;
-//! nothing is sent about a ticket before the answer to `queue.join`, nor after
-//! `queue.left`; and the store deletes an expired ticket only after its player was notified.
+//! It does no IO: it takes the tickets' database rows, and returns what to push. Invariants: a session is notified only once that a ticket
+//! was matched with a match, however often the row is read, unless it asks to resume the ticket. Nothing is sent about a ticket before the
+//! answer to `queue.join`, or after `queue.left`. An expired ticket is deleted from the database only after its player was notified.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,7 +12,7 @@ use rookery_protocol::client::{MatchedPlayer, QueueMessage, TicketState};
 use rookery_protocol::{MatchId, PlayerId, SessionId, TicketId};
 use rookery_store::{MatchStatus, TicketRow, TicketStatus};
 
-/// Tickets that are remembered for a session. Beyond that, tickets without a row in the store are dropped.
+/// The most tickets that are remembered for one session. Beyond that, tickets that have no database row any more are forgotten.
 const TICKETS_MAX: usize = 64;
 
 /// What the driver must do.
@@ -38,15 +37,15 @@ pub struct Notifications {
 #[derive(Debug, Default)]
 struct Player {
     sessions: BTreeMap<SessionId, Connection>,
-    /// The tickets as last read, and those that were created here since; each with its match.
+    /// The player's tickets from the last database read, plus those created on this node since. Each has its match, if it is matched.
     tickets: BTreeMap<TicketId, Option<MatchId>>,
-    /// The ticket with which the player took a seat last.
+    /// The ticket with which the player most recently took a seat.
     used: Option<TicketId>,
 }
 
 #[derive(Debug, Default)]
 struct Connection {
-    /// Requests to join a queue that are not answered yet.
+    /// The number of the session's `queue.join` requests that are not answered yet.
     joining: usize,
     notified: BTreeMap<TicketId, Notified>,
 }
@@ -55,11 +54,12 @@ struct Connection {
 #[derive(Debug, Default)]
 struct Notified {
     last: Option<Last>,
-    /// The store has lost writes since, and the row was not read yet.
+    /// Whether the database has lost writes, and the ticket's row has not been re-read since.
     is_doubted: bool,
-    /// The last reading had no row of it. That reading may have begun before the row was written.
+    /// Whether the last database read found no row for the ticket. That read may have begun before the row was written.
     is_missed: bool,
-    /// The matches that it was notified of, each with the ticket's wait: a ticket may be sent to a running match a second time.
+    /// The matches that the session was notified of, each with the ticket's waiting time. The time is included because a ticket may be sent
+    /// to the same running match twice.
     matches: BTreeSet<(MatchId, u64)>,
 }
 
@@ -94,14 +94,14 @@ impl Notifications {
         self.players.contains_key(&player)
     }
 
-    /// A session asks to join a queue. It is sent nothing about tickets before the answer.
+    /// Records that a session has sent `queue.join`. It gets no ticket notifications until that is answered.
     pub fn joining(&mut self, player: PlayerId, session: SessionId) {
         if let Some(connection) = self.connection(player, session) {
             connection.joining += 1;
         }
     }
 
-    /// The request to join was answered, with the ticket or a refusal.
+    /// Records that a session's `queue.join` was answered. `ticket` is `None` if it was refused.
     pub fn answered(&mut self, player: PlayerId, session: SessionId, ticket: Option<TicketId>) {
         let Some(connection) = self.connection(player, session) else {
             return;
@@ -120,7 +120,8 @@ impl Notifications {
         }
     }
 
-    /// The request to join was answered with a ticket that the player had. The session waits for it as for a new one.
+    /// Records that a session's `queue.join` was answered with the player's existing ticket. The session is then notified about it as if it
+    /// were new.
     pub(super) fn resumed(&mut self, player: PlayerId, session: SessionId, ticket: TicketId) {
         if let Some(connection) = self.connection(player, session) {
             connection.notified.remove(&ticket);
@@ -134,7 +135,7 @@ impl Notifications {
             .is_some_and(|known| known.used == Some(ticket))
     }
 
-    /// The player left the queue: nothing more is sent about the ticket than the answer to that.
+    /// Records that the player left the queue. Apart from the answer to that request, nothing more is sent about the ticket.
     pub fn left(&mut self, player: PlayerId, ticket: TicketId) {
         if let Some(known) = self.players.get_mut(&player) {
             known.tickets.remove(&ticket);
@@ -144,7 +145,8 @@ impl Notifications {
         }
     }
 
-    /// A player has taken a seat in a match. Whether that match was formed with a ticket of theirs, which is used up now.
+    /// Records that a player has taken a seat in a match. Returns whether that match was formed with one of their tickets, which is now
+    /// used up.
     pub fn seated(&mut self, player: PlayerId, match_id: MatchId) -> bool {
         let Some(known) = self.players.get_mut(&player) else {
             return false;
@@ -166,8 +168,8 @@ impl Notifications {
         known.map(|(player, _)| *player).collect()
     }
 
-    /// The store has lost writes. Returns the players whose rows are to be read, each with the tickets that must not wait again, because
-    /// they were left or used. A waiting ticket whose row is gone is then reported as expired.
+    /// Marks all tickets for rechecking after the database has lost writes. Returns the players whose rows must be re-read, each with their
+    /// left or used tickets, which must not return to waiting. A waiting ticket whose row is gone is then reported as expired.
     pub(super) fn doubt_all(&mut self) -> Vec<(PlayerId, BTreeSet<TicketId>)> {
         let doubt = |(player, known): (&PlayerId, &mut Player)| {
             let mut spent = BTreeSet::new();
@@ -184,7 +186,8 @@ impl Notifications {
         self.players.iter_mut().map(doubt).collect()
     }
 
-    /// Takes all rows of these players as they were just read.
+    /// Updates these players' tickets from `rows`, which are all their rows as just read. Appends the resulting notifications and deletions
+    /// to `out`.
     pub fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
         let mut of: BTreeMap<PlayerId, Vec<&TicketRow>> = BTreeMap::new();
         for row in rows {
@@ -279,7 +282,7 @@ impl Connection {
         }
     }
 
-    /// Ends the wait for tickets whose rows are gone: lost by the store, or used or left through another node.
+    /// Reports waiting tickets as expired if their rows are gone: lost by the database, or used or left through another node.
     fn expire_lost(&mut self, rows: &[&TicketRow]) -> Vec<QueueMessage> {
         let mut expired = Vec::new();
         for (&ticket, notified) in &mut self.notified {

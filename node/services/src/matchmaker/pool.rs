@@ -19,7 +19,7 @@ use super::{Matchmaker, Queue};
 /// How long the rating of a waiting ticket is used before it is read again.
 const RATED_FOR: Duration = Duration::from_secs(2);
 
-/// The tickets of one pass, and the running matches that ask for them.
+/// The input of one matchmaking pass: the waiting tickets, and the running matches that ask for players.
 pub(super) struct Pool {
     rows: Vec<PoolRow>,
     /// The regions that have a ready node.
@@ -30,7 +30,7 @@ pub(super) struct Pool {
     conditions: Conditions,
 }
 
-/// The properties of waiting tickets with their ratings, and since when they are kept.
+/// A cache of waiting tickets' properties with their ratings added, and the time when it was last cleared.
 #[derive(Default)]
 pub(super) struct Rated {
     properties: BTreeMap<TicketId, String>,
@@ -68,7 +68,7 @@ impl Pool {
         (self, plan)
     }
 
-    /// A ticket as its match gets it.
+    /// Converts the ticket at this pool index into the invitation that its match receives.
     pub(super) fn invitee(&self, queue: &Queue, ticket: usize, team: u32) -> Invitee {
         let row = &self.rows[ticket];
         Invitee {
@@ -96,7 +96,7 @@ impl Pool {
         regions::best_first(&self.regions, &players.collect::<Vec<_>>())
     }
 
-    /// For each match of a plan, the players that it gets and those that it has.
+    /// For each match in a plan, the players that it would get and the players that it already has.
     fn meetings(&self, plan: &Plan) -> Vec<(Vec<PlayerId>, Vec<PlayerId>)> {
         let formed = plan.formed.iter().map(|formed| {
             let players = formed.members.iter().map(|(ticket, _)| self.rows[*ticket].player);
@@ -121,7 +121,7 @@ impl Queue {
         }
     }
 
-    /// Counts the round trips that these tickets state for the region of their match.
+    /// Records, as a metric, the round-trip times that these tickets report for their match's region.
     pub(super) fn observe_round_trips(&self, pool: &Pool, tickets: impl Iterator<Item = usize>, region: Option<&str>) {
         for rtt_ms in tickets.filter_map(|ticket| pool.positions[ticket].rtt.get(region?)) {
             self.metrics.rtt_seconds.observe(f64::from(*rtt_ms) / 1_000.0);
@@ -130,10 +130,10 @@ impl Queue {
 }
 
 impl Matchmaker {
-    /// Decides where the tickets go. None if the node stops meanwhile.
+    /// Computes which tickets go to which matches. `None` if the node stops meanwhile.
     ///
-    /// Blocks are rare. So the first plan ignores them, and only those among its players are read. Those of the whole pool are read if
-    /// that plan breaks one.
+    /// Blocks between players are rare. So a first plan ignores them, and only the blocks among its players are read. If that plan violates
+    /// one, the blocks of the whole pool are read and the plan is computed again.
     pub(super) async fn plan(
         &self,
         queue: &Arc<Queue>,
@@ -171,7 +171,8 @@ impl Matchmaker {
         Ok(pairs.into_iter().collect())
     }
 
-    /// Puts each player's rating into the properties of their ticket, if the queue has a board. False if that does not exist.
+    /// Adds each player's rating to their ticket's properties, if the queue has a leaderboard. Returns false if that leaderboard does not
+    /// exist.
     pub(super) async fn rate(
         &self,
         queue: &Queue,
@@ -202,7 +203,8 @@ impl Matchmaker {
         Ok(true)
     }
 
-    /// Returns the properties of these players with their ratings; as they are if the queue has no board. None if that does not exist.
+    /// Returns these players' properties with their ratings added, or unchanged if the queue has no leaderboard. `None` if its leaderboard
+    /// does not exist.
     pub(super) async fn with_ratings(
         &self,
         queue: &Queue,

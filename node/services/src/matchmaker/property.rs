@@ -1,8 +1,8 @@
 //! A ticket's properties, which describe its player, and its query, which the
 //! properties of the other players in a match must satisfy. Both are JSON objects.
 //!
-//! Numbers are compared exactly, however they are written ([`exact`]*): 1 equals 1.0, and ids of 64 bits and more differ in their last
-//! digit. A property that is `null` counts as absent.
+//! Numbers are compared exactly, however they are written ([`exact`]*): 1 equals 1.0, and ids of 64 bits or more are told apart by their
+//! last digit. A property that is `null` counts as absent.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -15,7 +15,7 @@ use serde_json::value::RawValue;
 
 use self::exact::Exact;
 
-/// The longest properties and query. They are stored in the ticket's row and passed to the match.
+/// The maximum size of a ticket's properties, and of its query. Both are stored in the ticket's row and passed to the match.
 pub const BYTES_MAX: usize = 4_096;
 
 /// Why a ticket's properties or query are refused.
@@ -38,7 +38,7 @@ enum Property {
 }
 
 impl Property {
-    /// None for `null`.
+    /// Parses one property value from JSON. `None` for `null`.
     fn read(json: &RawValue) -> Result<Option<Self>, PropertyError> {
         if let Some(number) = Exact::read(json.get()) {
             return Ok(Some(Self::Number(number)));
@@ -62,8 +62,8 @@ impl Properties {
         Self::of(object(text)?)
     }
 
-    /// Reads properties that were checked when their ticket was taken. A rating may have made them longer since. Those of another
-    /// version that this one cannot read count as empty.
+    /// Parses stored properties without the size check: they were validated when the ticket was created, and a rating may have made them
+    /// longer since. Properties from another version that this one cannot parse count as empty.
     pub fn read_stored(text: &str) -> Self {
         Self::of(serde_json::from_str(text).unwrap_or_default()).unwrap_or_default()
     }
@@ -100,7 +100,7 @@ impl Properties {
     }
 }
 
-/// Returns properties in which this one has this number, however often and in whichever spelling they had it before.
+/// Returns the JSON `properties` with `name` set to `number`. It replaces any earlier value, even a duplicate or differently escaped key.
 pub fn with_number(properties: &str, name: &str, number: i64) -> String {
     let number = serde_json::value::to_raw_value(&number).expect("a number is JSON");
     let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(properties).unwrap_or_default();
@@ -114,7 +114,7 @@ pub struct Query(BTreeMap<String, Wanted>);
 
 #[derive(Debug, Clone, PartialEq)]
 enum Wanted {
-    /// `None` in the list accepts players without the property.
+    /// The property must equal one of these values. `None` in the list accepts players without the property.
     OneOf(Vec<Option<Property>>),
     Range {
         min: Option<Exact>,
@@ -152,7 +152,7 @@ impl Query {
 }
 
 impl Wanted {
-    /// None if the JSON is no condition.
+    /// Parses one condition of a query. `None` if the JSON is not a valid condition.
     fn read(json: &RawValue) -> Result<Option<Self>, PropertyError> {
         match json.get().as_bytes().first() {
             Some(b'[') => {

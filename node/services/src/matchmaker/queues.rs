@@ -22,7 +22,7 @@ pub(super) struct Queues {
     /// The settings that `by_name` was made from.
     settings: Arc<GameSettings>,
     by_name: BTreeMap<String, Arc<Queue>>,
-    /// The names that have a worker: all queues, and those that were removed a moment ago.
+    /// The queue names that have a worker task: all current queues, and those that were just removed.
     workers: BTreeSet<String>,
     shared: Option<SharedTasks>,
 }
@@ -30,7 +30,8 @@ pub(super) struct Queues {
 /// The tasks that all queues share. They stop when this is dropped.
 struct SharedTasks {
     alive: watch::Sender<()>,
-    /// Keep this node in the groups. If the mesh refuses that of tickets, changes are found by reading the rows periodically.
+    /// This node's memberships in the broadcast groups for tickets and backfill. If the mesh refuses the tickets group, changes are found
+    /// by reading the rows periodically.
     _groups: Vec<Membership>,
 }
 
@@ -61,12 +62,13 @@ impl Matchmaker {
         self.queues.lock().by_name.values().cloned().collect()
     }
 
-    /// Whether this node follows the tickets of its players.
+    /// Whether the matchmaker is active on this node, and so tracks its players' tickets.
     pub(super) fn is_serving(&self) -> bool {
         self.queues.lock().shared.is_some()
     }
 
-    /// Checks that the queue of a `queue.join` exists, be it in a release that this node has yet to hear of.
+    /// Checks that the queue named by a `queue.join` exists. If it is unknown, first catches up with the active game release, which may
+    /// have added it.
     pub(crate) async fn check_queue(self: &Arc<Self>, request: &QueueRequest) -> Result<(), Refusal> {
         let QueueRequest::Join { queue, .. } = request else {
             return Ok(());
@@ -78,14 +80,14 @@ impl Matchmaker {
         self.queue(queue).map(drop).ok_or_else(|| unknown(queue))
     }
 
-    /// Takes the queues of the release that is active now. Returns false if the store did not answer.
+    /// Loads the queues of the currently active game release. Returns false if the database did not answer.
     pub(super) async fn catch_up(self: &Arc<Self>) -> bool {
         let is_current = self.context.catch_up_game_settings().await;
         self.apply_settings();
         is_current
     }
 
-    /// Runs until the node stops.
+    /// Updates the queues whenever the game's settings change. Runs until the node stops.
     pub(super) async fn follow_settings(self: Arc<Self>) {
         let mut settings = self.context.watch_game_settings();
         settings.mark_changed();
@@ -117,7 +119,7 @@ impl Matchmaker {
         queues.settings = settings;
     }
 
-    /// The worker of one name.
+    /// The worker task of one queue name. It serves the queue across changes, and expires its tickets once it is removed.
     async fn work_for(self: Arc<Self>, name: String) {
         loop {
             while let Some(queue) = self.queue(&name) {
@@ -129,7 +131,7 @@ impl Matchmaker {
         }
     }
 
-    /// Takes a worker off the list. Returns false if its queue is back.
+    /// Unregisters the worker of a removed queue. Returns false if the queue has been added again.
     fn retire_worker(&self, name: &str) -> bool {
         let mut queues = self.queues.lock();
         if queues.by_name.contains_key(name) {
@@ -145,7 +147,8 @@ impl Matchmaker {
         true
     }
 
-    /// The caller has locked the queues. So a session that opens or closes meanwhile waits in [`Self::is_serving`], and is not missed.
+    /// Starts the tasks that all queues share. The caller holds the lock on the queues, so a session that opens or closes meanwhile waits
+    /// in [`Self::is_serving`] and is not missed.
     fn start_shared(self: &Arc<Self>) -> SharedTasks {
         let join = |group: &str| {
             let joined = self.context.cluster().join(group);

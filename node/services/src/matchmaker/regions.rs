@@ -1,6 +1,6 @@
-//! Where a ticket's player is, in which regions they play, and which region is best for the players of a match.
+//! Decides which regions a ticket accepts, from its player's latencies, and which region is best for the players of a match.
 //!
-//! Pure. Invariants: a ticket always accepts its nearest region, and a region that it accepts once it accepts from then on.
+//! It does no IO. Invariants: a ticket always accepts its nearest region, and once it accepts a region it keeps accepting it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 use rookery_cluster::facts::zone_fact;
 use serde::{Deserialize, Serialize};
 
-/// Longer round trips count as this long, and so does one to a region that the client has not measured.
+/// The cap on round-trip times. Longer ones count as this value, and so does a region that the client has not measured.
 pub(crate) const RTT_MAX_MS: u32 = 1_000;
 
-/// How far from a match's region its players may be.
+/// The limit on a player's round-trip time to their match's region. It widens as the ticket waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RttRule {
     pub limit_ms: u64,
@@ -29,18 +29,19 @@ impl RttRule {
     }
 }
 
-/// Where the player of a ticket is. A party is where its leader is.
+/// The network location of a ticket's player: their home region, and round-trip times to regions. A party uses its leader's.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Position {
     /// The region of the node that took the ticket.
     pub home: Option<String>,
-    /// Round trips in milliseconds. Empty if the client has stated none.
+    /// The client's round-trip time to each region, in milliseconds. Empty if it reported none.
     pub rtt: BTreeMap<String, u32>,
 }
 
 impl Position {
-    /// Takes what a client states. Regions that do not exist are dropped: the client's list may be older than the cluster's.
+    /// Builds a position from the round-trip times that a client reports. Unknown regions are dropped, since the client's list may be older
+    /// than the cluster's.
     pub fn stated(home: Option<&str>, rtt: &[(String, u32)], exists: impl Fn(&str) -> bool) -> Self {
         let known = rtt.iter().filter_map(|(region, ms)| {
             let region = zone_fact(Some(region)).filter(|region| exists(region))?;
@@ -52,20 +53,20 @@ impl Position {
         }
     }
 
-    /// Reads the column of a ticket. One that a node of 0.1.0 took has none.
+    /// Parses a position from its column in a ticket's row. A ticket created by a 0.1.0 node has none, and gets the default.
     pub fn read(stored: Option<&str>) -> Self {
         stored
             .and_then(|text| serde_json::from_str(text).ok())
             .unwrap_or_default()
     }
 
-    /// The column of a ticket.
+    /// Serializes the position for its column in a ticket's row. `None` if nothing is known.
     pub fn stored(&self) -> Option<String> {
         (*self != Self::default()).then(|| serde_json::to_string(self).expect("names and numbers"))
     }
 
-    /// The regions in which the player plays after this wait, as indices into `regions`, the nearest first. Without round trips these
-    /// are all.
+    /// The regions that the player accepts after waiting `waited_ms`, as indices into `regions`, nearest first. A player without round-trip
+    /// times accepts all.
     pub fn accepted(&self, rule: &RttRule, waited_ms: u64, regions: &[String]) -> Vec<usize> {
         let rtt_ms = |place: &usize| u64::from(self.rtt_ms(&regions[*place]));
         let mut places: Vec<usize> = (0..regions.len()).collect();
@@ -84,8 +85,9 @@ impl Position {
     }
 }
 
-/// Orders the regions for a match of these players, each with the regions that they accept: first those that all accept, then by the
-/// longest round trip, by the sum of all, and by how many are connected there. Empty if nothing is known of the players.
+/// Ranks the regions for a match of these players, each given with the regions that they accept. Regions that all accept come first. Ties
+/// are broken by the longest round trip, then by the sum of all round trips, then by how many players are connected there. Empty if nothing
+/// is known about the players.
 pub(crate) fn best_first<'r>(regions: &'r [String], players: &[(&Position, &[usize])]) -> Vec<&'r str> {
     if players.iter().all(|(position, _)| **position == Position::default()) {
         return Vec::new();

@@ -9,15 +9,16 @@ use rookery_executor::room::TICKET_LEFT;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{MatchId, PlayerId};
 
-/// The pause between two requests to the match's owner, and how many there are. The match
-/// may not have started yet. If all fail, the seat becomes free when its reservation ends.
+/// The pause between two requests to the match's owner to free the seat, since the match may not have started yet. If all `ASKED_MAX`
+/// requests fail, the seat becomes free when its reservation expires.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 const ASKED_MAX: usize = 40;
 
 /// How long one request waits for its answer.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-/// Returns when the match has freed the seat, or is over.
+/// Asks the match's owner to free the player's reserved seat, with retries. Returns when the seat is freed, the match is over, or the
+/// retries are used up.
 pub(super) async fn free(context: Arc<NodeContext>, peers: Peers, match_id: MatchId, player: PlayerId) {
     for _ in 0..ASKED_MAX {
         match context.store().read_match(match_id).await {

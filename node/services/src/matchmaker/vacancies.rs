@@ -1,6 +1,7 @@
-//! Backfill on the node that runs a match: announces that matches here ask for players, lists them, and reserves their seats.
+//! The match owner's side of backfill (sending waiting players to running matches): announces that matches on this node ask for players,
+//! lists them, and reserves their seats.
 //!
-//! Nothing is kept of a request but in the match itself. So it moves and ends with the match, and survives a take-over.
+//! A request for players is stored only in the match itself. So it moves and ends with the match, and survives a takeover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,27 +18,27 @@ use tokio::time::{Instant, timeout};
 
 use super::Matchmaker;
 
-/// The group of the nodes that serve backfill.
+/// The name of the broadcast group of the nodes that serve backfill.
 pub const GROUP: &str = "backfill";
 
-/// How often the node looks for matches that ask, and how often it repeats that there are some.
+/// How often the node checks for matches that ask for players.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
-/// For how long a node is asked after its last announcement.
+/// How long after its last announcement a node is still asked for its matches with free seats.
 const ANNOUNCED_FOR: Duration = Duration::from_secs(3);
 
-/// The matches and the bytes of one answer. The next one continues behind them.
+/// The most matches in one answer that lists vacancies. The next answer continues after them.
 const VACANCIES_MAX: usize = 128;
 const BYTES_MAX: usize = 256 << 10;
 
-/// How long the list waits for a match whose thread is busy. The whole queue waits with it.
+/// How long listing vacancies waits for a match whose thread is busy. The whole matchmaking queue waits meanwhile.
 const VACANCY_WITHIN: Duration = Duration::from_millis(200);
 
 /// How long a reservation waits for its match, and for that match's backup.
 pub(super) const RESERVED_WITHIN: Duration = Duration::from_secs(1);
 
-/// The nodes with matches that ask for players: of which modules, and when they last said so.
+/// The nodes that have announced matches which ask for players, each with those matches' modules and the time of its last announcement.
 #[derive(Default)]
 pub(super) struct Announced(BTreeMap<NodeName, (Vec<String>, Instant)>);
 
@@ -52,7 +53,7 @@ impl Announced {
         nodes.map(|(node, _)| node.clone()).collect()
     }
 
-    /// A node does not answer: it is not asked again before it announces itself.
+    /// Forgets a node that did not answer. It is not asked for vacancies again until its next announcement.
     pub(super) fn forget(&mut self, node: &NodeName) {
         self.0.remove(node);
     }
@@ -64,7 +65,7 @@ impl Announced {
 
 #[boxed]
 impl Matchmaker {
-    /// Runs while the node has queues.
+    /// Announces to all nodes which modules have matches here that ask for players. Runs while the node has queues.
     pub(super) async fn announce_vacancies(self: Arc<Self>) {
         let (mut announced, mut repeat_at) = (Vec::<String>::new(), Instant::now());
         loop {
@@ -87,7 +88,7 @@ impl Matchmaker {
         }
     }
 
-    /// Another node has matches that ask for players, or has none any more.
+    /// Handles another node's announcement that it has matches which ask for players, or no longer has any.
     pub(crate) fn vacancies_announced(&self, bytes: &bytes::Bytes) {
         match peer::decode(bytes) {
             Ok(news) => self.announced.lock().note(news),

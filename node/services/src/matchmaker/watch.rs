@@ -1,7 +1,7 @@
-//! Reads the tickets of the players on this node and notifies their sessions, and reports to the store that these players are here.
+//! Reads the tickets of this node's players and notifies their sessions. It also reports to the database that these players are present.
 //!
-//! Rows are read when `changes` names a player, and periodically, in case that such a message was lost. What is sent is decided by
-//! [`Notifications`](super::notifications::Notifications).
+//! Rows are read when `changes` names a player, and periodically in case such an announcement was lost.
+//! [`Notifications`](super::notifications::Notifications) decides what is sent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,14 +18,14 @@ use tokio::time::Instant;
 use super::Matchmaker;
 use super::notifications::Effect;
 
-/// Players in one statement.
+/// The most players whose tickets one statement covers.
 const PLAYERS_MAX: usize = 1_000;
 
 /// How long further changes are collected before the rows are read, so that many players need one read.
 const GATHER_FOR: Duration = Duration::from_millis(20);
 
 impl Matchmaker {
-    /// Runs while the node has queues.
+    /// Reads changed tickets, notifies their sessions, and periodically reports the players as present. Runs while the node has queues.
     pub(super) async fn watch(self: Arc<Self>) {
         let report_every = Duration::from_millis(self.timing().report_every_ms());
         let mut report_at = Instant::now() + report_every;
@@ -60,7 +60,8 @@ impl Matchmaker {
         }
     }
 
-    /// The store has lost writes: tickets may be gone, or back.
+    /// Recovers after the database has lost writes: deletes used or left tickets that have reappeared, and has all players' tickets
+    /// re-read, since some may be gone.
     async fn follow_loss(&self) {
         let doubted = self.notifications().doubt_all();
         for some in doubted.chunks(PLAYERS_MAX) {
@@ -96,7 +97,7 @@ impl Matchmaker {
         self.changes.add(players);
     }
 
-    /// Reads each player by themselves, because a row of one of them cannot be read.
+    /// Reads each player's tickets separately, after a batch failed because one player's row cannot be read.
     async fn read_singly(&self, players: &[PlayerId], losses: &Receiver<u64>) {
         for player in players {
             if let Err(error) = self.read_tickets(&[*player], losses).await {
@@ -106,7 +107,7 @@ impl Matchmaker {
         }
     }
 
-    /// Writes which tickets were used, reads those of these players, and sends what is new.
+    /// Marks used tickets in the database, reads these players' tickets, and notifies their sessions of any changes.
     async fn read_tickets(&self, players: &[PlayerId], losses: &Receiver<u64>) -> Result<(), StoreError> {
         let used = std::mem::take(&mut *self.used_tickets());
         if !used.is_empty()

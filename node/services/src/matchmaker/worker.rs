@@ -21,25 +21,27 @@ use super::form::{Formed, Plan};
 use super::pool::{Pool, Rated};
 use super::{Matchmaker, Queue};
 
-/// How often the pool is read. Two players who fit wait for half of it on average, and then for the match to start.
+/// How often a queue's waiting tickets are read. Two compatible players wait half of this on average, and then for the match to start.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Tickets read at once. Further tickets wait until older ones are matched.
+/// The most tickets that are read in one matchmaking pass. Further tickets wait until older ones are matched.
 const POOL_MAX: u32 = 10_000;
 
-/// Matches claimed in one transaction. So many lock a SQLite file for some 10 ms, and other writers wait.
+/// The most new matches whose tickets are claimed in one transaction. That many lock a SQLite file for about 10 ms, while other writers
+/// wait.
 const CLAIMS_MAX: usize = 64;
 
-/// Matches that are being started at once.
+/// The most matches of one queue that may be starting at once.
 const STARTS_MAX: usize = 128;
 
 /// How often expired tickets of the queue are swept.
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 
-/// Tickets of other queues are swept this long after they expired, so that those queues' own workers do it first.
+/// How long after expiring the tickets of other queues are swept, so that those queues' own workers get to them first.
 const OTHERS_LATE_MS: u64 = 60_000;
 
-/// After a start or an outage players have 30 s to come back, as for their seats. It takes up to two reports until the store knows of it.
+/// How long players get to reconnect after this node starts or a database outage ends. They have 30 s, as for their seats, and it takes up
+/// to two presence reports until the database knows that they are back.
 const BACK_WITHIN_MS: u64 = 40_000;
 
 /// The longest pause after matches of the queue failed to start.
@@ -48,7 +50,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// What the worker keeps between passes.
 struct State {
     sweep_at: Instant,
-    /// How many matches in a row their module failed to start.
+    /// How many matches in a row failed to start because of their module.
     failed: Arc<AtomicU32>,
     starts: Arc<Semaphore>,
     rated: Rated,
@@ -119,12 +121,12 @@ impl Matchmaker {
         self.form_now(queue, state).await
     }
 
-    /// How long ago this node started or got the store back, as long as players may still be on their way back.
+    /// How long ago this node started or regained the database. `None` once players have had enough time to reconnect (`BACK_WITHIN_MS`).
     pub(crate) fn paused_ms_ago(&self) -> Option<u64> {
         Some(self.member.serving_for_ms()).filter(|for_ms| *for_ms < BACK_WITHIN_MS)
     }
 
-    /// Expires the queue's tickets whose time is over, and lets those wait again whose match was lost.
+    /// Expires the queue's tickets that have timed out, and returns tickets whose match was lost to waiting.
     pub(super) async fn sweep_due(&self, queue: &str) -> Result<(), StoreError> {
         let reserve_ms = self.context.config().queues.reserve.as_millis() as u64;
         let swept = self
@@ -253,7 +255,8 @@ impl Matchmaker {
         }
     }
 
-    /// Starts a claimed match and announces it. If a node dies meanwhile, the match's row says what is left to do.
+    /// Starts a match whose tickets have been claimed, and announces it. If a node dies meanwhile, the match's database row shows what is
+    /// left to do.
     async fn start_match(
         self: &Arc<Self>,
         queue: &Arc<Queue>,
@@ -298,12 +301,14 @@ impl Matchmaker {
     }
 }
 
-/// False if a match did not begin because the store was slow or its node died. That hits many matches at once, and says nothing of the next.
+/// Whether a match's failure to start counts against its module. It does not if the database was slow or the match's node died: that hits
+/// many matches at once, and does not predict the next start.
 fn is_fault_of_module(refusal: &Refusal) -> bool {
     !matches!(refusal.code, ErrorCode::Unavailable | ErrorCode::MatchClosed)
 }
 
-/// The pause after so many failures in a row. Without it, a module that cannot start a match would be tried a thousand times a second.
+/// The backoff after `failed` consecutive failures to start a match. Without it, a module that cannot start a match would be tried a
+/// thousand times a second.
 fn pause_after(failed: u32) -> Duration {
     match failed {
         0 => Duration::ZERO,

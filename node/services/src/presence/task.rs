@@ -1,4 +1,5 @@
-//! Performs what the tracker decides, in the directory and towards sessions, and serves clients' requests. No rules here.
+//! The driver of presence: applies the tracker's decisions to the directory and to sessions, and serves clients' requests. It contains no
+//! rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,13 +20,15 @@ use tokio::sync::Notify;
 
 use super::{Effect, PlayerStatus, PresenceTracker, STATUS_LEN_MAX};
 
-/// How long a watch waits until all replicas of the players' entries have answered. After that one answer for each player is enough.
+/// How long a watch request waits for all directory replicas of the players' entries to answer. After that, one answer per player is
+/// enough.
 const ALL_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 
-/// How long a watch waits for that one answer.
+/// How long a watch request waits for at least one directory replica to answer for each player, after `ALL_ANSWERS_WITHIN` has passed.
 const ANY_ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long a watch waits until the blocks of its player are read. Without the database it goes on, and they take effect later.
+/// How long a watch request waits for its player's blocks to be read. If the database is unavailable it proceeds, and the blocks take
+/// effect later.
 const BLOCKS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Presence on this node.
@@ -34,23 +37,24 @@ pub struct Presence {
     directory: Arc<ClusterDirectory>,
     sessions: Arc<Sessions>,
     state: Mutex<State>,
-    /// The last socket of a player was closed.
+    /// Notified when a socket closes, so that the timer which takes players offline is updated.
     leaving: Notify,
-    /// The blocks of some players were read.
+    /// Notified when some players' blocks have been read from the database.
     blocks_read: Notify,
 }
 
 #[derive(Default)]
 struct State {
     tracker: PresenceTracker,
-    /// The players behind the directory's keys: those with an entry of this node, and those that are watched.
+    /// Maps directory keys to players, for the players who have an entry from this node or are watched.
     players: BTreeMap<Key, PlayerId>,
     held: BTreeSet<PlayerId>,
     watched: BTreeSet<PlayerId>,
 }
 
 impl State {
-    /// Keeps the key of a player while it is needed.
+    /// Adds or removes a player's directory key in `players`, depending on whether the player still has an entry from this node or is
+    /// watched.
     fn update_key(&mut self, player: PlayerId) {
         if self.held.contains(&player) || self.watched.contains(&player) {
             self.players.insert(player_key(player), player);
@@ -75,7 +79,7 @@ impl Presence {
         presence
     }
 
-    /// Releases players when it is time. Runs until the node stops.
+    /// Removes players' directory entries once they have been without a socket for `LINGER_MS`. Runs until the node stops.
     async fn run(self: Arc<Self>) {
         loop {
             let due = self.state().tracker.next_wake_ms();
@@ -102,18 +106,18 @@ impl Presence {
         self.leaving.notify_one();
     }
 
-    /// A session got a seat in a public match.
+    /// Records that a session has taken a seat in a public match.
     pub fn seated(&self, session: &Session, match_id: MatchId) {
         let unix_ms = self.context.unix_ms();
         self.step(|tracker, out| tracker.seated(unix_ms, session.player(), session.id(), match_id, out));
     }
 
-    /// A session is no longer in a match.
+    /// Records that a session has left a match.
     pub fn left(&self, session: &Session, match_id: MatchId) {
         self.step(|tracker, out| tracker.left(session.player(), session.id(), match_id, out));
     }
 
-    /// The store has these as all the players whom each player here is kept apart from.
+    /// Replaces, for each given local player, the set of players whom they block or are blocked by, as read from the database.
     pub(crate) fn set_apart(&self, read: Vec<(PlayerId, BTreeSet<PlayerId>)>) {
         if !read.is_empty() {
             self.step(|tracker, out| {
@@ -124,12 +128,12 @@ impl Presence {
         }
     }
 
-    /// A player here is kept apart from one more.
+    /// Records a new block between a local player and `other`, which hides `other`'s presence from that player.
     pub(crate) fn keep_apart(&self, player: PlayerId, other: PlayerId) {
         self.step(|tracker, out| tracker.keep_apart(player, other, out));
     }
 
-    /// Waits until the blocks of a player are read, or cannot be.
+    /// Waits until a player's blocks have been read, the database is unavailable, or `BLOCKS_WITHIN` has passed.
     async fn until_blocks_read(&self, player: PlayerId) {
         let read = async {
             loop {
@@ -149,7 +153,7 @@ impl Presence {
         }
     }
 
-    /// The directory's entries for these players have changed.
+    /// Updates presence after the directory's entries for these players have changed.
     fn entries_changed(&self, keys: &[Key]) {
         let mut state = self.state();
         for key in keys {
@@ -166,12 +170,12 @@ impl Presence {
         }
     }
 
-    /// Players with an open socket here.
+    /// The number of players with an open socket on this node.
     pub fn players(&self) -> usize {
         self.state().tracker.players()
     }
 
-    /// Pairs of a session here and a player that it watches.
+    /// The number of watches on this node, counting each pair of a session and a player that it watches.
     pub fn watches(&self) -> usize {
         self.state().tracker.watches()
     }
@@ -306,8 +310,8 @@ impl Presence {
         result
     }
 
-    /// Effects are performed under the lock, so that the directory and each session get
-    /// changes in their order. No call here waits, and none comes back to presence.
+    /// Performs the presence tracker's effects. This happens under the lock, so that the directory and each session get changes in order.
+    /// No call here blocks, and none re-enters presence.
     fn perform(&self, state: &mut State, effects: Vec<Effect>) {
         let directory = &self.directory;
         for effect in effects {

@@ -1,4 +1,4 @@
-//! The tracker: which players are online, which status counts, and that a watch misses no change.
+//! Tests of the presence tracker: which players are online, which status applies, and that a watcher misses no change.
 
 use std::collections::BTreeMap;
 
@@ -270,7 +270,7 @@ fn players_with_a_block_between_them_look_offline_to_each_other_until_it_is_lift
 }
 
 proptest! {
-    /// Whatever happens in whatever order: what a session was told last of a player that it watches is what was heard last.
+    /// For any order of events, the last status that a session was sent for a watched player is the last one that the tracker received.
     #[test]
     fn a_watch_is_one_history(steps in prop::collection::vec((0u8..5, 0u128..3, 0u128..3, 0u8..4), 1..120)) {
         let mut tracker = PresenceTracker::default();

@@ -1,8 +1,9 @@
-//! Tracks what the sessions on this node have been sent of their players' inboxes, and decides what is to be read. Pure.
+//! Tracks which inbox entries each session on this node has been sent, and decides what to read next. It does no IO.
 //!
-//! It knows numbers, not contents. A reading has three steps: [`Deliveries::searches`] with the inboxes, [`Deliveries::plan`] with what the
-//! searches found, and then the plan's ranges one by one. Invariants: a session gets each notification that is unread when it opens, and each
-//! later one, once and in order, as far as they are kept; and a reading that fails or is repeated changes nothing.
+//! It knows only the entries' numbers, not their contents. A read has three steps: [`Deliveries::searches`] with the inboxes,
+//! [`Deliveries::plan`] with what the searches found, and then the plan's ranges one by one. Invariants: a session gets each notification
+//! that is unread when it opens, and each later one, once and in order, as long as it is still stored. A read that fails or is repeated
+//! changes nothing.
 #![deny(clippy::disallowed_methods)]
 
 #[cfg(test)]
@@ -14,20 +15,20 @@ use std::ops::Bound;
 use rookery_protocol::{PlayerId, SessionId};
 use rookery_store::{Inbox, Inboxes, Unsent};
 
-/// Notifications for one player in one reading: 128 KiB of data at most, an eighth of what a socket's outbox holds.
+/// The most notifications read for one player at a time. That is at most 128 KiB of data, an eighth of what a socket's outbox holds.
 const NOTIFICATIONS_MAX: u64 = 32;
 
-/// Changes of relations for one player in one reading.
+/// The most relation changes read for one player at a time.
 const CHANGES_MAX: u64 = 200;
 
-/// Notifications and changes for all players in one reading.
+/// The most notifications and relation changes read at a time, across all players.
 const ROWS_MAX: u64 = 2_000;
 
-/// A player is sent the changes of relations from this long before their first session, because a change has the time at which its
-/// transaction began.
+/// How long before a player's first session opened their relation changes are still sent. The margin is needed because a change is
+/// timestamped with the start of its transaction.
 const BEFORE_OPENING_MS: u64 = 100;
 
-/// The players with a session here.
+/// Tracks what has been sent from the inbox of each player who has a session on this node.
 #[derive(Debug, Default)]
 pub(super) struct Deliveries {
     players: BTreeMap<PlayerId, Recipient>,
@@ -36,23 +37,24 @@ pub(super) struct Deliveries {
 
 #[derive(Debug)]
 struct Recipient {
-    /// Each with the number of the last notification that it has; none before the first reading.
+    /// The player's sessions, each with the number of the last notification that it has. The number is `None` before the inbox is first
+    /// read.
     sessions: Vec<(SessionId, Option<u64>)>,
     opened_ms: u64,
-    /// The number of the last change that was sent; none before the first reading.
+    /// The number of the last relation change that was sent. `None` before the inbox is first read.
     changes: Option<u64>,
-    /// The inbox's number when the blocks were read last.
+    /// The inbox's `access` counter when the player's blocks were last read. `None` if they must be read again.
     access: Option<u64>,
-    /// Changes whenever blocks that are being read may be out of date.
+    /// A version that changes whenever a read of the player's blocks that is in progress may have become stale.
     stamp: u64,
 }
 
-/// The players for whom it must be looked up where their sessions begin.
+/// The players for whom the database must be searched for the first inbox entry to send.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Searches {
     /// Players with many unsent notifications, of which the first may have been deleted.
     pub(super) notifications: Vec<PlayerId>,
-    /// New players, each with the database's time from which changes are sent.
+    /// Newly connected players, each with the database time from which their relation changes are sent.
     pub(super) changes: Vec<(PlayerId, u64)>,
 }
 
@@ -63,13 +65,13 @@ pub(super) struct Skipped {
     pub(super) changes: BTreeMap<PlayerId, u64>,
 }
 
-/// The reads that follow from some inboxes.
+/// The database reads needed to deliver what is new in a batch of inboxes.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) notifications: Vec<Unsent>,
     pub(super) changes: Vec<Unsent>,
     pub(super) access: Vec<AccessCheck>,
-    /// Players for whom more waits than this reading takes.
+    /// The players who have more unsent entries than this read covers, and must be read again.
     pub(super) again: Vec<PlayerId>,
 }
 
@@ -77,13 +79,14 @@ pub(super) struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct AccessCheck {
     pub(super) player: PlayerId,
-    /// The inbox's number. At 0 the player has never had a block, or lost a membership.
+    /// The inbox's `access` counter. If it is 0, the player has never had a block or lost a group membership.
     pub(super) access: u64,
     stamp: u64,
 }
 
 impl Skipped {
-    /// Combines the searches with the first numbers that the store has found. Where it found none, all so far is skipped.
+    /// Computes how far to skip for each searched player, from the first entry numbers that the database found. Where it found none, all
+    /// entries so far are skipped.
     pub(super) fn of(
         searches: &Searches,
         inboxes: &Inboxes,
@@ -130,7 +133,7 @@ impl Deliveries {
         self.players.contains_key(&player)
     }
 
-    /// The first `count` players after this one.
+    /// The first `count` connected players whose ids come after `after`, for paging through all of them.
     pub(super) fn players_after(&self, after: Option<PlayerId>, count: usize) -> Vec<PlayerId> {
         let players = self
             .players
@@ -138,7 +141,8 @@ impl Deliveries {
         players.take(count).map(|(player, _)| *player).collect()
     }
 
-    /// A block of the player was announced: what was read before does not count. Returns whether the player is here.
+    /// Invalidates what was read of a player's blocks, because a new block was announced. Returns whether the player has a session on this
+    /// node.
     pub(super) fn doubt_access(&mut self, player: PlayerId) -> bool {
         self.last_stamp += 1;
         let Some(recipient) = self.players.get_mut(&player) else {
@@ -148,7 +152,8 @@ impl Deliveries {
         true
     }
 
-    /// The store has lost writes: all blocks are to be read again. Returns the highest numbers that players were sent, if any.
+    /// Invalidates all players' blocks after the database has lost writes. Returns the highest inbox numbers sent to each player who was
+    /// sent any.
     pub(super) fn doubt_all(&mut self) -> Vec<(PlayerId, Inbox)> {
         self.last_stamp += 1;
         let mut sent = Vec::new();
@@ -165,7 +170,7 @@ impl Deliveries {
         sent
     }
 
-    /// The inboxes of these players have just been read. Returns what must be looked up before [`Deliveries::plan`].
+    /// Takes these players' freshly read inboxes, and returns what must be looked up before [`Deliveries::plan`].
     pub(super) fn searches(&mut self, now_ms: u64, players: &[PlayerId], inboxes: &Inboxes) -> Searches {
         let mut searches = Searches::default();
         for &player in players {
@@ -190,7 +195,8 @@ impl Deliveries {
         searches
     }
 
-    /// Decides what is read. No notification is read for a session that `is_busy`; a later reading makes up for it.
+    /// Decides which notifications, relation changes and blocks to read for these players. No notification is read for a session that
+    /// `is_busy`; a later read catches up.
     pub(super) fn plan(
         &mut self,
         players: &[PlayerId],
@@ -234,7 +240,7 @@ impl Deliveries {
         plan
     }
 
-    /// A range of notifications was read. Returns the sessions that are to be sent those above a number.
+    /// Marks a range of notifications as sent. Returns the sessions to send them to, each with the number above which it lacks them.
     pub(super) fn take_notifications(
         &mut self,
         range: Unsent,
@@ -255,7 +261,7 @@ impl Deliveries {
         due
     }
 
-    /// A range of changes was read. Returns the sessions that are to be sent them.
+    /// Marks a range of relation changes as sent, and returns the sessions to send them to.
     pub(super) fn take_changes(&mut self, range: Unsent) -> Vec<SessionId> {
         let recipient = self.players.get_mut(&range.player);
         let Some(recipient) = recipient.filter(|recipient| recipient.changes == Some(range.after)) else {
@@ -265,7 +271,7 @@ impl Deliveries {
         recipient.sessions.iter().map(|(session, _)| *session).collect()
     }
 
-    /// A player's blocks were read. Returns whether they count.
+    /// Records that a player's blocks were read. Returns false if the result has become stale and must be ignored.
     pub(super) fn take_access(&mut self, check: AccessCheck) -> bool {
         let recipient = self.players.get_mut(&check.player);
         let current = recipient.filter(|recipient| recipient.stamp == check.stamp);

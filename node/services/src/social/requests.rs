@@ -1,4 +1,5 @@
-//! Serves clients' requests about friends, blocks, groups and notifications: it reads them, asks the store, and words the refusals.
+//! Serves clients' requests about friends, blocks, groups and notifications: parses them, calls the database, and turns refusals into
+//! client errors.
 
 use std::sync::Arc;
 
@@ -125,7 +126,8 @@ impl Social {
         )))
     }
 
-    /// Anybody sees the members of a group. Its owner and admins also see who is invited and who has asked.
+    /// Lists a page of the player's own relations, or of a group's members. Anybody may see a group's members. Its owner and admins also
+    /// see who is invited and who has asked to join.
     async fn list(
         &self,
         own: PlayerId,
@@ -177,7 +179,7 @@ impl Social {
         Ok(created)
     }
 
-    /// Reads the id of a group that a player wants to change.
+    /// Parses the id of a group that a player wants to change. Refuses if the configuration does not let clients change groups.
     fn changeable(&self, group: &str) -> Result<GroupId, Refusal> {
         self.check_group_changes()?;
         group_id(group)
@@ -193,7 +195,7 @@ impl Social {
         }
     }
 
-    /// Makes a change and announces it.
+    /// Commits a change of relations or groups to the database, and announces it to all nodes.
     pub(super) async fn relate(
         &self,
         change: &Relate,

@@ -18,24 +18,25 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::Social;
 use super::deliveries::{AccessCheck, Skipped};
 
-/// Players in one reading.
+/// The most players whose inboxes are read in one batch.
 const PLAYERS_MAX: usize = 1_000;
 
-/// The least time from one reading to the next. On a quiet node a change is read at once, and on a busy one many share a query.
+/// The minimum time between two reads of inboxes. On a quiet node a change is read at once, and on a busy one many share a query.
 const READ_EVERY: Duration = Duration::from_millis(20);
 
-/// The pause after a reading that failed.
+/// The delay before retrying a failed read of inboxes.
 const READ_AGAIN: Duration = Duration::from_millis(250);
 
-/// How often all inboxes are read, in case that an announcement was lost. With more than 25,000 players it takes longer.
+/// How often all inboxes are read, in case an announcement was lost. With more than 25,000 players one round takes longer than this.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 const COMPARE_ON_AFTER: Duration = Duration::from_millis(200);
 
-/// The time between two sweeps, and the pause after one that has left something.
+/// The interval between sweeps that delete old notifications and relations.
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 const SWEEP_ON_AFTER: Duration = Duration::from_millis(100);
 
-/// A session for whose socket more frames wait gets its notifications later, so that they cannot make it a slow consumer.
+/// The most frames that may be queued for a session's socket before its notifications are postponed, so that they cannot make it a slow
+/// consumer.
 const WAITING_MAX: usize = 64;
 
 pub(super) fn start(social: &Arc<Social>) {
@@ -85,14 +86,14 @@ impl Social {
         }
     }
 
-    /// Has the inboxes of these players read, as far as they are still here.
+    /// Schedules another read of these players' inboxes, for those who still have a session on this node.
     fn reread(&self, players: Vec<PlayerId>) {
         let deliveries = self.deliveries.lock();
         self.changes
             .add(players.into_iter().filter(|player| deliveries.is_here(*player)));
     }
 
-    /// Reads each player by themselves, because a row of one of them cannot be read.
+    /// Reads and delivers each player's inbox separately, after a batch failed because one player's row cannot be read.
     async fn deliver_singly(&self, players: &[PlayerId]) {
         for player in players {
             if let Err(error) = self.deliver(&[*player]).await {
@@ -101,7 +102,7 @@ impl Social {
         }
     }
 
-    /// Reads the inboxes of these players, and acts on what is new. That takes one query if nothing is.
+    /// Reads these players' inboxes and delivers what is new. If nothing is new, this takes one query.
     async fn deliver(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         let context = &self.parts.context;
         let inboxes = context.store().read_inboxes(players).await?;
@@ -125,7 +126,7 @@ impl Social {
         session.is_some_and(|session| session.outbox().waiting() > WAITING_MAX)
     }
 
-    /// Gives presence the blocks of these players, and has their channels and parties checked.
+    /// Reads these players' blocks and passes them to presence, and has their group channels and parties rechecked.
     async fn check_access(&self, checks: &[AccessCheck]) -> Result<(), StoreError> {
         let concerned = checks.iter().filter(|check| check.access > 0);
         let concerned: Vec<PlayerId> = concerned.map(|check| check.player).collect();
@@ -176,7 +177,7 @@ impl Social {
         Ok(())
     }
 
-    /// Returns how many of the sessions are still there.
+    /// Pushes a message to those of these sessions that are still open, and returns how many they are.
     fn push(&self, sessions: &mut dyn Iterator<Item = &SessionId>, message: &ServerMessage) -> u64 {
         let mut pushed = 0;
         for session in sessions.filter_map(|session| self.parts.sessions.get(*session)) {
@@ -200,7 +201,8 @@ impl Social {
         }
     }
 
-    /// Keeps numbers that the store has lost from being used again: nodes and clients would drop those notifications as repeats.
+    /// After the database has lost writes, raises the inboxes' counters so that lost numbers are not reused. Nodes and clients would drop
+    /// such notifications as duplicates.
     async fn keep_numbers(self: Arc<Self>) {
         let store = self.parts.context.store();
         let mut losses = store.losses();
@@ -218,7 +220,8 @@ impl Social {
         }
     }
 
-    /// The nodes take turns, and one that finds much goes on.
+    /// Periodically deletes old notifications and relations. The nodes take turns, and a node that finds more to delete continues after a
+    /// short pause.
     async fn sweep(self: Arc<Self>) {
         let (mut pause, mut turns) = (SWEEP_EVERY, Turns::new(SWEEP_EVERY));
         loop {
@@ -240,7 +243,7 @@ impl Social {
         }
     }
 
-    /// Returns whether more may be left.
+    /// Deletes one batch of old notifications, relations and expired invitations. Returns whether more may be left.
     async fn sweep_once(&self) -> Result<bool, StoreError> {
         let (store, config) = (self.parts.context.store(), &self.parts.context.config().social);
         let has_inboxes = store.sweep_inboxes(config.notifications_for.as_millis() as u64).await?;

@@ -1,7 +1,9 @@
-//! The one way of a client to a new seat in a world: by `world.enter`, and by a join that a zone has sent here.
+//! Gives a client a new seat in a world. This is the only path to one, both for `world.enter` and for a join that a zone has redirected
+//! here.
 //!
-//! It reads the player's place, calls the world's gate, and joins with the version that it has read. The zone then claims the place, which
-//! fails if the player has been in the world meanwhile, and all begins again. A player who has a seat is led to it.
+//! It reads the player's place (the database row that says which zone holds them), calls the world's gate function, and joins with the
+//! version of the row that it read. The zone then claims the place. That fails if the player has been in the world meanwhile, and the entry
+//! starts over. A player who already has a seat is returned to it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,10 +27,11 @@ use tokio::sync::oneshot;
 use super::overview::name;
 use super::{CACHED_FOR, RETRY_MS, Worlds, not_online};
 
-/// How long an entry waits for the player's last zone, or for its own. Clients wait longer for an answer.
+/// How long entering a world is retried while the player's previous zone or the target zone is not ready. Clients wait longer than this for
+/// an answer.
 const ENTERED_WITHIN: Duration = Duration::from_secs(8);
 
-/// The pauses between two tries. The first is about the time of a `leave` with its write.
+/// The first pause before retrying to enter a world, about the time of a `leave` with its database write. It doubles up to `PAUSE_MAX`.
 const PAUSE_FIRST: Duration = Duration::from_millis(4);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 
@@ -38,22 +41,22 @@ struct Entry<'a> {
     id: Option<i64>,
     options: &'a JoinOptions,
     world: &'a str,
-    /// The zone that the client has named, and its match if the client has joined that.
+    /// The zone that the client asked for, if it named one.
     zone: Option<&'a str>,
     joined: Option<MatchId>,
 }
 
 /// Where a player is in a world.
 enum Whereabouts {
-    /// In the zone with this id and short name.
+    /// The player has a seat in the zone with this match id and short name.
     Seated(MatchId, String),
     Nowhere(PlaceTicket),
 }
 
-/// Why a try has given no seat.
+/// Why an attempt to enter a world gave no seat.
 enum Unseated {
     Refused(Refusal),
-    /// The next try may succeed. Otherwise the client is told this.
+    /// A retry may succeed. If time runs out, the client gets this refusal.
     NotYet(Refusal),
 }
 
@@ -65,7 +68,8 @@ impl From<Refusal> for Unseated {
 
 #[boxed]
 impl Worlds {
-    /// Seats a player: where they have a seat already, or else where the gate says, in the named zone, or in the world's entry.
+    /// Seats a player in a world. They return to a seat that they already have. Otherwise they go to the zone that the world's gate
+    /// function chooses, else to the named zone, else to the world's entry zone.
     pub(super) async fn enter(
         &self,
         backend: &Arc<Backend>,
@@ -183,7 +187,7 @@ impl Worlds {
         join(entry, match_id, ticket, options).await
     }
 
-    /// The module with the world's gate and its codec, if the world has one.
+    /// The name and codec of the module that has the world's `enter` gate function, if there is one.
     async fn gate_of(&self, rules: &World) -> Result<Option<(String, PayloadCodec)>, Refusal> {
         let Some(zone) = rules.entry_zone().and_then(|zone| rules.zones.get(zone)) else {
             return Ok(None);
@@ -192,7 +196,8 @@ impl Worlds {
         Ok((published.manifest.has_gate("enter")).then(|| (zone.module.clone(), published.manifest.codec)))
     }
 
-    /// A world that `is_strict` lets nobody in without a place. In another one, spectators need none, and joins go on in an outage.
+    /// Looks up whether the player already has a seat in this world, from the database row that says which zone holds them. If the world
+    /// `is_strict`, nobody enters without that look-up. Otherwise spectators skip it, and so does everybody during a database outage.
     async fn whereabouts(&self, entry: &Entry<'_>, is_strict: bool) -> Result<Whereabouts, Unseated> {
         let (store, player) = (self.context.store(), entry.session.player());
         let waived = Whereabouts::Nowhere(PlaceTicket::Waived);
@@ -218,7 +223,8 @@ impl Worlds {
         Err(not_yet(format!("the player {why} zone {zone}")))
     }
 
-    /// The match of the zone in which a newcomer is seated. One on demand is made only if the gate has `named` it.
+    /// Finds the match of the zone in which a new player is seated. An on-demand zone is created only if the world's gate function has
+    /// `named` it.
     async fn target_of(&self, entry: &Entry<'_>, rules: &World, named: Option<&str>) -> Result<MatchId, Unseated> {
         if let Some(joined) = entry.joined.filter(|_| named.is_none()) {
             return Ok(joined);

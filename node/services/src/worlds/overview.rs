@@ -15,11 +15,11 @@ use rookery_store::{MatchStatus, ZoneRow};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ZoneStatus {
     Running,
-    /// It is being moved to another node. Its players notice a short pause.
+    /// The zone is being moved to another node. Its players notice a short pause.
     Moving,
-    /// It is woken when somebody needs it.
+    /// The zone is asleep, and is woken when somebody needs it.
     Sleeping,
-    /// It runs on no node.
+    /// The zone is not running on any node.
     Missing,
 }
 
@@ -39,9 +39,9 @@ impl ZoneStatus {
 pub enum OwnerReport {
     /// The node is dead, or was restarted.
     Gone,
-    /// The node is alive and did not answer in time. The zone's row is believed.
+    /// The node is alive but did not answer in time. The zone's database row is trusted instead.
     NoAnswer,
-    /// The zones that run there.
+    /// The node answered, with the zones that run on it.
     Answered(Vec<ZoneHere>),
 }
 
@@ -50,9 +50,9 @@ pub enum OwnerReport {
 pub struct Facts {
     pub rows: BTreeMap<String, ZoneRow>,
     pub owners: BTreeMap<NodeLife, OwnerReport>,
-    /// Modules that are not published, each with the message about that.
+    /// The modules that are not published, each with its error message.
     pub unpublished: BTreeMap<String, String>,
-    /// Zones that may have been falling asleep or waking when their owners were asked.
+    /// The zones whose module lets them sleep. They may have been falling asleep or waking when their owners were asked.
     pub drowsy: BTreeSet<String>,
     pub moving: BTreeSet<String>,
     /// Zones that do not start, each with the reason.
@@ -77,7 +77,7 @@ pub struct ZoneOverview {
     pub neighbours: Vec<String>,
     /// Whether its owner did not answer, so that its players are not known.
     pub is_unanswered: bool,
-    /// Why it does not run.
+    /// Why the zone is not running, if it is missing.
     pub why: Option<String>,
 }
 
@@ -93,7 +93,7 @@ impl WorldOverview {
         self.zones.iter().all(|zone| zone.state != ZoneStatus::Missing)
     }
 
-    /// Whether every zone runs that has started. Nobody has a seat in the others.
+    /// Whether every zone that has already started is running. Nobody has a seat in those that have not started.
     pub(super) fn started_zones_run(&self) -> bool {
         let mut missing = self.zones.iter().filter(|zone| zone.state == ZoneStatus::Missing);
         missing.all(|zone| zone.row.as_ref().is_none_or(|row| row.status == MatchStatus::Starting))
@@ -244,7 +244,7 @@ mod tests {
         }
     }
 
-    /// All three zones run, on two nodes.
+    /// Test data in which all three zones are running, on two nodes.
     fn facts() -> Facts {
         Facts {
             rows: BTreeMap::from([

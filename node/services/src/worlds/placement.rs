@@ -1,7 +1,8 @@
 //! Decides on which nodes zones run: where missing zones are placed, and which zones move when nodes join or leave.
 //!
-//! Pure: [`Placement`] takes the configured zones, their rows and the nodes, and returns orders, a few at a time. The leader runs it. It is
-//! safe if two nodes do: a zone is placed by inserting a row under its unique name, and moved by a compare-and-swap on its epoch.
+//! It does no IO: [`Placement`] takes the configured zones, their rows and the nodes, and returns orders, a few at a time. The leader runs
+//! it. It is safe even if two nodes run it at once: a zone is placed by inserting a row under its unique name, and moved by a
+//! compare-and-swap on its epoch.
 //!
 //! Not here: the zones of a dead node. Their rows stay, and the node that takes them over continues from the saved state. A zone is missing
 //! only if there is no live row with its name.
@@ -12,19 +13,19 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 
-/// Zones that are placed at once. Each needs a row, a compiled module and the call of its `start`.
+/// The most zones that are being placed at once. Each needs a database row, a compiled module and a call of its `start`.
 pub(crate) const PLACED_AT_ONCE: usize = 16;
 
-/// Zones that are placed by one state. Those that wait follow as others succeed.
+/// The most missing zones that one observation of the cluster queues for placement. Queued zones are placed as earlier ones succeed.
 const PLACED_IN_A_ROUND: usize = 256;
 
-/// Zones that are moved at once. Each is paused for a moment.
+/// The most zones that are being moved at once. Each is paused for a moment.
 pub const MOVED_AT_ONCE: usize = 2;
 
 /// Zones are rebalanced only after the set of nodes was unchanged for this long, so that nodes that join together are handled together.
 pub const SETTLED_AFTER_MS: u64 = 3_000;
 
-/// The pause after which a zone that did not start, or ended soon, is tried again. It doubles with each failure.
+/// The initial backoff before retrying a zone that failed to start or ended soon after. It doubles with each failure.
 const RETRY_MS_MIN: u64 = 1_000;
 const RETRY_MS_MAX: u64 = 60_000;
 
@@ -34,11 +35,11 @@ const STABLE_AFTER_MS: u64 = 60_000;
 /// A configured zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WantedZone {
-    /// Why it cannot be placed now, if its module is not published.
+    /// Why the zone cannot be placed now, for example because its module is not published. `None` if it can.
     pub why_not: Option<String>,
 }
 
-/// A zone's live row.
+/// The database row of a zone's live match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placed {
     pub match_id: MatchId,
@@ -51,13 +52,14 @@ pub struct Placed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
     pub generation: u64,
-    /// The node is ready, and in the region for zones. Any other only gives zones away.
+    /// Whether the node may be given zones: it is ready, and in the region chosen for zones. Zones are moved away from other nodes.
     pub takes_zones: bool,
-    /// The matches that it owns, as last reported. Of two nodes with equally many zones the one with less load gets the next.
+    /// The number of matches that the node owns, as last reported. Of two nodes with equally many zones, the one with less load gets the
+    /// next.
     pub load: u64,
 }
 
-/// The state that placement decides by. Zones are named `<world>/<zone>`.
+/// The input for zone placement: the configured zones, their database rows and the nodes. Zones are named `<world>/<zone>`.
 #[derive(Debug, Clone, Default)]
 pub struct Situation {
     pub zones: BTreeMap<String, WantedZone>,
@@ -65,16 +67,16 @@ pub struct Situation {
     pub nodes: BTreeMap<NodeName, Host>,
 }
 
-/// What happens to a placement.
+/// An event that drives the zone placement state machine.
 #[derive(Debug)]
 pub enum Input {
-    /// The present state; at least once a second while this node leads.
+    /// The current state of zones and nodes. It is supplied at least once a second while this node is the leader.
     Observed(Situation),
     /// The outcome of an [`Order::Place`].
     Placed { zone: String, outcome: Result<(), String> },
     /// The outcome of an [`Order::Move`].
     Moved { zone: String, outcome: Result<(), String> },
-    /// Another node leads. Orders that are under way are no longer tracked.
+    /// Another node has become the leader. Orders that are in progress are no longer tracked.
     Deposed,
 }
 
@@ -103,7 +105,7 @@ pub enum Cause {
     Uneven,
 }
 
-/// The failures of a zone in a row.
+/// A zone's consecutive failures, and when to retry it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Failure {
     times: u32,
@@ -112,7 +114,7 @@ struct Failure {
 }
 
 impl Failure {
-    /// The failure after `before`. The pause doubles.
+    /// Records one more failure after `before`, doubling the backoff.
     fn after(before: Option<&Failure>, now_ms: u64, why: String) -> Self {
         let times = before.map_or(0, |before| before.times).saturating_add(1);
         let wait_ms = RETRY_MS_MIN.saturating_mul(1 << (times - 1).min(16)).min(RETRY_MS_MAX);
@@ -124,20 +126,20 @@ impl Failure {
     }
 }
 
-/// The placement of all zones. The leader has it.
+/// The state machine that places zones on nodes and moves them. It runs on the leader.
 #[derive(Debug, Default)]
 pub struct Placement {
     /// Zones that are being placed, and on which node.
     placing: BTreeMap<String, NodeName>,
-    /// Zones that were missing in the last state and wait for their turn, each with its node.
+    /// The zones that were missing in the last observation and are queued for placement, each with its chosen node.
     waiting: VecDeque<(String, NodeLife)>,
     /// Zones that are being moved: from which node, and to which.
     moving: BTreeMap<String, (NodeName, NodeName)>,
-    /// When zones were placed that have not run for [`STABLE_AFTER_MS`] yet.
+    /// The time of placement of each zone that has not yet run for [`STABLE_AFTER_MS`].
     placed_ms: BTreeMap<String, u64>,
     failures: BTreeMap<String, Failure>,
     move_failures: BTreeMap<String, Failure>,
-    /// The nodes in the last state, and since when they are the same.
+    /// The nodes in the last observation, each with its generation and whether it takes zones.
     nodes: BTreeMap<NodeName, (u64, bool)>,
     nodes_since_ms: u64,
 }
@@ -290,7 +292,7 @@ impl Placement {
         }
     }
 
-    /// Moves zones away from nodes that take none.
+    /// Moves zones off nodes that should have none, because they are draining or in another region.
     fn move_away(
         &mut self,
         now_ms: u64,
@@ -316,7 +318,7 @@ impl Placement {
         }
     }
 
-    /// Moves zones until no node has two more than another.
+    /// Moves zones until the nodes' zone counts differ by at most one.
     fn rebalance(
         &mut self,
         now_ms: u64,

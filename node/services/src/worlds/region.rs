@@ -1,7 +1,7 @@
-//! Chooses the one region in which zones run. Pure.
+//! Chooses the single region in which all zones run. It does no IO.
 //!
-//! Zones send each other mail and players, and are saved all the time. So they stay together, near the database. Of regions that are about
-//! equally near, the one that has most zones keeps them.
+//! Zones send each other mail and players, and are saved constantly. So they stay together, in a region with low latency to the database.
+//! Among regions with about equal latency, the one that has the most zones keeps them.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -13,12 +13,12 @@ use rookery_cluster::distance::is_clearly_nearer;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Site<'a> {
     pub(super) region: &'a str,
-    /// None until the node has stated it.
+    /// The node's latency to the database. `None` until the node has reported it.
     pub(super) store_distance: Option<Duration>,
     pub(super) zones: usize,
 }
 
-/// The region for all zones; none if no node has a region, or one states no distance.
+/// Chooses the region for all zones. `None` if no node has a region, or if a node has not reported its latency to the database.
 pub(super) fn choose<'a>(sites: &[Site<'a>]) -> Option<&'a str> {
     let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for site in sites {

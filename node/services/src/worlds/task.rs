@@ -1,5 +1,5 @@
-//! The driver of placement: while this node leads, it reads the state of
-//! all zones and nodes once a second, and performs the machine's orders. Every node has its own zones follow their worlds' settings as often.
+//! The driver of zone placement. While this node is the leader, it reads the state of all zones and nodes once a second, and performs the
+//! state machine's orders. Every node also applies the worlds' settings to its own zones once a second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,19 +20,21 @@ use super::placement::{Cause, Host, Input, Order, Placed, Placement, Situation, 
 use super::region::{self, Site};
 use super::{LeaderReport, Worlds, overview};
 
-/// How often the leader reads the state.
+/// How often the leader reads the state of all zones and nodes.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);
 
-/// How long the rows of the zones count as unchanged while the pulse shows their mark. Two changes can cancel out in it.
+/// How long the cached rows of the zones are trusted while the change poll shows the same checksum for them. The time is limited because
+/// two changes can cancel out in the checksum.
 const UNCHANGED_FOR_MS: u64 = 30_000;
 
-/// The same while all zones sleep. The mark then misses only a zone that is ended without waking.
+/// How long the cached rows of the zones are trusted while all zones sleep and the change poll shows no change. The poll then misses only a
+/// zone that is ended without waking.
 const ASLEEP_FOR_MS: u64 = 600_000;
 
-/// Outcomes of orders that wait to be processed. There are never more orders under way.
+/// The capacity of the channel for the outcomes of placement orders. There are never more orders in progress than this.
 const OUTCOMES_MAX: usize = super::placement::PLACED_AT_ONCE + super::placement::MOVED_AT_ONCE;
 
-/// The fact by which each node publishes a digest of the worlds in its configuration.
+/// The gossip key under which each node publishes a digest of the worlds in its configuration.
 const FACT: &str = "worlds";
 
 /// The live rows of the zones, as they were last read.
@@ -40,11 +42,11 @@ struct Rows {
     by_name: BTreeMap<String, ZoneRow>,
     read_ms: u64,
     sleeping: usize,
-    /// All zones have rows, and sleep.
+    /// Whether every configured zone has a row and is asleep.
     are_all_asleep: bool,
 }
 
-/// Runs until the node stops.
+/// Places and moves zones while this node is the leader, and applies the worlds' settings to its own zones. Runs until the node stops.
 pub(super) async fn run(worlds: Arc<Worlds>) {
     // Nodes compare the worlds of their own files. Those of a release are the same for all.
     let digest = (!worlds.context.config().worlds.by_name.is_empty()).then(|| digest_of(&worlds));
@@ -126,8 +128,8 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     }
 }
 
-/// Waits for the next round, and returns whether these rows are still those of the store. Without worlds there are no rounds.
-/// `owned_mark` is the last mark of [`Watched::OwnedZones`].
+/// Waits for the next placement round, and returns whether the cached `rows` still match the database. Never returns if there are no
+/// worlds. `owned_mark` is the last value that the change poll reported for [`Watched::OwnedZones`].
 async fn next_round(
     worlds: &Worlds,
     settings: &GameSettings,
@@ -165,7 +167,8 @@ async fn next_round(
     change_poll.is_some_and(|change_poll| change_poll.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
 }
 
-/// Reads the state that placement decides by, and the rows unless they are known; none when the store does not answer.
+/// Gathers the state of zones and nodes for placement, reading the zones' rows unless they are cached in `known`. `None` if the database
+/// does not answer.
 async fn situation(worlds: &Arc<Worlds>, settings: &GameSettings, known: &mut Option<Rows>) -> Option<Situation> {
     let context = &worlds.context;
     let wanted: usize = settings
@@ -250,7 +253,7 @@ fn warn_of_strangers(settings: &GameSettings) {
     }
 }
 
-/// The region in which zones run. A suspicion does not move them.
+/// Chooses the region in which zones run. Suspected nodes still count, so that a suspicion alone does not move the zones.
 fn home<'a>(members: &'a Members, rows: &BTreeMap<String, ZoneRow>) -> Option<&'a str> {
     let present = members
         .iter()
@@ -359,7 +362,7 @@ async fn place(worlds: &Arc<Worlds>, name: &str, on: NodeLife) -> Result<MatchId
     )
 }
 
-/// Updates the report that other nodes ask for.
+/// Updates the leader's report of moving and failing zones, which other nodes ask for.
 fn publish(worlds: &Worlds, placement: &Placement) {
     *worlds.report() = LeaderReport {
         moving: placement.moving().map(str::to_owned).collect(),

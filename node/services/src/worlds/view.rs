@@ -1,4 +1,4 @@
-//! The worlds for operators: the node writes this as JSON.
+//! The JSON types in which the operators' API reports the state of the worlds.
 
 use rookery_protocol::MatchId;
 use schemars::JsonSchema;
@@ -18,7 +18,7 @@ pub struct WorldsView {
 pub struct WorldView {
     pub world: String,
     pub online: bool,
-    /// Why it is not online.
+    /// Why the world is not online.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     pub zones: Vec<ZoneView>,
@@ -31,7 +31,7 @@ pub struct ZoneView {
     #[serde(rename = "match")]
     pub id: Option<MatchId>,
     pub owner: Option<String>,
-    /// `running`, `moving` or `missing`.
+    /// `running`, `moving`, `sleeping` or `missing`.
     pub state: String,
     pub players: u32,
     /// The neighbouring zones.

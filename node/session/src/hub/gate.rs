@@ -1,4 +1,5 @@
-//! Calls the gate `join` or the entry of a world for a link, in a task and under the share of the player who joins.
+//! Runs a module's `join` gate function, or a world's entry procedure, on behalf of a match's link. Each runs in its own task, and counts
+//! against the joining player's quota.
 
 use std::sync::Arc;
 
@@ -12,10 +13,10 @@ use crate::link::SeatRequest;
 use crate::listener::GateQuestion;
 
 impl Hub {
-    /// Begins the call. Its answer goes to the match's link.
+    /// Starts a call of the module's `join` gate function. Its verdict is delivered to the match's link.
     ///
     /// # Errors
-    /// The player has too many requests under way.
+    /// The player has too many requests in progress.
     pub(crate) fn ask_gate(self: &Arc<Self>, session: &Arc<Session>, question: GateQuestion) -> Result<(), Refusal> {
         let payer = session.share().request()?;
         let (hub, session, join) = (Arc::clone(self), Arc::clone(session), question.join);
@@ -29,7 +30,7 @@ impl Hub {
         Ok(())
     }
 
-    /// Has the entry of its world answer a join of this zone.
+    /// Hands a join of this zone over to its world's entry procedure, which seats the player or refuses.
     pub(crate) fn enter_zone(self: &Arc<Self>, request: SeatRequest<Session>, match_id: MatchId, zone: &str) {
         match request.session.share().request() {
             Ok(payer) => {

@@ -19,7 +19,7 @@ use crate::listener::Moved;
 
 #[boxed]
 impl Hub {
-    /// Asks for a seat in a match that has a link or runs on this node, which needs no waiting.
+    /// Requests a seat without a lookup, in a match that runs on this node or to which this node already has a link.
     ///
     /// # Errors
     /// Returns the request if the match has to be looked for.

@@ -1,8 +1,8 @@
-//! Fetches the last view of a match from the node on which it has ended, for a client that has not received it in the match's stream: one that
-//! resumes, one that joins again, and one whose link is behind.
+//! Fetches a seat's last view (all that it missed of an ended match) from the node on which the match ended. It is for a client that did
+//! not get it in the match's stream: one that resumes, joins again, or whose gateway is behind.
 //!
-//! Invariant: such a client hears of the end only after that node has answered, is no member, or has been silent for [`FETCHED_WITHIN`].
-//! The node decides who had a seat.
+//! Invariant: such a client is told of the end only after that node has answered, has left the cluster, or has been silent for
+//! [`FETCHED_WITHIN`]. That node decides who had a seat.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +21,12 @@ use crate::link::last_view;
 use crate::listener::LateSeat;
 use crate::listener::Listener;
 
-/// The owner answers from memory.
+/// The timeout for one request for a seat's final view of an ended match. The owner answers from memory.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 
-/// How long the end of a match waits for a last view. A silent owner is usually declared dead sooner.
+/// How long the notification of a match's end is delayed to fetch the state that a client missed. A silent owner is usually declared dead
+/// sooner.
 const FETCHED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Names what one player has missed of a match: all after the output `since`.
@@ -37,8 +38,9 @@ pub(crate) struct Missed {
 }
 
 impl Hub {
-    /// Queues what a session has missed, and the match's end. None, and nothing is queued, if nothing is kept for the player or
-    /// `is_wanted` refuses: that is told whether the match has synced state. The caller bounds the wait.
+    /// Queues what a resuming session missed of an ended match, followed by the match's end. Returns `None` and queues nothing if nothing
+    /// is kept for the player, or if `is_wanted` returns false. `is_wanted` is passed whether the match has synced state. The caller must
+    /// apply a timeout.
     pub(crate) async fn resume_to_the_end(
         &self,
         session: &Session,
@@ -59,10 +61,11 @@ impl Hub {
         Ok(wanted.map(|(view, end)| last_view::resume(session, missed.target, missed.since, &view, &end)))
     }
 
-    /// Answers a join that met a match which is over. A client that names `since` and had a seat is seated for its last view and the end.
+    /// Answers a join of a match that is over. A client that passes `since` and had a seat is seated again, to receive what it missed and
+    /// the end.
     ///
     /// # Errors
-    /// For all others, how the match ended; `refusal` if it has no record.
+    /// For all other clients, a refusal that says how the match ended, or `refusal` if the match has no record.
     pub(crate) async fn join_to_the_end(
         &self,
         (session, id): (&Session, Option<i64>),
@@ -86,7 +89,7 @@ impl Hub {
         Ok(())
     }
 
-    /// Ends a seat whose link is behind, with its last view from `owner`.
+    /// Ends a seat that may have missed outputs of an ended match, after fetching what it missed from `owner`.
     pub(crate) fn end_with_last_view(self: &Arc<Self>, owner: NodeLife, seat: LateSeat) {
         let hub = Arc::clone(self);
         let (target, player, since) = (seat.match_id, seat.player, seat.since);
@@ -112,7 +115,7 @@ impl Hub {
         });
     }
 
-    /// The last view of a match whose row has its end, and the message that follows the view.
+    /// Fetches what a player missed of a match whose database row records its end, and builds the end message that follows it.
     async fn view_and_end(&self, row: &MatchRow, missed: Missed) -> Option<(LastView, ServerMessage)> {
         let failure = match row.status {
             MatchStatus::Ended => None,
@@ -135,7 +138,7 @@ impl Hub {
         Some((view, end))
     }
 
-    /// Asks the owner until it answers or is no member.
+    /// Fetches what a player missed of an ended match from its owner. Retries until the owner answers or is no longer a cluster member.
     async fn last_view(&self, owner: &NodeLife, missed: Missed) -> Option<LastView> {
         let Missed { target, player, since } = missed;
         let request = PeerRequest::LastView { target, player, since };

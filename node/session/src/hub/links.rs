@@ -1,5 +1,5 @@
-//! The links of this node: passes frames from owners to them and messages from them to owners, and wakes those that
-//! have something to do.
+//! Manages this node's links (its connections to matches): passes owners' frames to them, sends their messages to owners, and runs their
+//! timers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use super::Hub;
 use crate::link::{MatchLink, Route, Uplink};
 use crate::{IncomingTransfer, SharedLink};
 
-/// How often links are woken that have something to do.
+/// How often the timers of the links to matches are checked.
 const WAKE_EVERY: Duration = Duration::from_millis(50);
 
-/// If the clock jumps by this much, the process was paused and other nodes may have taken it for dead. No
-/// failure-detection profile does that sooner.
+/// If the clock jumps by this much, the process was paused and other nodes may have declared it dead. No failure-detection profile does so
+/// sooner.
 const MISSED_AFTER: Duration = Duration::from_secs(1);
 
 impl Hub {
@@ -205,8 +205,8 @@ impl Hub {
         }
     }
 
-    /// This node parks its matches: tells their players here, and all others too if no node remains. The owners' own word may come only
-    /// after the sockets are closed.
+    /// Tells players that their matches are paused because this node is stopping and parks them. If no other node remains, the players of
+    /// all matches are told. The owners' own notices might arrive only after the sockets are closed.
     pub fn notify_parking(&self) {
         let (local, is_last) = (self.context().local(), self.member().other_urls().is_empty());
         for link in self.all_links() {
@@ -217,7 +217,8 @@ impl Hub {
         }
     }
 
-    /// The connection to a node was lost. What was sent to it may not have arrived.
+    /// Resends the unanswered requests of all matches that `node` owns, because the connection to it was lost and they may not have
+    /// arrived.
     pub fn uplink_lost(self: &Arc<Self>, node: &NodeName) {
         let now_ms = self.context().now_ms();
         for link in self.all_links() {
@@ -228,7 +229,8 @@ impl Hub {
         }
     }
 
-    /// There is a new connection to a node, and nothing more arrives over the old one.
+    /// Tells the links of all matches that `node` owns that there is a new connection to it, and that nothing more will arrive over the old
+    /// one.
     pub fn link_connected(self: &Arc<Self>, node: &NodeName) {
         let now_ms = self.context().now_ms();
         for link in self.all_links() {

@@ -1,4 +1,4 @@
-//! Finds the owner of a match when it is not where it was: after its owner said so, or died.
+//! Finds a match's new owner, after the previous one reported that it no longer has the match, or died.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,25 +18,27 @@ use super::{Hub, LOOKUPS_MAX};
 use crate::SharedLink;
 use crate::link::{HOLD_MS, Route, Uplink};
 
-/// The pauses between two lookups of a match that is not where the store says it is. The next owner announces itself to
+/// The initial pause between two lookups of a match that is not on the node that the database names. The next owner announces itself to
 /// every node, so a long pause delays nobody.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 const LOOK_AGAIN_AT_LATEST: Duration = Duration::from_secs(2);
 
-/// How long the matches of a dead node that have a backup are not looked up. The backup announces them. Before that, lookups would compete
-/// with it for the store, and would have all waiting inputs sent to a node that cannot take them yet.
+/// How long after a node's death its matches that have a backup are not looked up, because the backup announces them itself. Earlier
+/// lookups would compete with the backup for the database, and would send all waiting inputs to a node that cannot take them yet.
 const ANNOUNCED_WITHIN: Duration = Duration::from_secs(3);
 
-/// Rows that are read in one statement.
+/// The most match rows that are read in one statement.
 const ROWS_AT_ONCE: usize = 512;
 
 /// The most lookups that run at once. Each reads the store every two seconds, and more often at first.
 const LOOKUPS_AT_ONCE: usize = 256;
 
 impl Hub {
-    /// A node has died, in this node's view. `life` is the one that is over; the node may have restarted. Seats, routes and subscriptions
-    /// that are dropped here are restored by the node's next connection. What is written into the store is final, so the store must bear
-    /// it out: then the node's matches are lost, except those that are taken over, and those that it had not started are reassigned.
+    /// Handles a node's death, as this node sees it. `life` is the run that has ended; the node may have restarted. Seats, routes and
+    /// subscriptions that are dropped here are restored by the node's next connection.
+    ///
+    /// Database writes are final, so they are made only once the database confirms the death. The node's matches are then marked lost,
+    /// except those that are taken over, and those that it had not started are reassigned.
     pub fn node_gone(self: &Arc<Self>, life: NodeLife) {
         self.matches().executor().gateway_gone(&life.name, life.generation);
         self.matches().replicator().node_gone(life.clone());
@@ -91,7 +93,8 @@ impl Hub {
         self.matches().write_off(life, on_error).await;
     }
 
-    /// What players are told that a match waits for, when a request to the store has failed. One that is merely busy is not to blame.
+    /// The reason that players are given for a paused match after a database request has failed: `store` if the database is down, otherwise
+    /// `owner`. A database that is merely busy is not blamed.
     fn waits_for(&self) -> &'static str {
         if *self.context().store().up().borrow() {
             "owner"
@@ -243,8 +246,8 @@ impl Hub {
         }
     }
 
-    /// Looks once for a match that is not where its link had it. Returns the link, the last epoch that it knew, and
-    /// what was found. Returns none if the link is gone or idle, or the match is over.
+    /// Makes one attempt to locate a match that is no longer where its link expected it. Returns the link, the last epoch that the link
+    /// knew, and what was found. `None` if the link is gone or idle, or the match is over.
     async fn locate_for_link(&self, match_id: MatchId) -> Result<Option<(SharedLink, u64, Located)>, StoreError> {
         let Some(link) = self.link(match_id) else {
             return Ok(None);
@@ -266,8 +269,8 @@ impl Hub {
         }
     }
 
-    /// Tells a link what its match is, if it does not know: a player was followed to a match that is over, and its
-    /// result has to be encoded as the match would have done.
+    /// Gives a link its match's module and codec if it lacks them. This happens when a session followed a transferred player to a match
+    /// that is over, whose result must still be encoded with the match's codec.
     async fn describe(&self, link: &SharedLink, digest: Digest) {
         if link.lock().is_known() {
             return;

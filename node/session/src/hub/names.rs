@@ -1,7 +1,7 @@
-//! Keeps the names of this node's sessions up to date. A session gets its name from a token, which may be older than a change.
+//! Keeps the display names of this node's sessions up to date. A session gets its name from a token, which may predate a rename.
 //!
-//! The node follows all changes in the store. It renames the sessions that it has, and remembers who has changed lately: only their
-//! new sessions ask the store. Nothing here changes a name.
+//! The node follows all renames in the database. It renames its open sessions, and remembers who was renamed recently, so that only those
+//! players' new sessions query the database. Nothing here changes a stored name.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -15,21 +15,25 @@ use super::Hub;
 
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 
-/// A change has the time of its statement, but is visible only after its commit. So each reading begins this much before the last one.
+/// How far each read of renames overlaps the previous one. A rename is timestamped by its statement, but becomes visible only after its
+/// commit.
 const OVERLAP_MS: u64 = 10_000;
 
 const READ_AT_ONCE: u32 = 1_000;
 
-/// How long an access token may have an old name: it is accepted for five minutes longer, and clocks differ.
+/// How long after a rename an access token may still carry the old name. It exceeds the token's lifetime, because a token is accepted for
+/// five minutes longer and clocks differ.
 const ACCESS_STALE_FOR: Duration = Duration::from_secs(ACCESS_LIFETIME.as_secs() + 15 * 60);
 
-/// How long a new session waits for its name. A resume must not depend on the database.
+/// How long a new session waits for its current name from the database. A resume must not depend on the database.
 const NAME_WITHIN: Duration = Duration::from_millis(500);
 
-/// A megabyte. With 10,000 changes a day, one resume in 27 asks the store in vain.
+/// The number of slots in the table of recent renames, which takes one megabyte. With 10,000 renames a day, one resume in 27 queries the
+/// database needlessly.
 const SLOTS: usize = 1 << 18;
 
-/// When names were last changed, in Unix seconds. Players share slots, so a slot can only prove that a name has not changed.
+/// A hash table of when players were last renamed, in Unix seconds. Players share slots, so a slot can only prove that a name has not
+/// changed.
 pub(super) struct RecentRenames(Box<[AtomicU32]>);
 
 impl Default for RecentRenames {
@@ -39,14 +43,14 @@ impl Default for RecentRenames {
 }
 
 impl RecentRenames {
-    /// The last bits of an id are random.
+    /// The slot of a player, chosen by the low bits of their id, which are random.
     fn slot(&self, player: PlayerId) -> &AtomicU32 {
         &self.0[player.to_u128() as usize % SLOTS]
     }
 }
 
 impl Hub {
-    /// Gives a player's sessions on this node their name, unless they have a later one.
+    /// Applies a rename to the player's sessions on this node, unless they already have a newer name.
     pub fn renamed(&self, Renamed { player, name, at_ms }: &Renamed) {
         let at_s = u32::try_from(at_ms / 1_000).unwrap_or(u32::MAX);
         self.renames.slot(*player).fetch_max(at_s, Ordering::Relaxed);
@@ -92,7 +96,7 @@ impl Hub {
         }
     }
 
-    /// Returns the time of the last change.
+    /// Reads and applies all renames since `since_ms`. Returns the time of the last one.
     async fn read_renames(&self, since_ms: u64) -> Result<u64, StoreError> {
         let mut after = (since_ms, PlayerId::from_u128(0));
         loop {

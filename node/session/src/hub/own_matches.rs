@@ -1,8 +1,8 @@
-//! `match.mine`: the matches in which a player has a seat. It wakes none.
+//! Serves `match.mine`, which lists the matches in which a player has a seat. It wakes no sleeping match.
 //!
-//! The store names the matches in which the player has been, and knows the seats of those that sleep. The nodes know the seats of the
-//! others. The store is read before the nodes are asked, and again if a match may have fallen asleep in between. A match
-//! that is still unaccounted for may be waking, and is asked by itself.
+//! The database lists the matches that the player has been in, and knows the seats of sleeping ones. The nodes know the seats of the
+//! others. The database is read before the nodes are asked, and again if a match may have fallen asleep in between. A match that is still
+//! unaccounted for may be waking, and is queried individually.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use super::Hub;
 /// A page ends after this many bytes of labels, so that it fits into a client's outbox.
 const PAGE_BYTES_MAX: usize = 256 << 10;
 
-/// How long a page waits for a match that is between its row and its node.
+/// How long `match.mine` waits for a match that is falling asleep or waking, whose seats neither the database nor a node reports.
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 
 #[boxed]
@@ -90,7 +90,7 @@ impl Hub {
         Ok((page, last.map(|id| id.to_string())))
     }
 
-    /// A match that is awake, and for which no node can answer.
+    /// Builds a list entry with the status `waiting` for a match that is awake but whose owner may be unreachable. Otherwise `None`.
     fn waiting(&self, PlayedMatch { row, .. }: &PlayedMatch) -> Option<(MatchId, OwnMatch)> {
         let is_heard = self.member().is_member(&row.configuration.owner) && !self.member().suspects_failure();
         (!row.is_sleeping() && !is_heard).then(|| (row.id, entry(row.id, row.module.clone(), Vec::new(), "waiting")))

@@ -1,5 +1,5 @@
-//! Hashes and checks the passwords of rooms, in the queue of those of accounts. A password never leaves the node of its client.
-//! Its hash is stored in the match's row alone.
+//! Hashes and checks rooms' passwords, using the same work queue as account passwords. A password never leaves the node that its client is
+//! connected to. Its hash is stored only in the match's database row.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,17 +33,17 @@ impl Hub {
     /// Checks the password of a client that wants to see a match without a seat, if the match has one.
     ///
     /// # Errors
-    /// As of a join: `match.refused`, `rate_limited`, `unavailable`.
+    /// The same as for a join: `match.refused`, `rate_limited`, `unavailable`.
     pub async fn unlock(&self, session: &Session, row: &MatchRow, given: Option<String>) -> Result<(), Refusal> {
         let Some(hash) = password_of(row) else { return Ok(()) };
         let given = given.ok_or_else(|| password_refusal("needed", "the room needs a password"))?;
         self.check_password(session, row.id, given, hash.into()).await
     }
 
-    /// Begins the check. Its result goes to the match's link.
+    /// Starts checking a room's password for a join. The result is delivered to the match's link.
     ///
     /// # Errors
-    /// The player has too many requests under way.
+    /// The player has too many requests in progress.
     pub(crate) fn ask_password(
         self: &Arc<Self>,
         session: &Arc<Session>,

@@ -1,7 +1,7 @@
-//! Finds the match in which a player is, from one in which they were, along their transfers ([`PlayerSearch`]).
+//! Finds the match that a player is in by following their transfers from a match that they were in ([`PlayerSearch`]).
 //!
-//! Only the owner of a match knows who has a seat in it, so each question goes to an owner. The directory knows a new
-//! owner sooner than the store, but may be stale: if the match is not where it says, the store is asked.
+//! Only a match's owner knows who has a seat in it, so each query goes to an owner. The directory learns of a new owner sooner than the
+//! database, but may be stale: if the match is not where it says, the database is asked.
 
 pub(super) mod ending;
 
@@ -18,13 +18,14 @@ use super::Hub;
 /// The pause before the same match is asked again, while the player or the match itself is moving.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// How long an owner may take to answer. It answers from memory. One that is paused may have been replaced, and only a
-/// later question finds its successor.
+/// The timeout for asking a match's owner about a player. The owner answers from memory. A paused owner may have been replaced, and only a
+/// later query finds its successor.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(400);
 
 #[boxed]
 impl Hub {
-    /// Finds the match in which a player is who was in `first`. Returns what is known at the time `by`.
+    /// Finds a player's current match by following their transfers from the match `first`. At the deadline `by`, returns what is known so
+    /// far.
     pub(crate) async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {
         let mut search = PlayerSearch::new(first);
         let following = async {

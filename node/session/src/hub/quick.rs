@@ -4,7 +4,7 @@
 //! all nodes once which matches are open, assigns the calls to matches (`assignment`), has missing matches created, and
 //! starts the next round when the players have joined. So a crowd costs one listing for each round, and one new match
 //! for each that it fills. Between nodes the store prevents duplicates: under one queue's key it accepts one new match
-//! at a time that others can find. Other regions are asked only if this node's own lacks room, or a player sits there.
+//! at a time that others can find. Other regions are asked only if this node's own lacks room, or a player may have a seat there.
 //!
 //! A round also asks for the seats that its players have already, so that they come back to those.
 
@@ -37,19 +37,19 @@ use crate::Session;
 use crate::link::{JoinOptions, SeatRequest};
 use crate::listener::Listener;
 
-/// How long a call is sent from match to match before it is refused. A thousand players at once are seated in a
-/// fraction of it.
+/// How long a `match.quick` request keeps trying matches before it is refused. A thousand simultaneous players are seated in a fraction of
+/// this time.
 const SEARCH_WITHIN: Duration = Duration::from_secs(20);
 
-/// A call is refused after this many new matches that were closed or full when it joined them. A module may accept
+/// A `match.quick` request is refused after this many newly created matches were closed or full when it joined them. A module may accept
 /// nobody from the start.
 const UNUSABLE_MATCHES_MAX: u32 = 10;
 
-/// The pause after the first such match. It doubles each time.
+/// The pause after the first newly created match that turned out to be closed or full. It doubles with each further one.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 
-/// How long the next round waits for players to join. Slower ones are missing in its list of matches, so a match may
-/// turn out to be full, and calls are assigned again.
+/// How long the next round of `match.quick` waits for the previous round's players to join. Slower ones are missing from its list of
+/// matches, so a match may turn out to be full, and requests are then reassigned.
 const ARRIVE_WITHIN: Duration = Duration::from_millis(500);
 
 /// How long other nodes may take to list their open matches. The whole queue waits for it.
@@ -62,11 +62,11 @@ pub struct QuickPlayRequest {
     pub label: Vec<(String, String)>,
     pub params: Payload,
     pub ctx: WirePayload,
-    /// Set if the player is to come back to a seat that they have, except in these matches.
+    /// If set, the player returns to a seat that they already have, except in the listed matches.
     pub resume_except: Option<Vec<MatchId>>,
 }
 
-/// The queues of this node, by key. A queue exists while a task serves it.
+/// This node's queues of `match.quick` requests, by key. A queue exists while a task serves it.
 #[derive(Default)]
 pub(super) struct QuickQueues(Mutex<HashMap<String, Vec<QueuedCall>>>);
 
@@ -76,29 +76,30 @@ impl QuickQueues {
     }
 }
 
-/// A call that waits in a queue. Their number is bounded by the requests that sessions may have in the background.
+/// A `match.quick` request that waits in a queue. Their number is bounded by the limit on each session's background requests.
 struct QueuedCall {
     id: Option<i64>,
-    /// It has not looked for the seats of its player yet.
+    /// Whether this request still has to check for seats that its player already has.
     looks_back: bool,
     session: Arc<Session>,
     params: Payload,
     /// Matches that refused the player for lack of room.
     tried: HashSet<MatchId>,
-    /// Matches in which the player has a seat that the call does not lead back to.
+    /// The matches in which the player already has a seat, but to which this request does not return them.
     seated: Vec<MatchId>,
     answer: oneshot::Sender<Assignment>,
 }
 
 impl QueuedCall {
-    /// Dropped if the call has ended. The place in the match stays free for another player.
+    /// Sends the waiting request its assignment. If the request has ended, the assignment is dropped and the seat stays free for another
+    /// player.
     fn answer(self, answer: Assignment) {
         let _ = self.answer.send(answer);
     }
 }
 
 enum Assignment {
-    /// The player may have a seat already.
+    /// The player may already have a seat. The request must check this survey of seats first.
     LookBack(Arc<SeatSurvey>),
     Join {
         to: MatchId,
@@ -110,17 +111,17 @@ enum Assignment {
     Refused(Refusal),
 }
 
-/// Every call of a round holds a clone until it has joined. The round is over when all are dropped.
+/// A guard that each `match.quick` request of a round holds until it has joined. The round is over when all guards are dropped.
 type JoinGuard = mpsc::Sender<()>;
 
-/// What the calls in a queue have in common.
+/// What all `match.quick` requests in one queue have in common.
 struct Criteria {
     key: String,
     module: String,
     name: String,
     digest: Digest,
     players_max: usize,
-    /// A player may have a seat of which no node knows.
+    /// Whether a player may have a seat in a sleeping match, which no node would report.
     may_await_asleep: bool,
     label: Vec<(String, String)>,
 }
@@ -289,8 +290,8 @@ impl Hub {
         self.context().spawn(worker.run());
     }
 
-    /// Whether no node of a match is heard. In a region that is cut off it stays live for minutes, and must not hold up the others.
-    /// Nor must a parked match, for which no node may have room.
+    /// Whether neither the owner nor the backup of a match is a cluster member. A match in a region that is cut off stays live for minutes,
+    /// and must not block quick play for others. Nor must a parked match, for which no node may have room.
     async fn is_stranded(&self, match_id: MatchId) -> bool {
         if !self.member().suspects_failure() && self.context().metrics().matches_parked.get() == 0 {
             return false;
@@ -302,7 +303,7 @@ impl Hub {
         !nodes.any(|node| self.member().is_member(node))
     }
 
-    /// Creates a match for a group of calls, and sends them there.
+    /// Creates a match for a group of `match.quick` requests, and assigns them to it.
     async fn create_for_group(
         self: Arc<Self>,
         criteria: Arc<Criteria>,
@@ -357,7 +358,7 @@ impl Hub {
     }
 }
 
-/// How to create a match for a group.
+/// The options for creating a match for a group of `match.quick` requests.
 struct NewMatch {
     /// The queue's key, if other players are to find the match.
     key: Option<String>,
@@ -382,7 +383,7 @@ impl QueueWorker {
         }
     }
 
-    /// Takes all calls from the queue. An empty queue is removed.
+    /// Takes all waiting requests from the queue. If there are none, removes the queue and returns `None`.
     fn next(&self) -> Option<Vec<QueuedCall>> {
         let mut queues = self.hub.quick_queues.lock();
         let calls = std::mem::take(queues.get_mut(&self.criteria.key)?);
@@ -477,8 +478,8 @@ impl QueueWorker {
 }
 
 impl Drop for QueueWorker {
-    /// After a panic the queue must go: calls that were added to it would wait for ever. A worker that ended normally
-    /// has removed it already, and there may be a new one.
+    /// Removes the queue after a panic, because requests added to it would wait forever. A worker that ended normally has already removed
+    /// its queue, and a new one may exist.
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.hub.quick_queues.lock().remove(&self.criteria.key);
@@ -486,13 +487,13 @@ impl Drop for QueueWorker {
     }
 }
 
-/// Whether a player has lately been in a match for which none of the asked nodes has answered.
+/// Whether a player was recently in a match that none of the queried nodes reported, so that it may be on another node.
 fn points_elsewhere(survey: &SeatSurvey) -> bool {
     let found: HashSet<_> = survey.seats.iter().map(|seat| (seat.player, seat.target)).collect();
     survey.recent.iter().any(|recent| !found.contains(recent))
 }
 
-/// The match that already has the key, if that is why a new one was refused.
+/// If a new match was refused because another match already has its quick-play key, returns that match.
 fn existing(refusal: &Refusal) -> Option<MatchId> {
     refusal.details.get("quick")?.as_str()?.parse().ok()
 }
@@ -509,8 +510,8 @@ fn has_no_room(refusal: &Refusal) -> bool {
             .is_some_and(|reason| reason == INPUT_SLOWED)
 }
 
-/// Whether another player may be able to create the match: the refusal is about the parameters of this one, or about
-/// how many matches they have created.
+/// Whether a refusal to create a match concerns only its creator, so that another player may succeed: it is about their parameters, or
+/// about how many matches they have created.
 fn is_about_the_creator(refusal: &Refusal) -> bool {
     matches!(
         refusal.code,
@@ -518,13 +519,13 @@ fn is_about_the_creator(refusal: &Refusal) -> bool {
     )
 }
 
-/// The key of the queue: equal for calls that may share a match. It leaves out the parameters with which each would
-/// create one, as they do not count for a match that exists either. All versions must compute the same key.
+/// The key of a `match.quick` queue, equal for requests that may share a match. It leaves out the creation parameters, which are also
+/// ignored when joining an existing match. All versions of Rookery must compute the same key.
 fn key_of(published: &Published, label: &[(String, String)]) -> String {
     hash_of(&published.row.digest.0, label).to_string()
 }
 
-/// Equal for calls with the same label, whatever the module's version.
+/// The marker that records that a seat was found by `match.quick` with this label. It is the same for all versions of the module.
 fn via_of(label: &[(String, String)]) -> Via {
     Via::Quick(u64::from_be_bytes(
         *hash_of(&[], label).0.first_chunk().expect("SHA-256 is 32 bytes"),

@@ -1,4 +1,4 @@
-//! Seats that a session takes over from its connection before.
+//! Restores the seats that a resumed session had on its previous connection.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -16,8 +16,8 @@ use crate::listener::Listener;
 
 #[boxed]
 impl Hub {
-    /// Takes the seat back that the session's client had in a match. What it missed, or a reset, is queued for it then.
-    /// None if the player has no seat there any more, or if the owner does not answer by the time `by`.
+    /// Reclaims the seat that the session's client had in a match, and queues the outputs that it missed, or a reset. `None` if the player
+    /// no longer has a seat there, or if the owner does not answer by the deadline `by`.
     pub async fn resume(
         self: &Arc<Self>,
         session: &Arc<Session>,

@@ -9,13 +9,15 @@ use rookery_protocol::{MatchId, PlayerId};
 
 use super::Hub;
 
-/// No two of these look alike: 0, O, 1, I and L are left out, and so are 2, 5, 6, 8 and U, which resemble Z, S, G, B and V.
+/// The characters of a room code. No two look alike: 0, O, 1, I and L are left out, and so are 2, 5, 6, 8 and U, which resemble Z, S, G, B
+/// and V.
 const ALPHABET: &[u8; 26] = b"ABCDEFGHJKMNPQRSTVWXYZ3479";
 
-/// That makes 2 × 10¹¹ codes. With 1,000 live rooms, a session that guesses at the default of `limits.control` finds one in 24 days.
+/// The length of a room code, which gives 2 × 10¹¹ codes. With 1,000 live rooms, a session that guesses at the default rate of
+/// `limits.control` finds one in 24 days.
 const LEN: usize = 8;
 
-/// With a million live rooms, one draw in 200,000 collides.
+/// How many random codes are tried for a new room. With a million live rooms, one try in 200,000 collides.
 const DRAWS_MAX: usize = 5;
 
 impl Hub {
@@ -56,7 +58,8 @@ fn draw() -> String {
     (0..LEN).map(letter).collect()
 }
 
-/// Returns the code that a person means by this text: in any letter case, with spaces and dashes, or in full-width letters.
+/// Normalizes a room code as a person typed it: in any letter case, with spaces and dashes, or in full-width letters. `None` if it is not a
+/// valid code.
 pub(super) fn read(typed: &str) -> Option<String> {
     let is_filler = |c: char| c.is_whitespace() || matches!(c, '-' | '\u{200b}'..='\u{2015}' | '\u{2212}' | '\u{feff}');
     let narrow = |c: char| match c {

@@ -1,8 +1,9 @@
 //! Finds the seats that a player has anywhere in the cluster, for a session that knows of none.
 //!
 //! Every node is asked, and answers from memory. That misses a match that is parked or whose owner is being replaced. So while any node
-//! reports that, the database and the backups name the matches in which the player has been, and their next owners are waited for.
-//! The database also names the sleeping matches that a search leads back to. Their seats are read there, and only the chosen one wakes.
+//! reports such a gap, the database and the backups list the matches that the player has been in, and the search waits for their next
+//! owners. The database also lists the sleeping matches that a player may be returned to. Their seats are read from the database, and only
+//! the chosen match is woken.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,10 +23,10 @@ use rookery_store::{MatchRow, StoreError};
 use super::Hub;
 use crate::Session;
 
-/// As long as `match.quick` waits for the lists of other nodes.
+/// How long other nodes get to report a player's seats. `match.quick` waits equally long for their lists of matches.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-/// A take-over is done within this time.
+/// How long a search for seats waits for a match to get a new owner. A takeover finishes within this time.
 const OWNED_WITHIN: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_millis(400);
 
@@ -37,13 +38,14 @@ impl Hub {
     /// A player's seats, the newest first. With a `module`, only those in its matches.
     ///
     /// # Errors
-    /// The database has failed to say whether there are more.
+    /// A database read failed, so the list may be incomplete.
     pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Result<Vec<FoundSeat>, Refusal> {
         self.complete(&self.survey_seats(&|_| true, &[player]).await, player, module)
             .await
     }
 
-    /// As [`Session::way_back`], but a sleeper is woken, and passed over if it cannot be. One that is only delayed is not.
+    /// Chooses the match to return a player to, as [`Session::way_back`] does, and wakes it if it is asleep. A match that cannot be woken
+    /// is skipped, unless the failure is only temporary.
     pub async fn way_back(
         &self,
         seats: &[FoundSeat],
@@ -65,7 +67,8 @@ impl Hub {
         }
     }
 
-    /// This node's part of a survey: the seats in its matches, and the matches of its sessions.
+    /// This node's answer to a cluster-wide search for these players' seats: their seats in its matches, and the matches that their
+    /// sessions here are in.
     pub fn seats_here(&self, players: &[PlayerId]) -> SeatSurvey {
         let mut survey = self.matches().executor().seats_of(players);
         for session in players.iter().flat_map(|player| self.sessions().of_player(*player)) {
@@ -102,8 +105,8 @@ impl Hub {
         survey
     }
 
-    /// A player's part of a survey, with what the survey may have missed. A read that fails is an error, because a search that took it
-    /// for "no seat" would lead the player away from their match.
+    /// Returns one player's seats from a cluster-wide survey, plus those that the survey may have missed. A failed read is an error,
+    /// because treating it as "no seat" would send the player away from their match.
     pub(super) async fn complete(
         &self,
         survey: &SeatSurvey,
@@ -167,7 +170,7 @@ impl Hub {
         Ok(rows)
     }
 
-    /// The player's seats in those of these matches that answer in time. A damaged sleeper is passed over.
+    /// The player's seats in those of these matches that answer in time. A sleeping match whose stored state is damaged is skipped.
     pub(super) async fn seats_in(
         &self,
         rows: Vec<MatchRow>,
@@ -184,10 +187,11 @@ impl Hub {
         known.collect()
     }
 
-    /// Asks the owner of a match, or the next one if there will be one, or reads the seat of a sleeper. The caller limits the time.
+    /// Finds the player's seat in a match. It asks the owner, waits for the next owner if there will be one, or reads a sleeping match's
+    /// stored state. The caller must apply a timeout.
     ///
     /// # Errors
-    /// The match's row, or what a sleeper has stored, cannot be read.
+    /// The match's row, or a sleeping match's stored state, cannot be read.
     pub async fn seat_in(&self, mut row: MatchRow, player: PlayerId) -> Result<Option<FoundSeat>, Refusal> {
         let (store, is_member) = (self.context().store(), |node| self.member().is_member(&node));
         while row.status.is_live() {
@@ -232,8 +236,8 @@ impl Hub {
 }
 
 impl Session {
-    /// The match to which a search leads back: the newest that `fits`, and one with a seat before one whose seat has lapsed. `held` is what
-    /// [`Session::held_matches`] said when the client asked.
+    /// Chooses the match to which quick play or matchmaking returns a player: the newest that `fits`, preferring a seat that is still held
+    /// to one that has lapsed. It skips `held`, the result of [`Session::held_matches`] at the time of the request.
     pub fn way_back(seats: &[FoundSeat], held: &[MatchId], fits: impl Fn(&FoundSeat) -> bool) -> Option<MatchId> {
         let open = seats
             .iter()
@@ -245,7 +249,7 @@ impl Session {
         )
     }
 
-    /// The matches that the client knows of. A search means another one.
+    /// The matches in which this session has a seat. The client already knows these, so its searches look for another match.
     pub fn held_matches(&self) -> Vec<MatchId> {
         let matches = self.matches();
         matches

@@ -1,4 +1,5 @@
-//! Reads the rows of matches whose results are unconfirmed, and sends `match.settled`. This is the driver of `settlement`.
+//! Reads the database rows of matches whose results were announced before they were written, and sends `match.settled` once the outcome is
+//! known. This is the driver of `settlement`.
 //!
 //! It needs neither the match's owner nor the node that announced the result, since either may be gone.
 
@@ -19,11 +20,11 @@ use crate::settlement::{Awaited, Claim, settle};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 const ROWS_AT_ONCE: usize = 512;
 
-/// The most results that a client may name when it resumes.
+/// The most unconfirmed match results that a client may ask about when it resumes.
 const NAMED_MAX: usize = 64;
 
-/// How long a row may be missing. After the database has lost writes, its owner writes it again with its end: within seconds, or
-/// when its region is back from being cut off, for which the others wait 15 minutes.
+/// How long a match's row may be missing before its unconfirmed result counts as lost. After the database has lost writes, the owner
+/// rewrites the row with its end. That takes seconds, or lasts until its cut-off region is back, for which other nodes wait 15 minutes.
 const MISSING_FOR: Duration = Duration::from_mins(16);
 
 impl Hub {
@@ -37,7 +38,7 @@ impl Hub {
         self.result_awaited.notify_one();
     }
 
-    /// Takes the `resume.unconfirmed` of a new session.
+    /// Subscribes a new session to the outcomes of the match results that it lists in `resume.unconfirmed`.
     pub(crate) fn resume_settlements(&self, session: &Session, named: &[(String, u64)]) {
         for (name, receipt) in named.iter().take(NAMED_MAX) {
             if let Ok(match_id) = name.parse() {
@@ -46,7 +47,7 @@ impl Hub {
         }
     }
 
-    /// Runs until the node stops.
+    /// Polls the rows of matches with unconfirmed results, and sends `match.settled` to the waiting sessions. Runs until the node stops.
     pub(super) async fn settle_results(self: Arc<Self>) {
         let gauge = &self.context().metrics().results_unconfirmed;
         loop {
@@ -95,7 +96,8 @@ impl Hub {
         Ok(())
     }
 
-    /// The sessions that wait for a match; none while its row may still come back.
+    /// The sessions that are waiting for the outcome of a match's result. Empty while the match's row is missing but may still be
+    /// rewritten.
     fn due(&self, match_id: MatchId, row: Option<&MatchRow>) -> BTreeMap<SessionId, Claim> {
         let mut unsettled = self.unsettled.lock();
         let Awaited {

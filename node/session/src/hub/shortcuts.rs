@@ -1,4 +1,5 @@
-//! Offers clients the node that owns their matches. This file finds the sessions and nodes that qualify; `shortcut.rs` decides when.
+//! Invites clients to reconnect directly to the node that owns their matches. This file finds the sessions and nodes that qualify;
+//! `shortcut.rs` decides when.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,25 +20,27 @@ use crate::shortcut::{Habit, Shortcut, came_directly};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
-/// The most offers of one round. Each costs an owner a handshake and a view.
+/// The most clients that are invited to reconnect to their matches' owner in one round. Each costs the owner a handshake and a full view of
+/// the state.
 const OFFERS_MAX: usize = 250;
 
-/// The sockets of a larger match stay spread over the gateways, which share the work of writing to them.
+/// The largest match whose clients are invited to connect directly to its owner. The sockets of a larger match stay spread over the
+/// gateways, which share the work of writing to them.
 const PLAYERS_MAX: usize = 64;
 
 /// A node that uses this many tenths of its memory or processors is sent no more sockets.
 const PRESSURE_MAX: u64 = 7;
 
 impl Hub {
-    /// Returns whether a client that came by this URL may be sent to other nodes. A node that was not told its URL may be behind a load
-    /// balancer, which its clients must not go around.
+    /// Whether a client that connected through the URL `via` may be sent to other nodes. A node without a configured client URL may be
+    /// behind a load balancer, which its clients must not bypass.
     pub(crate) fn allows_shortcuts(&self, via: &str) -> bool {
         let config = self.context().config();
         let is_direct = || self.member().urls().first().is_some_and(|own| came_directly(via, own));
         config.cluster.direct && (config.advertise.client.is_some() || is_direct())
     }
 
-    /// Makes the offers that are due. Runs until the node stops.
+    /// Periodically invites clients to reconnect directly to their matches' owner. Runs until the node stops.
     pub(super) async fn offer_shortcuts(self: Arc<Self>) {
         loop {
             beat::within(ROUND_EVERY).await;
@@ -78,18 +81,18 @@ impl Hub {
 }
 
 impl Session {
-    /// Sets whether, and from when, the client is offered the owner of its matches.
+    /// Sets whether, and from when, the client may be invited to reconnect directly to its matches' owner.
     pub(crate) fn with_shortcut(mut self, shortcut: Option<Shortcut>) -> Self {
         self.shortcut = shortcut.map(|shortcut| Box::new(shortcut.into()));
         self
     }
 
-    /// Whether this node owns all matches of the session, so that its client would be offered this node again if it were sent on.
+    /// Whether this node owns all the session's matches, so that a client sent to another node would be invited back here.
     pub fn is_at_owner(&self) -> bool {
         self.shortcut.is_some() && self.sole_owner().as_ref() == Some(self.hub.context().local())
     }
 
-    /// Returns whether an offer was due.
+    /// Invites the client to reconnect directly to its matches' owner, if an invitation is due. Returns whether it was.
     fn offer_shortcut(&self, now_ms: u64, urls: &HashMap<NodeLife, String>) -> bool {
         let Some(shortcut) = &self.shortcut else { return false };
         let target = self.sole_owner().and_then(|owner| urls.get_key_value(&owner));

@@ -1,8 +1,8 @@
-//! Joins that the owner does not simply seat: those that wait for their password or the module's gate `join`, those that the client
-//! aborts, and those that the match logic kicks at once.
+//! Handles joins that the owner does not seat at once: those that wait for a password check or the module's `join` gate function, those
+//! that the client aborts, and those that the match logic kicks immediately.
 //!
-//! Invariants: the gate is called once for a join and a version of the module, however often the owner asks. A join is not resent while
-//! its gate runs, and times out like any other.
+//! Invariants: the gate is called once per join and module version, however often the owner asks. A join is not resent while its gate runs,
+//! and times out like any other.
 
 use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
 use rookery_protocol::error::Refusal;
@@ -14,7 +14,8 @@ use super::{MatchLink, RESEND_AFTER_MS, Uplink};
 use crate::listener::{GateQuestion, JoinId, Listener, PasswordQuestion, password_refusal};
 
 impl<L: Listener> MatchLink<L> {
-    /// The client has taken a join back. One that is being checked here has no seat. Of any other only the owner knows.
+    /// Aborts a pending join at the client's request. A join whose password or gate is being checked here has no seat, and is refused at
+    /// once. Any other is resent as aborted, since only the owner knows whether it has a seat.
     pub(crate) fn abort(&mut self, now_ms: u64, session: &L, id: i64, uplink: &impl Uplink) {
         let found = self
             .pending
@@ -27,7 +28,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// The owner has a seat for this join if its password has this hash.
+    /// Starts the password check for a pending join, after the owner has answered that the password must match `hash`.
     pub(super) fn ask_password(&mut self, req: u64, hash: String) {
         let join = JoinId {
             match_id: self.match_id,
@@ -54,7 +55,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Repeats a join whose password is right, or refuses it.
+    /// Resends a join to the owner if its password was correct, and refuses it otherwise.
     pub(crate) fn password_checked(
         &mut self,
         now_ms: u64,
@@ -68,7 +69,7 @@ impl<L: Listener> MatchLink<L> {
         self.gate_answered(now_ms, join, result.map(|()| GateVerdict::NotAsked), uplink);
     }
 
-    /// The owner has a seat for this join if the gate lets it pass.
+    /// Starts the module's `join` gate function for a pending join, after the owner has answered that the join must pass it.
     pub(super) fn ask_gate(&mut self, req: u64, gated: GatedMatch) {
         let (match_id, stream) = (self.match_id, self.stream);
         let Some(pending) = self.pending.get_mut(&req) else {
@@ -97,7 +98,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Repeats a join with the gate's verdict. If the gate has none, the join is refused here, and the player keeps a reservation.
+    /// Resends a join to the owner with the gate function's verdict. If the gate gave no verdict, the join is refused here, and the player
+    /// keeps any reservation.
     pub(crate) fn gate_answered(
         &mut self,
         now_ms: u64,

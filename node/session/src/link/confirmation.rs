@@ -1,33 +1,36 @@
-//! When a gateway tells the owner which outputs it has. No player waits for that, and it costs the owner about as much as an input, so a
-//! match that only plays is confirmed twice a second.
+//! Decides when a gateway confirms to the owner which outputs it has received. No player waits for a confirmation, and one costs the owner
+//! about as much as an input. So during normal play they are sent twice a second.
 //!
-//! Pure. The owner keeps what is unconfirmed, and a next owner may have to send it again from the ring. So the next wake-up confirms
-//! as soon as that is more than a small part of a ring, and after everything that concerns a seat.
+//! It does no IO. The owner keeps unconfirmed outputs, and a new owner may have to resend them from its ring of recent outputs. So a
+//! confirmation is sent at the next wake-up once they exceed a small part of the ring, and after any change to a seat.
 
 use rookery_protocol::output::Body;
 use rookery_protocol::peer::Item;
 use rookery_runtime::matches::ring::{BYTES_MAX, OUTPUTS_MAX};
 
-/// All links of a node count these periods on one clock, so their confirmations share a packet.
+/// The normal interval between confirmations of outputs to the owner. All links of a node count these periods on one clock, so that their
+/// confirmations share a packet.
 const PERIOD_MS: u64 = 500;
 
-/// The most that waits for the end of a period: outputs of the match, also those for other gateways, and bytes that came here.
+/// How many outputs may stay unconfirmed until the period ends. More trigger an early confirmation. All the match's outputs count,
+/// including those for other gateways.
 const WAITING_OUTPUTS_MAX: u64 = OUTPUTS_MAX as u64 / 32;
 const WAITING_BYTES_MAX: usize = BYTES_MAX / 32;
 
-/// The state of one link's confirmations.
+/// Tracks which outputs one link has confirmed to the owner, and whether a confirmation is due.
 #[derive(Debug, Default)]
 pub(super) struct Confirmation {
     /// The highest `seq` that was confirmed.
     confirmed: u64,
-    /// The period in which that was done.
+    /// The index of the `PERIOD_MS` period in which the last confirmation was sent.
     period: u64,
     waiting_bytes: usize,
     is_urgent: bool,
 }
 
 impl Confirmation {
-    /// Takes note of an item that has come from the owner.
+    /// Accounts for an item received from the owner: adds up its payload bytes, or makes the next confirmation urgent if it concerns a
+    /// seat.
     pub(super) fn note(&mut self, item: &Item) {
         match item {
             Item::Output(output) => match &output.body {
@@ -59,7 +62,7 @@ impl Confirmation {
         }
     }
 
-    /// Has the next wake-up confirm all that has come: the last confirmation may be lost, or the owner is another.
+    /// Makes the next wake-up confirm all received outputs again, because the last confirmation may be lost or the owner has changed.
     pub(super) fn repeat(&mut self) {
         (self.confirmed, self.is_urgent) = (0, true);
     }
@@ -110,7 +113,8 @@ mod tests {
         output(Body::Data { data })
     }
 
-    /// The times at which a link confirms that gets this item every 50 ms for a second, each time `stride` outputs further.
+    /// Simulates a link that receives `item` every 50 ms for a second, advancing by `stride` outputs each time. Returns the times at which
+    /// it confirms.
     fn confirmed_at_ms(item: &Item, stride: u64) -> Vec<u64> {
         let mut confirmation = Confirmation::default();
         let is_due = |wake: &u64| {

@@ -1,5 +1,4 @@
-//! Outputs on their way to the sessions: each is encoded once for each encoding, and queued for every seat in its
-//! audience.
+//! Delivers a match's outputs to sessions. Each output is encoded once per encoding, and queued for every seat that it is addressed to.
 
 use std::sync::Arc;
 

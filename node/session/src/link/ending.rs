@@ -1,5 +1,5 @@
-//! The end of a match: everyone who has a seat is told how it ended, and waiting requests are answered. A seat that may lack
-//! something gets its last view first (`last_view`).
+//! Handles the end of a match on a gateway: everyone who has a seat is told how it ended, and pending requests are answered. A seat that
+//! may have missed something is sent that first (`last_view`).
 
 use std::sync::Arc;
 
@@ -18,12 +18,13 @@ use crate::encoded::EncodedOnce;
 use crate::listener::Listener;
 use crate::settlement::receipt_of;
 
-/// How a link has learned of the end.
+/// How a link learned that its match has ended.
 #[derive(Clone, Copy)]
 pub(super) enum EndSource<'a> {
-    /// From this owner, behind all outputs for the seats that its stream serves.
+    /// The end came in this owner's stream, after all outputs for the seats that the stream serves.
     Stream(&'a NodeLife),
-    /// From the store, so any seat may be behind. The match has ended on this node; none if it was lost.
+    /// The end was read from the database, so any seat may have missed outputs. Holds the node on which the match ended, or `None` if the
+    /// match was lost.
     Row(Option<&'a NodeLife>),
 }
 
@@ -34,7 +35,7 @@ impl<L: Listener> MatchLink<L> {
         self.end_by_row(over, None);
     }
 
-    /// Ends the link when the store says that the match is over. The seats get their last views from `owner`.
+    /// Ends the link because the database shows that the match is over. What the seats missed is fetched from `owner` first.
     pub(crate) fn end_by_row(&mut self, over: &Over, owner: Option<&NodeLife>) {
         self.end(over, self.last, EndSource::Row(owner));
         if let Some(ending) = &self.ending {
@@ -45,8 +46,9 @@ impl<L: Listener> MatchLink<L> {
         self.over = true;
     }
 
-    /// The match is over: everyone in it is told how it ended, and leaves. A connection that follows its player still
-    /// waits for the owner's answer, because the player may have been transferred before the end, which has this `seq`.
+    /// Ends the match for this gateway's sessions: everyone is told how it ended, and leaves. `seq` is the end's sequence number. A
+    /// connection that is following a transferred player keeps waiting for the owner's answer, because the transfer may have happened
+    /// before the end.
     pub(super) fn end(&mut self, over: &Over, seq: u64, source: EndSource<'_>) {
         if self.ending.is_some() {
             return;
@@ -113,7 +115,8 @@ impl<L: Listener> MatchLink<L> {
         self.ending = Some(message);
     }
 
-    /// Nobody knows the match: joins are refused, and players who had a seat are told that the match is lost.
+    /// Ends the link because the match cannot be found anywhere: joins are refused, and players who had a seat are told that the match is
+    /// lost.
     pub(crate) fn not_found(&mut self) {
         for (_, pending) in std::mem::take(&mut self.pending) {
             pending.refuse(

@@ -1,4 +1,4 @@
-//! Frames from the owner: their order, gaps between them, and what each item of them changes here.
+//! Handles frames from a match's owner: checks their order, detects gaps, and applies each item in them to the link.
 
 use std::sync::Arc;
 
@@ -236,8 +236,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// The match was restored from an older state than it had announced. Acknowledgements since that state are void.
-    /// The clients resend their inputs, from the number that the following reset names.
+    /// Resets the link because the match was restored from a state older than its announced outputs. Acknowledgements since that state are
+    /// void. The clients resend their inputs from the number given in the reset that follows.
     pub(super) fn begin_incarnation(&mut self) {
         // The reset that follows tells the players that the match runs again.
         self.paused_for = None;
@@ -252,7 +252,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Tells the players that the match is paused, without a word from its owner.
+    /// Tells the players that the match is paused, when the gateway has found that out itself and not from the owner.
     pub(crate) fn notify_paused(&mut self, why: &str) {
         self.is_in_doubt = true;
         self.tell_paused(why);
@@ -278,8 +278,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// The match continues where it was, possibly without any output to send. Players who were told that it is paused
-    /// get an acknowledgement, which shows that it runs.
+    /// Tells the players that a paused match continues, by sending each an acknowledgement. The match may have no output to send that would
+    /// show it.
     fn notify_resumed(&mut self) {
         let (match_id, seq) = (self.match_id, self.last);
         for local in self.seats.values_mut().filter(|local| !local.awaits_reset) {
@@ -298,7 +298,7 @@ impl<L: Listener> MatchLink<L> {
     }
 }
 
-/// The incarnation of the match that a `seq` belongs to.
+/// The incarnation that an output's `seq` belongs to. A match starts a new incarnation when it is restored from an older state.
 pub(super) fn incarnation_of(seq: u64) -> u64 {
     seq / SEQ_PER_INCARNATION
 }

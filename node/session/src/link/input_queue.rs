@@ -1,7 +1,7 @@
 //! The numbered inputs of one seat that the owner has not acknowledged. They are kept here so that they can be resent,
 //! to this owner or the next one.
 //!
-//! Pure. Invariants: the kept inputs are consecutive (`acked + 1`, `acked + 2`, …) and have at most
+//! It does no IO. Invariants: the kept inputs are consecutive (`acked + 1`, `acked + 2`, …) and have at most
 //! [`UNACKED_BYTES_MAX`]; a refused input does not use up its number, and no higher number is accepted until it comes
 //! again.
 
@@ -11,20 +11,21 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-/// The most payload bytes that are kept for one seat. Further inputs are refused as over the rate, so that one paused
-/// match does not stop the session's other matches.
+/// The most bytes of unacknowledged inputs that are kept for one seat. Further inputs are refused as rate-limited, so that one paused match
+/// does not block the session's other matches.
 pub(super) const UNACKED_BYTES_MAX: usize = 64 * 1_024;
 
 /// Counted for each kept input in addition to its payload, so that the number of empty inputs is bounded too.
 const INPUT_OVERHEAD_BYTES: usize = 64;
 
-/// The most repeated requests that wait for the answer to one input. An honest client repeats one now and then.
+/// The most duplicate requests that may wait for the answer to one input. A well-behaved client repeats one only occasionally.
 const REPEATS_MAX: usize = 8;
 
-/// How many failures are kept for requests that repeat their inputs: as many as our clients have under way.
+/// How many failed inputs are remembered, to answer requests that repeat them. It is as many as our clients have in flight.
 const FAILURES_MAX: usize = 128;
 
-/// So many inputs are resent to a new owner at once. Of more, the first goes ahead.
+/// The most unacknowledged inputs that are resent to a new owner all at once. If there are more, only the first is sent until it is
+/// acknowledged.
 const RESENT_AT_ONCE: usize = 3;
 
 /// An input that is not acknowledged yet.
@@ -33,7 +34,7 @@ pub(super) struct UnackedInput {
     pub(super) n: u64,
     /// The client's request number, if it wants an answer.
     pub(super) id: Option<i64>,
-    /// The numbers of requests that repeated the input. Each gets its own answer.
+    /// The request ids of duplicate requests for this input. Each gets its own answer.
     repeats: Vec<i64>,
     pub(super) data: Bytes,
 }
@@ -48,17 +49,17 @@ impl UnackedInput {
 /// What to do with a numbered input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Offer {
-    /// It is kept: send it to the owner.
+    /// The input was queued, and must be sent to the owner.
     Accepted,
-    /// It was applied before.
+    /// The input was already applied.
     Applied,
-    /// It was sent to the owner already. A repeated request is answered together with the first.
+    /// The input was already sent to the owner. The duplicate request is answered together with the first.
     InFlight,
-    /// It was sent to the owner already, and has been repeated so often that this request gets no later answer.
+    /// The input was already sent to the owner, and has so many duplicate requests waiting that this one cannot wait for the answer too.
     TooManyRepeats,
-    /// Lower numbers are missing: the client must resend from `expected`. `notify` is set the first time only.
+    /// Inputs with lower numbers are missing, so the client must resend from `expected`. `notify` is true only the first time.
     Missing { expected: u64, notify: bool },
-    /// Too many bytes wait for acknowledgement.
+    /// The queue is full: too many bytes of inputs are unacknowledged.
     Full,
 }
 
@@ -66,8 +67,8 @@ pub(super) enum Offer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
     All,
-    /// The others follow when the first is acknowledged. A node that has taken over hundreds of matches would otherwise get seconds of
-    /// inputs for each, and the last match would stand still until all the others have caught up.
+    /// Resends only the first input, and the others once it is acknowledged. Otherwise a node that has taken over hundreds of matches would
+    /// get seconds of inputs for each, and the last match would stall until all the others had caught up.
     FirstAhead,
 }
 
@@ -81,7 +82,7 @@ pub(super) struct InputQueue {
     failures: VecDeque<(u64, Box<str>)>,
     /// The client was asked to resend from the expected number, and has not done so yet.
     resend_requested: bool,
-    /// Only the first input was sent to the owner. The others wait for its acknowledgement.
+    /// Whether only the first input was resent to the owner, and the others wait for its acknowledgement.
     holds_back: bool,
 }
 
@@ -161,16 +162,16 @@ impl InputQueue {
         })
     }
 
-    /// Drops the inputs up to `n` that come before the first one whose client waits for an answer: only the owner's acknowledgement says whether
-    /// that one failed. Returns whether there were any.
+    /// Drops the inputs up to `n`, but stops at the first one whose client waits for an answer: only the owner's acknowledgement shows
+    /// whether that one failed. Returns whether any were dropped.
     pub(super) fn acknowledge_unasked(&mut self, n: u64) -> bool {
         let unasked = |input: &&UnackedInput| input.n <= n && input.ids().next().is_none();
         let last = self.unacked.iter().take_while(unasked).last().map(|input| input.n);
         last.is_some_and(|n| self.acknowledge(n).count() > 0)
     }
 
-    /// The match logic failed on input `n`, which will be acknowledged like the others. Returns the numbers of the
-    /// requests that are answered by this.
+    /// Records that the match logic failed on input `n`, which will still be acknowledged like the others. Returns the ids of the requests
+    /// that must now be answered with that failure.
     pub(super) fn failed(&mut self, n: u64, reason: &str) -> Vec<i64> {
         let Some(input) = self.unacked.iter_mut().find(|input| input.n == n) else {
             return Vec::new();
@@ -209,7 +210,7 @@ impl InputQueue {
         self.unacked.iter().take(if self.holds_back { 1 } else { usize::MAX })
     }
 
-    /// Whether there are inputs that were not resent yet. New ones wait behind them.
+    /// Whether some inputs are held back until the first resent one is acknowledged. New inputs wait behind them.
     pub(super) fn holds_back(&self) -> bool {
         self.holds_back
     }

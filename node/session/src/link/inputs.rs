@@ -14,7 +14,7 @@ use super::seats::{UnnumberedInput, answer_applied};
 use super::{ACK_WITHIN_MS, HOLD_MS, MatchLink, Route, Uplink};
 use crate::listener::Listener;
 
-/// The most inputs without a number that wait for an answer, for each seat.
+/// The most unnumbered inputs of one seat that may wait for an answer.
 const UNNUMBERED_MAX: usize = 1_024;
 
 /// An input from a client.
@@ -192,8 +192,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// A numbered input was refused for its rate. The client is asked to resend it after `retry_ms`. A request that is not due yet
-    /// waits for that too.
+    /// Schedules a request that the client resend its inputs after `retry_ms`, because a numbered input was rate-limited. A resend request
+    /// that is scheduled but not yet due is postponed until then too.
     pub(crate) fn input_refused(&mut self, now_ms: u64, session: &Arc<L>, retry_ms: u64) {
         if let Some((number, _)) = self.seat_of(session)
             && let Some(seat) = self.seats.get_mut(&number)
@@ -222,7 +222,8 @@ impl<L: Listener> MatchLink<L> {
         self.send_held_inputs(now_ms, seat, uplink);
     }
 
-    /// Sends the inputs of a seat that wait for the first one: it is acknowledged, or something comes that must not overtake them.
+    /// Sends a seat's inputs that were held back behind the first resent one. Called when that one is acknowledged, or before sending
+    /// something that must not overtake them.
     pub(super) fn send_held_inputs(&mut self, now_ms: u64, seat: Seat, uplink: &impl Uplink) {
         if let Some(local) = self.seats.get_mut(&seat).filter(|local| local.inputs.holds_back())
             && let Route::Known { owner, .. } = &self.route

@@ -1,5 +1,5 @@
-//! Sends a client the last view of its match, and then the end. The view has all that the match's stream has not brought it: outputs, roster,
-//! published values and synced state. `hub::last_view` fetches it.
+//! Sends a client its last view of an ended match, and then the end. The last view has everything that the match's stream did not deliver:
+//! outputs, roster, published values and synced state. `hub::last_view` fetches it.
 
 use bytes::Bytes;
 use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
@@ -12,16 +12,16 @@ use super::seats::{LocalSeat, answer_applied};
 use super::state::{Feed, send_view};
 use crate::listener::{LateSeat, Listener};
 
-/// A seat of a match that is over, whose client has not been told yet. Every seat of a link ends as one of these.
+/// A seat in a match that is over, whose client has not been told yet. Every seat of a link becomes one of these when the match ends.
 pub(super) struct EndingSeat<L> {
     pub(crate) match_id: MatchId,
-    /// The client has the outputs up to this one.
+    /// The sequence number of the last output that the client has.
     pub(crate) since: u64,
     pub(super) seat: Seat,
     pub(super) local: LocalSeat<L>,
-    /// The encoded message of the end.
+    /// The encoded message that tells the client how the match ended.
     pub(super) end: Bytes,
-    /// The receipt of an unconfirmed result.
+    /// If the result was announced before it was written to the database, the receipt that identifies it.
     pub(super) receipt: Option<u64>,
     /// The answer to inputs that were not applied.
     pub(super) unanswered: Refusal,
@@ -37,7 +37,7 @@ impl<L: Listener> EndingSeat<L> {
         }
     }
 
-    /// Queues the last view, if there is one, and the end.
+    /// Queues what the client missed (`view`), if anything, and then the message that ends the match.
     pub(crate) fn end(self, view: Option<&LastView>) {
         let (match_id, mut local) = (self.match_id, self.local);
         if let Some(view) = view.filter(|view| view.seat == self.seat) {
@@ -67,7 +67,8 @@ impl<L: Listener> EndingSeat<L> {
     }
 }
 
-/// Queues what a client without a link lacks after the output `since`, and then `end`. Returns the match for `session.opened`.
+/// Queues what a resuming client missed of an ended match after the output `since`, and then `end`. Returns the match's entry for
+/// `session.opened`.
 pub(crate) fn resume(
     session: &impl Listener,
     target: MatchId,
@@ -86,7 +87,7 @@ pub(crate) fn resume(
     }
 }
 
-/// The answer to a join that a last view follows.
+/// Builds the `match.joined` answer for a client that joins an ended match to receive what it missed.
 pub(crate) fn joined(target: MatchId, since: u64, at_ms: u64, view: &LastView) -> ServerMessage {
     ServerMessage::MatchJoined(MatchJoined {
         target,

@@ -1,7 +1,7 @@
-//! The owner of the match: where it is, and what is resent when it changes or the connection to it was lost.
+//! Tracks which node owns the match, and resends what is unanswered when the owner changes or the connection to it was lost.
 //!
-//! Invariant: after each new connection the gateway tells the owner who sits here (`UpBody::Here`). An owner that had given those seats up
-//! seats their players again, and each gets `match.reset`.
+//! Invariant: after each new connection the gateway tells the owner which seats are connected here (`UpBody::Here`). An owner that had
+//! given up those seats seats their players again, and each gets `match.reset`.
 
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::UpBody;
@@ -23,7 +23,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// The owner does not have the match, or not any more: starts a lookup.
+    /// Handles a node's answer that it does not have the match, or no longer has it, by starting a lookup of the owner.
     pub(crate) fn not_here(&mut self, from: &NodeLife, stream: u64, epoch: u64, uplink: &impl Uplink) {
         if stream != self.stream {
             return;
@@ -38,7 +38,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// A lookup has found the match parked under this epoch: it has no owner, and its players wait.
+    /// Records that a lookup found the match parked (saved, with no owner) at this epoch, and tells its players that it is paused.
     pub(crate) fn parked(&mut self, epoch: u64) {
         if epoch >= self.route.epoch() {
             self.route = Route::Locating { epoch };
@@ -46,7 +46,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// The owner was found. What was not answered is resent to it, in order.
+    /// Records the owner that a lookup has found, and resends all unanswered requests and inputs to it in order.
     pub(crate) fn located(&mut self, now_ms: u64, owner: NodeLife, epoch: u64, incarnation: u64, uplink: &impl Uplink) {
         if epoch < self.route.epoch() {
             return;
@@ -63,7 +63,7 @@ impl<L: Listener> MatchLink<L> {
         self.resend_with(now_ms, Some(Pace::All), uplink);
     }
 
-    /// Resends the requests that were not answered, and the inputs too if there is a pace for them.
+    /// Resends the unanswered requests to the owner. If `inputs` is set, also resends the unacknowledged inputs in that mode.
     pub(super) fn resend_with(&mut self, now_ms: u64, inputs: Option<Pace>, uplink: &impl Uplink) {
         let Route::Known { owner, .. } = self.route.clone() else {
             return;
@@ -103,7 +103,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// An owner that has given this node up answers nothing until it is told the seats, and that report can be lost like any message.
+    /// Resends the list of this gateway's seats to an owner that has been silent while an answer is due. An owner that presumed this node
+    /// dead answers nothing until it gets that list, which can be lost like any message.
     pub(super) fn remind_silent_owner(&mut self, now_ms: u64, owner: &NodeLife, uplink: &impl Uplink) {
         let waits = |local: &LocalSeat<L>| {
             local.is_unserved || !local.unnumbered.is_empty() || local.inputs.unacked().next().is_some()
@@ -116,8 +117,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Tells the owner which seats have their connection here. An owner that had taken this node for dead attaches them
-    /// again.
+    /// Tells the owner which seats are connected through this gateway. An owner that had presumed this node dead attaches them again.
     pub(super) fn report_seats(&self, owner: &NodeLife, uplink: &impl Uplink) {
         if !self.seats.is_empty() {
             let here = self.seats.iter().map(|(seat, local)| (*seat, local.number));

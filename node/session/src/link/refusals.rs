@@ -5,7 +5,8 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::MatchStatus;
 
-/// Clients hold back all inputs for this long after a dropped one, and a paced match takes some steps meanwhile.
+/// The retry delay that a client is given for a dropped input. Clients hold back all inputs for this long, while a paced match takes a few
+/// steps.
 const DROPPED_RETRY_MS: u64 = 100;
 const SLOWED_RETRY_MS: u64 = 1_000;
 
@@ -26,8 +27,7 @@ pub(super) fn gate_is_late() -> Refusal {
     )
 }
 
-/// The refusal of a request for a match that is over. It has the same code and the same status as one that is made from
-/// the store's row.
+/// The refusal of a request for a match that is over. It has the same code and status as a refusal built from the match's database row.
 pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {
     let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over");
     let status = match ending {
@@ -57,7 +57,7 @@ pub(super) fn input_failed(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::MatchInputFailed, message).with("reason", reason)
 }
 
-/// The refusal of an input without a number. If the match logic never got it, its client may send it again.
+/// The refusal of an unnumbered input that failed for `reason`. If the match logic never received it, the client may send it again.
 pub(super) fn unnumbered_failed(reason: &str) -> Refusal {
     let (message, retry_ms) = match reason {
         INPUT_DROPPED => (

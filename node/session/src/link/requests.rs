@@ -1,6 +1,5 @@
-//! Joins, leaves and detaches. Each waits for an answer of the owner, is resent until then, and times out after
-//! [`HOLD_MS`]. A connection also follows its player here when they are transferred to another match: that is a join
-//! without a timeout.
+//! Handles joins, leaves and detaches. Each waits for the owner's answer, is resent until then, and times out after [`HOLD_MS`]. This file
+//! also lets a connection follow its player when they are transferred to another match, which is a join without a timeout.
 
 use std::sync::Arc;
 
@@ -25,14 +24,14 @@ pub(super) struct Pending<L> {
     pub(super) sent_at_ms: u64,
     pub(super) kind: PendingKind,
     pub(super) reply: Option<JoinReply>,
-    /// The attachment number of the player's other connection that has the seat, as the owner named it. This join still
-    /// wants the seat.
+    /// Set if the owner reported that another connection of the player holds the seat: that connection's attachment number. The join is
+    /// resent with it, to show that it still wants the seat.
     pub(super) contested: Option<u64>,
-    /// The verdict of the module's gate `join`; none while the gate runs or the password is being checked.
+    /// The verdict of the module's `join` gate function. `None` while the gate is running or the password is being checked.
     pub(super) verdict: Option<GateVerdict>,
     /// The client has given the match's password.
     pub(super) is_unlocked: bool,
-    /// The reason in the `match.kicked` that the client gets if it follows its player and they are in no match.
+    /// The reason in the `match.kicked` that the client gets if it follows a transferred player who turns out to be in no match.
     pub(super) kick_reason: &'static str,
 }
 
@@ -45,7 +44,7 @@ impl<L: Listener> Pending<L> {
         }
     }
 
-    /// What the client has of the match, if it was in it before.
+    /// How far the client had read the match's outputs, if it was in the match before.
     pub(super) fn returning(&self) -> Option<Returning> {
         match &self.kind {
             PendingKind::Join(options) => options.returning,
@@ -57,8 +56,8 @@ impl<L: Listener> Pending<L> {
         self.returning().is_some_and(|returning| returning.keeps_seat)
     }
 
-    /// Answers a connection that follows its player when the match has ended and its owner does not know where they
-    /// are.
+    /// Answers a connection that is following a transferred player, when the match has ended and its owner does not know where the player
+    /// is.
     pub(super) fn end(self, match_id: MatchId, ending: &ServerMessage) {
         self.session.forget_match(match_id);
         if let Some(from) = self.moved_from().filter(|from| *from != match_id) {
@@ -127,7 +126,7 @@ pub(super) enum PendingKind {
     Leave { seat: Seat, number: u64 },
 }
 
-/// A seat whose socket was closed. The owner has not confirmed that it knows.
+/// A seat whose socket has closed, while the owner has not yet acknowledged that.
 pub(super) struct Detaching {
     pub(super) session: SessionId,
     pub(super) seat: Seat,
@@ -212,7 +211,7 @@ impl<L: Listener> MatchLink<L> {
         true
     }
 
-    /// The session's socket was closed. The owner keeps the seat for the grace period.
+    /// Tells the owner that the session's socket has closed. The owner keeps the seat for the grace period.
     pub(crate) fn detach(&mut self, now_ms: u64, session: &L, uplink: &impl Uplink) {
         self.pending.retain(|_, pending| {
             matches!(pending.kind, PendingKind::Leave { .. }) || !std::ptr::eq(&*pending.session, session)
@@ -270,8 +269,8 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Stops asking where the session's player is, because it is known now. Returns the match that they left, as the
-    /// client knows it, or none if the session did not ask.
+    /// Stops asking the owner where the session's transferred player is, because that is now known. Returns the match that the client
+    /// believes they left, or `None` if the session was not asking.
     pub(crate) fn stop_following(&mut self, session: &L) -> Option<MatchId> {
         let asks = |pending: &Pending<L>| pending.moved_from().is_some() && std::ptr::eq(&*pending.session, session);
         let (req, from) = self
@@ -283,7 +282,7 @@ impl<L: Listener> MatchLink<L> {
         from
     }
 
-    /// Stops asking for the seat that the session had before. Returns false if it has got it, or was refused.
+    /// Cancels the session's pending request to resume its previous seat. Returns false if it has already got the seat or been refused.
     pub(crate) fn stop_returning(&mut self, session: &L) -> bool {
         let before = self.pending.len();
         self.pending
@@ -306,7 +305,7 @@ impl<L: Listener> MatchLink<L> {
         pending.any(|pending| matches!(pending.kind, PendingKind::Join(_)) && Arc::ptr_eq(&pending.session, session))
     }
 
-    /// Refuses a request that waits. Its session stays with the match if another join of it may still get a seat.
+    /// Refuses a pending join or leave. Its session stays associated with the match if another of its joins may still get a seat.
     pub(super) fn refuse_pending(&mut self, req: u64, refusal: Refusal) {
         let Some(pending) = self.pending.remove(&req) else {
             return;

@@ -24,26 +24,27 @@ pub(super) struct LocalSeat<L> {
     pub(super) number: u64,
     pub(super) role: Role,
     pub(super) inputs: InputQueue,
-    /// An acknowledgement that the client has not been sent yet: the input's number, the `seq` up to which its effects
-    /// go, and since when it is held.
+    /// An acknowledgement that the client has not been sent yet: the input's number, the `seq` of the last output that reflects it, and
+    /// since when it has been held back.
     pub(super) ack: Option<(u64, u64, u64)>,
     /// Inputs without a number that wait for an answer.
     pub(super) unnumbered: Vec<UnnumberedInput>,
-    /// Inputs were refused. At this time the client is asked to resend from the expected number.
+    /// When to ask the client to resend its inputs from the expected number. Set after inputs were refused.
     pub(super) resend_at_ms: Option<u64>,
     pub(super) sent_at_ms: u64,
     /// From which number inputs were last resent at the request of the owner, and when.
     pub(super) last_resent: Option<(u64, u64)>,
-    /// The match was restored from an older state, and the client has not been told yet from which input it continues.
+    /// Whether the client still needs a `match.reset` that tells it from which input to continue, because the match was restored from an
+    /// older state.
     pub(super) awaits_reset: bool,
-    /// The owner had given the seat up, and the stream that runs now was opened for other seats. What comes in it would follow a gap, so
-    /// the client gets nothing before its reset.
+    /// Whether the owner's current stream does not cover this seat, because the owner had given the seat up and opened the stream for other
+    /// seats. Its outputs would follow a gap, so the client gets nothing until its reset.
     pub(super) is_unserved: bool,
-    /// While the seat is unserved, the last output before the gap.
+    /// While `is_unserved` is set, the sequence number of the last output that the client got before the gap.
     pub(super) served_to: u64,
     /// The session has asked to leave.
     pub(super) is_leaving: bool,
-    /// The client's progress in the synced state; none before its first view, and after a reset.
+    /// The client's progress in the synced state. `None` before its first view, and after a reset.
     pub(super) feed: Option<Box<Feed>>,
 }
 
@@ -51,7 +52,7 @@ pub(super) struct LocalSeat<L> {
 pub(super) struct UnnumberedInput {
     pub(super) id: i64,
     pub(super) until_ms: u64,
-    /// The answer may have been in a frame that was lost. It is not resent.
+    /// Whether the answer may have been in a lost frame. The owner does not resend it.
     pub(super) is_outcome_unknown: bool,
 }
 
@@ -61,7 +62,8 @@ impl<L: Listener> LocalSeat<L> {
         !self.is_unserved && output.audience.includes(seat, self.role)
     }
 
-    /// Up to which output the client has all, if the link has all up to `last`. No match reaches `u64::MAX`, so that leads to a reset.
+    /// The sequence number up to which this client has all outputs, given that the link has all up to `last`. Returns `u64::MAX` if the
+    /// client awaits a reset: no match reaches that number, so it forces one.
     pub(super) fn heard_to(&self, last: u64) -> u64 {
         match (self.awaits_reset, self.is_unserved) {
             (true, _) => u64::MAX,
@@ -102,8 +104,8 @@ impl<L: Listener> LocalSeat<L> {
         send_values(&*self.session, match_id, head, values);
     }
 
-    /// The session loses the seat. Requests that wait for an answer are refused: with `refusal` if it is certain that
-    /// the input was not applied.
+    /// Refuses the seat's unanswered inputs because the session is losing the seat. They get `refusal`, except for unnumbered inputs that
+    /// may have been applied.
     pub(super) fn refuse_waiting(&mut self, refusal: &Refusal) {
         for input in self.unnumbered.drain(..) {
             let refusal = if input.is_outcome_unknown {
@@ -118,7 +120,8 @@ impl<L: Listener> LocalSeat<L> {
         }
     }
 
-    /// Inputs without a number, or their answers, may have been lost. Neither is resent, so only an answer that is under way is waited for.
+    /// Marks the outcome of pending unnumbered inputs as unknown, because they or their answers may have been lost. Neither is resent, so
+    /// the wait is shortened to allow only for an answer already in flight.
     pub(super) fn doubt_unnumbered(&mut self, now_ms: u64) {
         for input in &mut self.unnumbered {
             input.is_outcome_unknown = true;
@@ -150,7 +153,7 @@ impl<L: Listener> LocalSeat<L> {
         self.feed.as_ref().is_some_and(|feed| feed.has_frames())
     }
 
-    /// Sends the acknowledgement that is held for the next output, unless a frame of synced state is to bring it.
+    /// Sends the held-back acknowledgement ahead of an output, unless a frame of synced state will carry it.
     pub(super) fn ack_before_output(&mut self, match_id: MatchId) {
         if self.ack.is_some() && !self.has_frames() {
             self.flush_ack(match_id);
@@ -330,7 +333,7 @@ impl<L: Listener> MatchLink<L> {
         self.seats.insert(joined.seat, local);
     }
 
-    /// Another connection of the player has the seat now.
+    /// Tells a client that another connection of its player has taken over the seat, and refuses its pending inputs.
     pub(super) fn seat_replaced(&self, mut local: LocalSeat<L>) {
         // The new connection is told what became of the inputs.
         local.refuse_waiting(&unavailable());

@@ -1,8 +1,8 @@
-//! The gateway's copy of a match's synced state, and when each seat gets a frame of it (`state/feed.rs`). A client that has not asked for synced
-//! state gets its rows as published values (`state/published.rs`).
+//! Maintains the gateway's copy of a match's synced state, and decides when each seat gets a frame of it (`state/feed.rs`). A client that
+//! has not asked for synced state gets its rows as published values (`state/published.rs`).
 //!
-//! Invariants: a seat gets frames only while it hears the match's outputs, and a view after each gap in what it hears. A client that is behind
-//! gets none, and then one catch-up. Every client gets the last state of a match before its end.
+//! Invariants: a seat gets frames only while it receives the match's outputs, and gets a full view after each gap in them. A client that is
+//! behind gets no frames, and then one catch-up frame. Every client gets a match's final state before its end.
 
 mod allowance;
 mod feed;
@@ -23,34 +23,35 @@ use super::seats::LocalSeat;
 use super::{MatchLink, RESEND_AFTER_MS, Uplink};
 use crate::listener::Listener;
 
-/// The schema with which clients lose their rows when a match is upgraded to a version without synced state.
+/// The empty schema that is sent to clear clients' rows when a match is upgraded to a version without synced state.
 const NO_STATE: &str = r#"{"tables":[{"key":"none"}]}"#;
 
-/// For so long after a pace a match counts as paced. Each seat that makes steps gets three or four a second.
+/// How long a match counts as having paced inputs after its owner last sent pacing advice. Each seat that sends paced inputs gets such
+/// advice three or four times a second.
 const PACED_FOR_MS: u64 = 1_000;
 
 /// The synced state of a link.
 #[derive(Default)]
 pub(super) struct LinkState {
-    /// None before the first snapshot, and after a step that did not follow.
+    /// The gateway's copy of the synced state. `None` before the first snapshot, and after a delta that could not be applied.
     copy: Option<Box<StateCopy>>,
     /// When a snapshot was last asked for.
     asked_at_ms: Option<u64>,
     allowances: Allowances,
-    /// The first seat for which the allowance did not suffice the last time. It is the next to be served.
+    /// The first seat that was skipped last time because the match's work budget was used up. It is served first next time.
     starved: Option<Seat>,
     paced_until_ms: u64,
 }
 
-/// Whether a client that is behind gets a frame.
+/// Whether a frame of synced state is sent even to a client that is behind.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Urgency {
     MayWait,
-    /// No later frame would come.
+    /// Send the frame even if the client is behind, because no later frame will come.
     Last,
 }
 
-/// Sends a seat its part of the synced state in a last view, through the feed that it had, if any.
+/// Sends a seat its part of the final synced state of an ended match, continuing its existing `feed` if it has one.
 pub(super) fn send_view(session: &impl Listener, match_id: MatchId, view: &LastView, feed: Option<Feed>) {
     let (seat, codec) = (view.seat, view.head.codec);
     let replica = (view.snapshot.as_ref()).and_then(|snapshot| Replica::from_snapshot(snapshot).ok());
@@ -92,7 +93,7 @@ impl<L: Listener> LocalSeat<L> {
 }
 
 impl<L: Listener> MatchLink<L> {
-    /// Follows the owner's next step, or asks for a snapshot.
+    /// Applies the owner's next delta to the copy of the synced state. Requests a snapshot if that fails.
     pub(super) fn state_step(&mut self, now_ms: u64, step: &[u8], from: &NodeLife, uplink: &impl Uplink) {
         let state = &mut self.state;
         if let Some(copy) = &mut state.copy {
@@ -116,7 +117,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Begins anew from a snapshot, unless the copy is that state already.
+    /// Replaces the copy of the synced state with a snapshot, unless it already has that state.
     pub(super) fn state_snapshot(&mut self, now_ms: u64, snapshot: &[u8], uplink: &impl Uplink) {
         if (self.state.copy.as_ref()).is_some_and(|copy| copy.replica.is_at(snapshot)) {
             return;
@@ -133,7 +134,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Takes all rows from the clients, if the match had synced state and runs a version without now.
+    /// Clears all rows of synced state on the clients, if the match had synced state and now runs a version without it.
     pub(super) fn end_state(&mut self, now_ms: u64, seq: u64) {
         let Some(last) = self.state.copy.take().map(|copy| copy.replica) else {
             return;
@@ -153,7 +154,7 @@ impl<L: Listener> MatchLink<L> {
         self.state.copy.is_none() && self.head.as_ref().is_some_and(|head| head.synced)
     }
 
-    /// Drops the copy. Clients get nothing until the next snapshot.
+    /// Drops the gateway's copy of the synced state. Clients get no state until the next snapshot.
     pub(super) fn forget_state(&mut self) {
         self.state.copy = None;
     }
@@ -193,7 +194,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Serves these seats, beginning with the first that was left out the last time.
+    /// Sends synced state to the seats for which `is_due` is true, starting with the first one that was skipped last time.
     fn feed_in_turn(&mut self, now_ms: u64, is_due: impl Fn(&LocalSeat<L>) -> bool) {
         let first = self.state.starved.take().unwrap_or(0);
         for seats in [
@@ -215,7 +216,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Tells a seat's client how fast to make its paced inputs.
+    /// Forwards the owner's advice on how fast a seat's client should send its paced inputs.
     pub(super) fn advise(&mut self, now_ms: u64, seat: Seat, pace: u16) {
         self.state.paced_until_ms = now_ms + PACED_FOR_MS;
         if let Some(local) = self.seats.get(&seat)
@@ -230,7 +231,7 @@ impl<L: Listener> MatchLink<L> {
         now_ms < self.state.paced_until_ms
     }
 
-    /// Serves the clients that waited for room in their sockets, or for their turn.
+    /// Sends synced state to the clients that were waiting for room in their sockets, or for the match's work budget.
     pub(super) fn feed_waiting(&mut self, now_ms: u64) {
         if self.state.copy.is_some() {
             self.feed_in_turn(now_ms, |local| {
@@ -246,7 +247,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// A client has received so many frames of state. If it was behind, it gets its catch-up.
+    /// Records that a client has received `received` frames of synced state. If it was behind, it is sent a catch-up frame.
     pub(crate) fn confirm_frames(&mut self, now_ms: u64, session: &Arc<L>, seat: Seat, received: u64) {
         let local = (self.seats.get_mut(&seat)).filter(|local| Arc::ptr_eq(&local.session, session));
         if let Some(feed) = local.and_then(|local| local.feed.as_mut()) {

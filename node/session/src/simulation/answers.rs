@@ -1,11 +1,11 @@
-//! What a client hears of a request with an `id` that is lost, late, dropped or repeated.
+//! Tests which answer a client gets when a request with an `id` is lost, late, dropped or repeated.
 
 use rookery_executor::room::RoomConfig;
 use rookery_test_guest::Guest;
 
 use super::*;
 
-/// The clients of the first gateway, in a paced match that fails on every input.
+/// A client of the first gateway, in a match with paced inputs that fails on every input.
 struct Asking {
     room: Room,
     gateway: GatewayNode,
@@ -57,7 +57,7 @@ impl Asking {
         (self.gateway.link).send(0, &self.client, seat, ClientInput { id, n, data }, &self.gateway.uplink);
     }
 
-    /// Delivers all messages at this time. Returns the code or else the type of each answer.
+    /// Delivers all queued messages at `now_ms`. Returns each answer's error code, or its type if it has none.
     fn answers(&mut self, now_ms: u64) -> Vec<String> {
         let GatewayNode {
             life: from,

@@ -1,19 +1,20 @@
-//! A match ends while a gateway is behind. Its clients have everything before they hear of the end, however the gateway learns of it.
+//! Tests a match that ends while a gateway is behind. The gateway's clients must get all outputs before the end, however the gateway learns
+//! of the end.
 
 use rookery_protocol::peer::Over;
 
 use super::*;
 
-/// How a gateway that was cut off learns of the end.
+/// How a gateway that was cut off learns that the match has ended.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Way {
-    /// Its stream has room again.
+    /// The owner's stream to the gateway becomes writable again.
     Stream,
-    /// It notices that frames were lost, and asks for them.
+    /// The gateway notices that frames were lost, and asks for them.
     Gap,
-    /// The owner has given it up, and answers its report with the end.
+    /// The owner has dropped the gateway as gone, and answers its next report with the match's end.
     GivenUp,
-    /// It reads the row.
+    /// The gateway reads the match's row in the database.
     Lookup,
 }
 
@@ -49,7 +50,7 @@ impl Way {
     }
 }
 
-/// Does the hub's part for a seat that waits for its last view.
+/// Sends the final view of an ended match to a seat that waits for it, as the gateway's session hub would.
 pub(super) fn serve_last_view(room: &mut Room, waiting: &Mutex<Option<LateSeat>>) {
     if let Some(seat) = waiting.lock().take() {
         let view = room.for_returning_players().unwrap().view_of(seat.player, seat.since);
@@ -57,7 +58,7 @@ pub(super) fn serve_last_view(room: &mut Room, waiting: &Mutex<Option<LateSeat>>
     }
 }
 
-/// Returns what the clients of a gateway have received that was cut off for most of the match.
+/// Cuts a gateway off for most of the match, and returns what its clients have received by the end.
 fn cut_off_until_the_end(seed: u64, line_bytes: usize, way: Way) -> Vec<Received> {
     println!("ROOKERY_SEED={seed}, {way:?}");
     let mut simulation = Simulation::new(seed, line_bytes);

@@ -1,5 +1,5 @@
-//! The same match with a backup, and owners that die at any moment. The room, its replication, the backup's machine and
-//! the replay are the real ones. Messages between owner and backup are delayed and lost.
+//! Extends the simulation with a backup, and owners that die at any moment. The room, its replication, the backup's state machine and the
+//! replay are the real ones. Messages between owner and backup are delayed and lost.
 
 use std::cell::RefCell;
 
@@ -24,9 +24,9 @@ pub(super) fn config(owner: &NodeLife, epoch: u64) -> RoomConfig {
     }
 }
 
-/// What the owner has sent and asked.
+/// Records the owner's messages to its backup, and its requests to change the match's row.
 struct Sent {
-    /// The one node that can be its backup.
+    /// The only node that can become the owner's backup.
     other: NodeLife,
     messages: RefCell<VecDeque<ToBackup<Changes, Snapshot>>>,
     swaps: RefCell<Vec<Swap<NodeLife>>>,
@@ -76,9 +76,9 @@ pub(super) struct Pair {
     sent: Sent,
     backup: Backup<NodeLife, Changes, Snapshot>,
     row: Row<NodeLife>,
-    /// By the epoch under which each began.
+    /// Every owner so far, keyed by the epoch in which it took over.
     owners: BTreeMap<u64, NodeLife>,
-    /// The versions that the room has run.
+    /// The module versions that the room has run, by digest.
     modules: BTreeMap<Digest, Module>,
 }
 
@@ -148,7 +148,7 @@ impl Pair {
         self.primary.send_cleared(pass, room, send, &mut Vec::new());
     }
 
-    /// Has the backup take the room over, if there is one, and returns that node.
+    /// Kills the owner, so that the backup takes the room over. Returns the new owner, or `None` if there is no backup.
     pub(super) fn kill_owner(&mut self, now_ms: u64, room: &mut Room) -> Option<NodeLife> {
         self.row.configuration.backup.as_ref()?;
         let gone = BackupInput::Gone(self.row.configuration.owner.clone());
@@ -160,7 +160,7 @@ impl Pair {
         Some(before.sent.other)
     }
 
-    /// Returns the room if the backup has taken over.
+    /// Feeds an input to the backup's state machine. Returns the new room if the backup has taken over.
     fn step_backup(&mut self, now_ms: u64, input: BackupInput) -> Option<Room> {
         let (mut effects, mut room) = (Vec::new(), None);
         self.backup.step(Moment::without_lease(now_ms), input, &mut effects);
@@ -202,7 +202,7 @@ impl Simulation {
         simulation
     }
 
-    /// Kills the owner if it has a backup. Of its last frames some still arrive, and not every gateway is told of the next one.
+    /// Kills the owner if it has a backup. Some of its last frames still arrive, and not every gateway is told of the new owner.
     fn kill_owner(&mut self) -> bool {
         let now_ms = self.now_ms;
         let Some(owner) = (self.pair.as_mut()).and_then(|pair| pair.kill_owner(now_ms, &mut self.room)) else {
@@ -287,7 +287,8 @@ fn send_input(gateway: &mut GatewayNode, n: u64) {
     gateway.link.send(0, &client, seat, input, &gateway.uplink);
 }
 
-/// A gateway with six inputs of one seat, of which a new owner has got the first, and an empty frame that continues its stream.
+/// Returns a gateway that holds six inputs of one seat and has sent only the first to a new owner. Also returns an empty frame that
+/// continues the gateway's stream.
 fn with_backlog() -> (GatewayNode, DownFrame) {
     let mut simulation = Simulation::new(1, 0);
     let (mut gateway, mut last) = (simulation.gateways.remove(0), None);

@@ -1,9 +1,9 @@
-//! Simulates players whose sockets die all the time, noticed at once, late or never on either side, and who come back
-//! through any node. The room, the links and the clients' sessions are the real ones; the transport delays and loses
-//! messages. What lies between a link and a client's socket is short here: it opens sessions and answers pings.
+//! Simulates players whose sockets keep dying, and who reconnect through any node. Each side notices a dead socket immediately, late or
+//! never. The room, the links and the clients' sessions are the real ones; the transport delays and loses messages. The layer between a
+//! link and a client's socket is minimal here: it opens sessions and answers pings.
 //!
-//! The invariant: an application hears each line of everybody once and in order, or is told of a gap by a reset, and
-//! each of its inputs is applied once.
+//! The invariant: an application receives every player's messages once and in order, or is told of a gap by a reset. Each of its inputs is
+//! applied once.
 
 use rookery_client::machine::{
     CallId, Effect, Input, MatchEvent, Message, Places, SeatId, Session as ClientSession, SocketId, json_of, tree_of,
@@ -13,11 +13,11 @@ use rookery_protocol::peer::Returning;
 use serde_json::json;
 use tokio::sync::oneshot;
 
-/// How often a client makes sure that its socket lives. Short, so that many die in a run.
+/// The clients' heartbeat interval. It is short, so that many sockets die in one run.
 const HEARTBEAT_MS: u64 = 1_500;
-/// How long a session is not open because the owner of its match does not answer.
+/// How long opening a session waits for an answer from the owner of its match.
 const FOUND_WITHIN_MS: u64 = 1_000;
-/// An input without an answer is sent again after ten seconds.
+/// How many steps run after the faults end. It allows for an unanswered input, which is resent after ten seconds.
 const HEALING_STEPS: u64 = 1_600;
 
 use rookery_executor::room::RoomConfig;
@@ -103,7 +103,7 @@ impl Listener for Connection {
     );
 }
 
-/// A socket as its client has it, and what is on its way to the gateway.
+/// A client's end of its socket, with the messages in flight to the gateway.
 struct Line {
     socket: SocketId,
     at: usize,
@@ -112,20 +112,20 @@ struct Line {
     opening: Option<Opening>,
 }
 
-/// A session that waits for the seat that its client had.
+/// A session that is being opened, and waits to get its client's previous seat back.
 struct Opening {
     id: Option<i64>,
     by_ms: u64,
     seat: oneshot::Receiver<Result<ResumedMatch, Refusal>>,
 }
 
-/// A player: their client's session, and what the application knows.
+/// A simulated player: the client's session, and the application's state.
 struct Player {
     id: PlayerId,
     client: ClientSession,
     line: Option<Line>,
     seat: Option<SeatId>,
-    /// The number of the last line that was said, and how many are known to be applied.
+    /// The number of the last message that the player sent. `applied` is how many are known to be applied.
     said: u64,
     applied: u64,
     resets: u64,
@@ -151,7 +151,7 @@ struct World {
     line_bytes: usize,
 }
 
-/// The first call of each client. The others are the numbers of its lines.
+/// The id of each client's first call, the join. Its other calls use the numbers of its messages.
 const JOIN: CallId = CallId(0);
 
 impl World {
@@ -209,7 +209,7 @@ impl World {
         (self.rng.next_u64() % count as u64) as usize
     }
 
-    /// Lets a client take one input, and does what it decides.
+    /// Feeds one input to a client's state machine, and performs the resulting effects.
     fn tell(&mut self, which: usize, input: Input) {
         for effect in self.players[which].client.step(self.now_ms, input) {
             match effect {
@@ -240,7 +240,7 @@ impl World {
         }
     }
 
-    /// The client gives its socket up. Its gateway notices at once, or after a while in which it still writes to it.
+    /// Makes the client abandon its socket. Its gateway notices immediately, or keeps writing to the socket for a while.
     fn hang_up(&mut self, which: usize) {
         let noticed_ms = self.now_ms + [0, 200, 3_000][self.below(3)];
         if let Some(line) = self.players[which].line.take() {
@@ -279,7 +279,7 @@ impl World {
         })
     }
 
-    /// What the gateway does with everything that has arrived from the client.
+    /// Makes the gateway process everything that has arrived from the client.
     fn serve(&mut self, which: usize) {
         loop {
             let now_ms = self.now_ms;
@@ -353,7 +353,7 @@ impl World {
         }
     }
 
-    /// Asks for the seat, for a session at this gateway.
+    /// Requests the player's seat for a session at gateway `at`.
     fn join(
         &mut self,
         at: usize,
@@ -380,7 +380,7 @@ impl World {
         link.join(self.now_ms, request, uplink);
     }
 
-    /// The client hears what was said on its socket.
+    /// Makes the client read the frames that have arrived on its socket.
     fn read(&mut self, which: usize) {
         loop {
             let Some(line) = &self.players[which].line else { return };
@@ -396,7 +396,7 @@ impl World {
         }
     }
 
-    /// The application says its next line, also when there is no connection. The game begins when all are there.
+    /// Makes the application send its next message, even without a connection. Nothing is sent until all players are seated.
     fn speak(&mut self, which: usize) {
         if self.players.iter().any(|player| player.seat.is_none()) {
             return;
@@ -442,7 +442,7 @@ impl World {
         self.carry(faults);
     }
 
-    /// The connections that their gateways find dead now, or close because the session goes on elsewhere.
+    /// Takes the connections that their gateways now notice are dead, or close because the session was resumed elsewhere.
     fn gone(&mut self, now_ms: u64) -> Vec<(usize, Arc<Connection>)> {
         for line in self.players.iter().filter_map(|player| player.line.as_ref()) {
             let is_replaced = line.connection.replaced.load(Ordering::Relaxed);
@@ -502,7 +502,7 @@ impl World {
 }
 
 impl Player {
-    /// What the client tells the application.
+    /// Handles an effect that the client reports to the application.
     fn hear(&mut self, effect: Effect) {
         match effect {
             Effect::Joined { call: JOIN, seat, .. } => self.seat = Some(seat),
@@ -542,8 +542,8 @@ fn resumed(message: &Message) -> Option<(SessionId, u64)> {
     Some((resume["token"].as_str()?.parse().unwrap(), seq))
 }
 
-/// `session.opened`, as `session::host` says it. The token is the session's id. Without an answer from the match's
-/// owner the client is told to join again.
+/// Builds `session.opened` as `session::host` does. The token is the session's id. If the match's owner has not answered, the client is
+/// told to join again.
 fn opened(connection: &Connection, id: Option<i64>, is_resumed: bool, seat: Option<ResumedMatch>) -> Message {
     let matches = seat.iter().map(|seat| {
         let ResumedMatch {

@@ -1,8 +1,8 @@
-// The match of rows.rs. It does something at random for each input "act", and reports `asSeen` of all balls for any other.
+// The match script for rows.rs. On the input "act" it changes its state at random. On any other input it reports `asSeen` of all balls.
 import { t } from "rookery";
 
 const place = { x: t.fixed(1 / 16).smooth(), y: t.fixed(1 / 16).smooth() };
-/** `life` and `id` are never given twice, so they say which row and which item is which. */
+/** The schema of a piece of gear. In this script `life` and `id` values are never reused, so they identify rows and list items. */
 const Gear = t.struct({ life: t.int(), wear: t.int() });
 const Ball = t.struct({ life: t.int(), hp: t.int(), ...place, gear: t.map(Gear), speed: t.local(0) });
 const State = t.struct({
@@ -18,7 +18,10 @@ export default class {
   static schema = State;
   state = State.create();
   lives = 0;
-  /** A copy of a Map does not know what the original has lost since the last sync. */
+  /**
+   * Whether the state has changed since the last sync. The script copies a Map only if not, because a copy does not know which rows the
+   * original has deleted since that sync.
+   */
   hasActed = false;
 
   join(_, { seat }) {

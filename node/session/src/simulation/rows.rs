@@ -1,7 +1,8 @@
-//! A script (`rows.js`) that reuses keys, shifts lists, syncs between ticks and fails at times, played through the owner's and a gateway's
-//! replica and a viewer to the Rust client. The client's events rebuild its copy, and `asSeen` is what it drew.
+//! Tests synced rows from a script through the owner's replica, a gateway's replica and a viewer to the Rust client. The script (`rows.js`)
+//! reuses keys, shifts lists, syncs between ticks and sometimes fails. The client's row events must reproduce its copy of the state, and
+//! `asSeen` must equal what it drew.
 //!
-//! `ROOKERY_WRITE_GOLDEN=1` writes the frames and the results of `asSeen` of one seed, against which the other clients draw.
+//! `ROOKERY_WRITE_GOLDEN=1` writes the frames and the results of `asSeen` of one seed, against which the other clients are tested.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,10 +28,12 @@ const GOLDEN: &str = concat!(
 );
 const GOLDEN_MS: u64 = 4_000;
 
-/// From here on a client without jitter shows whole milliseconds, which is what an input can name.
+/// The match time at which a run starts. With it, a client without jitter displays times in whole milliseconds, the resolution in which an
+/// input names a time.
 const START_MS: u64 = 1_000;
 
-/// A client blends a row only while it sees it, so it draws it otherwise for so long after it came into sight, and before it leaves.
+/// For this long after a row becomes visible and before it disappears, a client may draw it differently from `asSeen`. It interpolates a
+/// row only while it can see it.
 const EDGE_MS: u64 = 75;
 
 fn module() -> Module {
@@ -47,7 +50,7 @@ fn module() -> Module {
     engine.compile(&component.unwrap()).unwrap()
 }
 
-/// How often each thing was checked.
+/// Counts how often each kind of case was checked.
 #[derive(Debug, Default)]
 struct Counts {
     renewed_rows: usize,
@@ -65,9 +68,9 @@ struct Run {
     viewer: Viewer,
     sight: Sight,
     client: SyncedCopy,
-    /// By table: the client's events, and the rows that they have told of.
+    /// For each table: the client's subscription to row events, and the rows rebuilt from those events.
     told: BTreeMap<&'static str, (Subscription, BTreeMap<Vec<Key>, Value>)>,
-    /// When a ball, by its life, came into sight or left it.
+    /// The times at which a ball, identified by its `life` field, became visible or invisible.
     edges: Vec<(i64, u64)>,
     golden: Vec<Value>,
 }
@@ -162,7 +165,8 @@ impl Run {
         self.check_sight(&before, &after, counts);
     }
 
-    /// The events lead to the client's rows, and a row is the same for exactly as long as its life is.
+    /// Checks that the row events of a map table reproduce the client's rows, and that a row keeps its identity exactly as long as its
+    /// `life` field is unchanged.
     fn check_map(&mut self, table: &str, state: &Value, counts: &mut Counts) {
         let own = |row: &Value| json!([row["life"], row["hp"], row["x"], row["y"]]);
         let ((events, told), mut removed) = (self.told.get_mut(table).unwrap(), BTreeMap::new());
@@ -203,7 +207,8 @@ impl Run {
         assert_eq!(*told, rows);
     }
 
-    /// Each event is an exact operation on a copy of the list, and they name the items that came and went.
+    /// Checks that applying a list's events to a copy of the old list gives the new one, and that they name the items that were added and
+    /// removed.
     fn check_list(&mut self, table: &str, before: &Value, after: &Value, counts: &mut Counts) {
         let id = |item: &Value| item.as_i64().or(item["id"].as_i64()).unwrap();
         let [was, is] = [before, after].map(|list| Vec::from_iter(list.as_array().unwrap().iter().map(id)));
@@ -238,7 +243,8 @@ impl Run {
         assert_eq!((gone, came), expected, "the items of {table}, from {before} to {after}");
     }
 
-    /// A row gives way only to one that is clearly nearer. Each pair has the whole state and the client's.
+    /// Checks that a visible row is displaced only by one that is clearly nearer. `before` and `after` each hold the full state and the
+    /// client's state.
     fn check_sight(&mut self, before: &(Value, Value), after: &(Value, Value), counts: &mut Counts) {
         let distances = |state: &Value| -> BTreeMap<i64, f64> {
             let away = |ball: &Value, axis| ball[axis].as_f64().unwrap() - state["ships"]["1"][axis].as_f64().unwrap();
@@ -264,7 +270,7 @@ impl Run {
         self.edges.extend(entered.map(|(life, _)| (*life, self.now_ms)));
     }
 
-    /// Asks the match for the balls as of a time that the client has drawn.
+    /// Asks the match for the balls as of `shown_ms`, and compares them with what the client drew at that time.
     fn check_seen(&mut self, shown_ms: u64, drawn: &Value, counts: &mut Counts) {
         let event = Event::LaggedMessage {
             seat: SEAT,

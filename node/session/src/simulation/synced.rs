@@ -1,5 +1,5 @@
-//! A script with synced state, played through real links while calls fail, connections break, owners die, clients stall and resume on other
-//! gateways, and upgrades change the schema. After every frame a client's copy is a view that the owner had for its seat.
+//! Simulates a script with synced state through real gateway links. Calls fail, connections break, owners die, clients stall and resume on
+//! other gateways, and upgrades change the schema. After every frame, a client's copy must equal a view that the owner had for its seat.
 
 mod datagrams;
 
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::failover::Pair;
 use super::*;
 
-/// Every seventh input fails after it has changed the state.
+/// The match script of these tests. Every seventh input throws after it has changed the state.
 const SCRIPT: &str = r#"
 import { t } from "rookery";
 const Car = t.struct({ x: t.fixed(1 / 16).smooth(), count: t.int(), secret: t.text().owner(), /* more */ });
@@ -45,7 +45,7 @@ struct Versions {
     ticking: [Module; 2],
     quiet: [Module; 2],
     without_state: Module,
-    /// Changes 2,500 rows in each tick.
+    /// A version of the module that changes 2,500 rows in each tick.
     crowded: Module,
 }
 
@@ -159,21 +159,21 @@ impl Listener for Socket {
 struct Player {
     socket: Arc<Socket>,
     gateway: usize,
-    /// While the connection has the seat.
+    /// The player's seat, while this connection holds it.
     seat: Option<Seat>,
     seq: u64,
     next_n: u64,
     mirror: Option<Mirror>,
-    /// Of a client that has not asked for synced state.
+    /// The published values that the client has received, if it has not asked for synced state.
     published: BTreeMap<String, Value>,
-    /// The frames since the last schema, and how many of them are confirmed.
+    /// How many frames the client has received since the last schema, and how many of them it has acknowledged.
     received: (u64, u64),
     stalled_until_ms: u64,
-    /// How many messages of each type and frames of each kind it has read.
+    /// How many messages of each type and frames of each kind the client has read.
     counts: BTreeMap<String, u64>,
-    /// The network to its gateway, if it has datagrams. Otherwise frames arrive at once.
+    /// The simulated network to the client's gateway, if the client uses datagrams. Otherwise frames arrive immediately.
     connection: Option<Connection>,
-    /// The seat whose secret its datagrams have carried.
+    /// The seat whose `secret` field has appeared in this client's datagrams.
     secret_of: Option<Seat>,
 }
 
@@ -286,7 +286,7 @@ struct Game {
 }
 
 impl Game {
-    /// Five players on three gateways. The last one has an old client.
+    /// Starts a game of five players on three gateways. The last player has an old client.
     fn new(seed: u64, module: &Module) -> Game {
         let mut start = StartRecord::new(MATCH, module, seed, 0);
         start.limits.traps_max = 1_000;
@@ -377,7 +377,7 @@ impl Game {
         self.rng.next_u64().is_multiple_of(count)
     }
 
-    /// Does something to the room, and notes the views that it leads to.
+    /// Calls `act` on the room, and records the resulting view of each seat.
     fn with_room(&mut self, act: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>)) {
         let seq_of = |room: &Room| room.game().part().state().map(|state| state.seq());
         let before = seq_of(&self.room);
@@ -434,7 +434,7 @@ impl Game {
         }
     }
 
-    /// A client reads what has come, and then confirms it or sends an input, showing the match 200 ms in the past.
+    /// Makes a client read its new frames, and then acknowledge them or send an input. The client displays the match 200 ms in the past.
     fn play(&mut self, index: usize) {
         let (sends, now_ms) = (self.one_in(8), self.now_ms);
         let player = &mut self.players[index];
@@ -581,7 +581,7 @@ impl Game {
     }
 }
 
-/// One test, because each process compiles the engine of scripts anew.
+/// Runs all scenarios in one test, because each test process would compile the script engine again.
 #[test]
 fn synced_state_rides_through_everything() {
     undisturbed_clients_get_one_frame_a_tick_and_no_acknowledgements();

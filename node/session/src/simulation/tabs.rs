@@ -9,8 +9,8 @@ use rookery_executor::room::RoomConfig;
 
 use super::*;
 
-/// The time between two actions of the player, longer than a frame is in flight. Of two joins within that time nobody
-/// could say which was the last.
+/// The steps between two actions of the player. It is longer than a frame is in flight, because two joins closer than that have no defined
+/// order.
 const APART_STEPS: u64 = 10;
 
 /// One connection of the player.

@@ -1,10 +1,12 @@
-//! Keeps banned players out of all rankings, without a cost to pages or counts: their scores get places aside, behind all periods of their
-//! board.
+//! Keeps banned players out of all rankings, at no cost to reading pages or counts. Their scores get places (sort keys) in a separate
+//! range, after all periods of their board.
 //!
-//! A commit gives each score that it changes the place that its owner's ban asks for. When a ban begins or ends, all scores of its player
-//! are settled in the same way. That keeps no state but its due time, so it may be cut off, and run on several nodes at once.
+//! A commit gives each score that it changes the place that fits its owner's ban. When a ban begins or ends, all the player's scores are
+//! moved in the same way, which is called settling. Settling keeps no state except its due time, so it may be interrupted, and may run on
+//! several nodes at once.
 //!
-//! Invariant: a transaction asks for tombstones before it looks for a ban. So after `outwait_writers` nobody acts on an older state of it.
+//! Invariant: a transaction checks for tombstones before it looks for a ban. So after `outwait_writers` no transaction acts on an older
+//! state of the ban.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -19,13 +21,13 @@ use crate::commits::scores;
 use crate::sql::{Row, Sql, args};
 use crate::{News, Store, StoreError};
 
-/// The byte that follows the board's name in a place aside. No period begins with it.
+/// The byte that follows the board's name in the sort key of a banned player's score. No period begins with it.
 const ASIDE: u8 = 0xff;
 
-/// The scores that one transaction settles.
+/// The most scores that one transaction moves out of or back into the rankings.
 const SETTLED_AT_ONCE: u32 = 200;
 
-/// The column `bans`, which is 1 if this owner is banned.
+/// SQL for the column `bans`, which is 1 if the player `$owner` is banned.
 macro_rules! bans {
     ($owner:literal) => {
         concat!(
@@ -39,14 +41,15 @@ macro_rules! bans {
 }
 pub(crate) use bans;
 
-/// When the scores of a ban's player must be settled; null if never again. It is the expression of the index `sanctions_scores_due`.
+/// SQL for when a banned player's scores must next be moved out of or back into the rankings, or null if never. It is the expression of the
+/// index `sanctions_scores_due`.
 macro_rules! due_at {
     () => {
         "(case when scores_for = changed_at then scores_due_at else 0 end)"
     };
 }
 
-/// Bans, each with its end and the database's time.
+/// Builds a query for the bans that match the given condition, each with its end and the database's current time.
 macro_rules! unsettled {
     ($($which:expr),+) => {
         Sql::both(concat!(
@@ -58,7 +61,7 @@ macro_rules! unsettled {
 
 const OF_PLAYER: Sql = unsettled!("player = $1");
 
-/// Bans that have run out count only if $1 is 1.
+/// Selects up to 100 bans whose player's scores are due to be moved. Expired bans are included only if $1 is 1.
 const DUE: Sql = unsettled!(
     due_at!(),
     " <= (select now_ms * $1 from clock) order by ",
@@ -85,12 +88,12 @@ const WORK: Sql = Sql::both(concat!(
     " limit 1) - (select now_ms from clock) as due_in"
 ));
 
-/// What the upkeep of all boards has to do.
+/// The pending maintenance work of all leaderboards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BoardWork {
-    /// Whether any move waits to be folded.
+    /// Whether any logged score change (move) is waiting to be folded into the rank counts.
     pub has_moves: bool,
-    /// When [`Store::settle_due_bans`] has something to do next; zero if it has now.
+    /// The time until [`Store::settle_due_bans`] next has work. Zero if it has work now.
     pub bans_due_in: Option<Duration>,
 }
 
@@ -106,7 +109,7 @@ impl Store {
         })
     }
 
-    /// Takes a player's scores out of the rankings, or puts them back, as their ban now stands.
+    /// Takes a player's scores out of the rankings or puts them back, depending on whether they are banned now.
     #[near]
     pub async fn settle_ban(&self, player: PlayerId) -> Result<(), StoreError> {
         let bans = self.read("read_sanctions", &OF_PLAYER, args![player.to_string()]);
@@ -151,7 +154,7 @@ impl Store {
         Ok(())
     }
 
-    /// Gives these scores the places that their owners' bans ask for.
+    /// Moves these scores out of or back into the rankings, depending on whether their owners are banned.
     #[near]
     pub(super) async fn settle_scores(&self, keys: Vec<Key>) -> Result<(), StoreError> {
         let mut news = News::default();
@@ -164,21 +167,22 @@ impl Store {
     }
 }
 
-/// Scores are settled when their ban ends, and once more when no routine step of the clock can put it back in force.
+/// When a banned player's scores must next be checked: when the ban ends, and once more when a routine clock adjustment can no longer put
+/// it back in force.
 fn next_due_ms(until_ms: Option<u64>, now_ms: u64) -> Option<u64> {
     [until_ms?, until_ms? + ROUTINE_STEP_MS]
         .into_iter()
         .find(|due_ms| *due_ms > now_ms)
 }
 
-/// Returns a place of this board as it is for an owner who is banned, or who is not.
+/// Converts a score's sort key (`place`) on this board to the form for a banned or an unbanned owner.
 pub(crate) fn placed(namespace: &str, board: &str, place: &[u8], is_banned: bool) -> Vec<u8> {
     let (start, rest) = place.split_at(place::of_board(namespace, board).start.len().min(place.len()));
     let aside: &[u8] = if is_banned { &[ASIDE] } else { &[] };
     [start, aside, rest.strip_prefix(&[ASIDE]).unwrap_or(rest)].concat()
 }
 
-/// Returns the range of a board's places that are not aside.
+/// The range of a board's sort keys that excludes banned players' scores.
 pub(super) fn ranked(namespace: &str, board: &str) -> Range<Vec<u8>> {
     let start = place::of_board(namespace, board).start;
     start.clone()..placed(namespace, board, &start, true)

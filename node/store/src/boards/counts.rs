@@ -1,15 +1,15 @@
-//! Counts the scores between two places without reading them all, which is what a rank needs.
+//! Counts the scores between two places (sort keys) without reading them all, which is what a rank needs.
 //!
-//! Marks cut the places of all boards into stretches of about a thousand scores, and hold the size of each. A writer never touches a mark,
-//! so no row is hot: it inserts a move for each place that it takes or leaves. One node at a time folds the moves into the marks, splits
-//! stretches that have grown and joins those that have shrunk.
+//! Marks divide the places of all boards into stretches of about a thousand scores, and each mark stores the size of its stretch. A writer
+//! never updates a mark, so no row is hot. Instead it inserts a move (a delta row) for each place that a score takes or leaves. One node at
+//! a time folds the moves into the marks, splits stretches that have grown and merges those that have shrunk.
 //!
 //! Invariant: in every snapshot, a mark's size plus the moves in its stretch is the number of scores in its stretch. So a count is exact
 //! whenever folding happens, and whatever the scores are. Only its cost depends on the folding, and that is bounded: with too many moves
 //! the first [`COUNTED_MAX`] scores are counted one by one, and a count beyond them is an estimate.
 //!
-//! Bounds and limits of the statements are subqueries. This hides them from PostgreSQL's planner, which would take a new period for empty,
-//! since its statistics lack it, and sort all of it.
+//! The statements' bounds and limits are subqueries, which hides them from PostgreSQL's planner. It would assume that a new period is
+//! empty, since its statistics lack it, and would sort the whole period.
 
 use std::collections::BTreeMap;
 
@@ -22,27 +22,28 @@ use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::text::hex;
 use crate::{Store, StoreError};
 
-/// The last rank that is always exact.
+/// Ranks up to this one are always exact. Higher ones may be estimates.
 pub const RANK_EXACT_MAX: u64 = 10_000;
 
-/// The most scores that are counted one by one: the exact ranks, and the page that may lie before an owner beyond them.
+/// The most scores that are counted one by one: enough for the exact ranks, plus the page that may precede a player ranked beyond them.
 const COUNTED_MAX: i64 = 10_100;
 
-/// The size of a stretch that is split off, and the sizes between which a stretch is left alone. A count reads one mark for every
-/// stretch and the scores of two stretches, which for a million scores are about as many.
+/// The target number of scores in a stretch (a range of scores with a stored count). A rank query reads one stored count per stretch and
+/// the scores of two stretches, which for a million scores are about equally many rows.
 const STRETCH: i64 = 1_000;
 const STRETCH_MIN: i64 = STRETCH / 4;
 const STRETCH_MAX: i64 = STRETCH * 2;
 
-/// The moves and splits of one transaction, which on SQLite holds up all other writers.
+/// The most logged score changes (moves) that one transaction folds into the stored counts. On SQLite that transaction blocks all other
+/// writers.
 const FOLDED_AT_ONCE: u32 = 1_000;
 const SPLITS_AT_ONCE: usize = 4;
 
-/// The place of the first mark, which is before all scores and is never removed.
+/// The sort key of the first mark (the start of a counted range of scores). It precedes all scores and is never removed.
 const ORIGIN: &[u8] = &[0];
 
-/// The start of a statement that has the number of scores from $1 up to a place in `ahead`. `$anchor` selects that place, or no row.
-/// 10100 is [`COUNTED_MAX`], and 5000 moves are what a node folds in about a tenth of a second.
+/// Builds the `with` clause of a statement whose table `ahead` counts the scores from the sort key $1 up to the sort key that `$anchor`
+/// selects. `$anchor` may select no row. 10100 is [`COUNTED_MAX`], and 5000 moves are what a node folds in about a tenth of a second.
 macro_rules! counting {
     ($anchor:literal) => {
         concat!(
@@ -83,20 +84,21 @@ pub(super) use counting;
 
 const COUNT: Sql = Sql::both(concat!(counting!("select $2 as place"), "select * from ahead"));
 
-/// Each row `[place, change]`.
+/// Inserts moves (logged changes to the count of scores at a sort key). Each input row is `[place, change]`.
 const INSERT_MOVES: Sql = Sql {
     sqlite: "insert into board_moves (place, tag, change) select unhex(r.value ->> 0), $2, r.value ->> 1 from json_each($1) as r",
     postgres: "insert into board_moves (place, tag, change)
                select decode(r.v ->> 0, 'hex'), $2, (r.v ->> 1)::bigint from jsonb_array_elements($1::jsonb) as r (v)",
 };
 
-/// Returns no row while another node folds.
+/// Takes the lock for folding score changes into the stored counts. Returns no row while another node holds it.
 const LOCK: Sql = Sql {
     sqlite: "select 1 from board_marks where place = $1",
     postgres: "select 1 from board_marks where place = $1 for update skip locked",
 };
 
-/// Deletes at most $2 moves from the place $1 on, and returns each with the mark of its stretch.
+/// Deletes at most $2 moves (logged score changes), starting at the sort key $1. Returns each with the mark of the counted range that it
+/// falls in.
 const TAKE_MOVES: Sql = Sql {
     sqlite: "delete from board_moves where (place, tag) in (select place, tag from board_moves where place >= $1 order by place limit $2)
              returning place, change,
@@ -107,7 +109,7 @@ const TAKE_MOVES: Sql = Sql {
                    (select m.place from board_marks m where m.place <= board_moves.place order by m.place desc limit 1) as mark",
 };
 
-/// Adds to the sizes of marks, and makes those that are missing. Each row `[place, change]`.
+/// Adds to the score counts stored in marks, creating marks that are missing. Each input row is `[place, change]`.
 const ADD: Sql = Sql {
     sqlite: "insert into board_marks (place, size) select unhex(r.value ->> 0), r.value ->> 1 from json_each($1) as r where true
              on conflict (place) do update set size = board_marks.size + excluded.size returning place, size",
@@ -116,7 +118,8 @@ const ADD: Sql = Sql {
                on conflict (place) do update set size = board_marks.size + excluded.size returning place, size",
 };
 
-/// Finds the place that has $2 scores between the mark $1 and itself, with the moves between the two and the next mark.
+/// Finds where to split a counted range: the sort key that is $2 scores after the mark $1. Also returns the sum of the unfolded moves
+/// between the two, and the next mark.
 const CUT: Sql = Sql::both(
     "with cut as materialized (
          select place from board_scores where place >= (select $1) order by place limit 1 offset (select $2))
@@ -132,22 +135,23 @@ const DELETE_MARKS: Sql = Sql {
                where place = any (array(select decode(v, 'hex') from jsonb_array_elements_text($1::jsonb) as r (v)))",
 };
 
-/// The outcome of folding some moves.
+/// The result of folding one batch of logged score changes into the stored rank counts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folded {
     pub moves: u64,
-    /// Where to go on; none if the end was reached, or another node is folding.
+    /// The sort key at which to continue folding. `None` if the end was reached, or another node is folding.
     pub next: Option<Vec<u8>>,
 }
 
 #[boxed]
 impl Store {
-    /// Whether any move waits to be folded.
+    /// Whether any logged score change (move) is waiting to be folded into the rank counts.
     pub async fn has_moves(&self) -> Result<bool, StoreError> {
         Ok(self.board_work().await?.has_moves)
     }
 
-    /// Folds a bounded number of moves into the marks, from this place on. An empty place is the start.
+    /// Folds a bounded batch of logged score changes into the stored rank counts, starting at the sort key `from`. An empty `from` starts
+    /// at the beginning.
     #[near]
     pub async fn fold_moves(&self, from: &[u8]) -> Result<Folded, StoreError> {
         self.write("fold_scores", async |transaction| fold(transaction, from).await)
@@ -173,7 +177,7 @@ pub(super) fn ahead(row: &Row) -> Result<u64, StoreError> {
     Ok(count.max(0) as u64)
 }
 
-/// Records that places were taken or left, by the transaction that changes their scores. No place may occur twice.
+/// Logs that scores have taken or left these sort keys, in the transaction that changes the scores. No sort key may occur twice.
 pub(crate) async fn write_moves(transaction: &mut Transaction, moves: &[(Vec<u8>, i64)]) -> Result<(), StoreError> {
     if !moves.is_empty() {
         let rows = Arg::list(moves.iter().map(|(place, change)| (hex(place), change)));
@@ -204,7 +208,7 @@ async fn fold(transaction: &mut Transaction, from: &[u8]) -> Result<Folded, Stor
     })
 }
 
-/// Changes the sizes of marks, and returns the marks with their new sizes.
+/// Adds `changes` to the score counts stored in marks, and returns those marks with their new counts.
 async fn add(
     transaction: &mut Transaction,
     changes: BTreeMap<Vec<u8>, i64>,
@@ -215,7 +219,7 @@ async fn add(
     rows.iter().map(mark).collect()
 }
 
-/// Splits the large ones among these stretches, and joins the small ones to their predecessors.
+/// Rebalances these counted ranges of scores: splits the large ones, and merges the small ones into their predecessors.
 async fn even_out(transaction: &mut Transaction, sizes: Vec<(Vec<u8>, i64)>) -> Result<(), StoreError> {
     let (mut moves, mut joined, mut splits) = (Vec::new(), Vec::new(), 0);
     for (mark, size) in sizes {
@@ -242,8 +246,8 @@ async fn even_out(transaction: &mut Transaction, sizes: Vec<(Vec<u8>, i64)>) -> 
     write_moves(transaction, &moves).await
 }
 
-/// Splits the first [`STRETCH`] scores off a stretch. Returns the mark and the size of the rest; none if so many scores have left the
-/// stretch meanwhile that there is no rest.
+/// Splits the first [`STRETCH`] scores off a counted range. Returns the start key and size of the remainder, or `None` if so many scores
+/// have left the range meanwhile that nothing remains.
 async fn split(transaction: &mut Transaction, mark: Vec<u8>, size: i64) -> Result<Option<(Vec<u8>, i64)>, StoreError> {
     let Some(row) = transaction.row(&CUT, args![mark.clone(), STRETCH]).await? else {
         return Ok(None);

@@ -1,5 +1,5 @@
-//! The definitions of boards. They are written in the transaction that makes a module current, and a module that no longer declares a
-//! board leaves it as it is: older versions may still submit to it.
+//! Stores the definitions of leaderboards. They are written in the transaction that makes a module version current. If that version no
+//! longer declares a board, the definition stays, because older versions may still submit to it.
 //!
 //! Invariant: `keep`, `order` and `period` change only while a board has no score. A commit holds a shared lock on the definitions that it
 //! uses, and a change looks for scores after it has locked the definition.
@@ -15,7 +15,7 @@ use super::{Board, Definition, Period};
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
-/// The most boards of a namespace.
+/// The maximum number of leaderboards in one namespace.
 pub const BOARDS_MAX: usize = 1_000;
 
 /// The boards that a module declares, in its namespace.
@@ -47,7 +47,7 @@ const READ: Sql = read!("where namespace = $1 and board = $2");
 const READ_NAMESPACE: Sql = read!("where namespace = $1");
 const LIST: Sql = read!("");
 
-/// Waits for the commits that use the board.
+/// Locks a leaderboard's definition, which waits for all running commits that use the board.
 const LOCK: Sql = Sql {
     sqlite: "select 1 from boards where namespace = $1 and board = $2",
     postgres: "select 1 from boards where namespace = $1 and board = $2 for update",
@@ -87,7 +87,7 @@ impl Store {
         Ok(boards)
     }
 
-    /// Defines those of the boards that have no definition, and changes no other.
+    /// Stores the definitions of the given leaderboards that do not exist yet. Existing definitions are left unchanged.
     #[near]
     pub async fn add_boards(&self, definitions: &Definitions) -> Result<(), StoreError> {
         self.write("write_board", async |transaction| {
@@ -155,7 +155,7 @@ pub(crate) async fn define(
     Ok(Ok(()))
 }
 
-/// Returns whether a board has no score. If so, it gets none until the transaction ends.
+/// Returns whether a leaderboard has no scores. If so, its definition stays locked, so no score can be added until the transaction ends.
 async fn lock_if_empty(transaction: &mut Transaction, namespace: &str, name: &str) -> Result<bool, StoreError> {
     let places = place::of_board(namespace, name);
     let places = args![places.start, places.end];

@@ -14,18 +14,19 @@ use crate::sanctions::in_force;
 use crate::sql::{Arg, Row, Sql, args};
 use crate::{Store, StoreError, is_storable};
 
-/// How often a page is read again because it had scores of banned players, each time without these.
+/// The maximum number of attempts to read a page. A page that contains scores of banned players is read again, after those scores have been
+/// moved out of the ranking.
 const READS_MAX: u32 = 100;
 
 /// The scores of some owners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoardScores {
     pub initial: Option<i64>,
-    /// For each owner the score, or else `initial`.
+    /// The score of each requested owner, or the board's `initial` score for an owner who has none.
     pub scores: Vec<Option<i64>>,
 }
 
-/// The columns of an entry, from the scores `s`.
+/// Expands to the `select` list for a leaderboard entry, reading from the `board_scores` rows aliased as `s`.
 macro_rules! entry {
     () => {
         concat!(
@@ -35,7 +36,8 @@ macro_rules! entry {
     };
 }
 
-/// At most $4 entries from the place $3 on, of the ranking from $1 to $2.
+/// Selects a leaderboard page: at most $4 entries, starting at the sort key (`place`) $3. $1 and $2 are the bounds of the ranking's sort
+/// keys.
 const TOP: Sql = Sql::both(concat!(
     counting!("select $3 as place"),
     entry!(),
@@ -44,7 +46,7 @@ const TOP: Sql = Sql::both(concat!(
      order by s.place"
 ));
 
-/// The entry of the owner $5, and fewer than $8 on each side of it.
+/// Selects the leaderboard entry of owner $5, and up to $8 - 1 entries on each side of it.
 const AROUND: Sql = Sql::both(concat!(
     counting!(
         "select place from (
@@ -63,7 +65,8 @@ const AROUND: Sql = Sql::both(concat!(
      order by s.place"
 ));
 
-/// A statement on the scores `s` of the owners in the list $3. The limit keeps PostgreSQL to one look-up for each owner.
+/// Builds a statement over the scores (aliased as `s`) of the owners in the JSON list $3. The `limit 1` makes PostgreSQL do one look-up per
+/// owner.
 macro_rules! of_owners {
     ($select:expr, $rest:literal) => {
         Sql {
@@ -84,7 +87,8 @@ macro_rules! of_owners {
     };
 }
 
-/// The first $6 entries of these owners, below the place $7. Only they cost a look-up of a name.
+/// Selects the best $6 leaderboard entries of the listed owners whose sort key (`place`) is below $7. Player names are looked up only for
+/// those entries.
 const AMONG: Sql = of_owners!(
     concat!(entry!(), " from (select s.*"),
     "and s.place < $7 order by s.place limit $6) as s order by s.place"
@@ -98,7 +102,7 @@ impl Store {
         self.scores_from(ranking, ranking.places().start, limit).await
     }
 
-    /// Returns the entries after a cursor, in the cursor's period; none if this board gives no such cursor.
+    /// Returns the page of entries that follows a cursor, in the cursor's period. `None` if the cursor is not valid for this board.
     pub async fn next_scores(
         &self,
         board: &Board,
@@ -138,7 +142,8 @@ impl Store {
         page(ranking, shown, rows.first().map_or(Ok(0), ahead)?, !more.is_empty())
     }
 
-    /// Returns `limit` entries with the owner's in the middle, as far as the ends of the ranking allow; none for an owner without a score.
+    /// Returns `limit` entries centered on the owner's entry, as far as the ends of the ranking allow. The page is empty if the owner has
+    /// no score.
     pub async fn scores_around(
         &self,
         ranking: &Ranking<'_>,
@@ -184,8 +189,8 @@ impl Store {
         page(ranking, &self.entries(ranking, &AMONG, args).await?, 0, false)
     }
 
-    /// Reads the rows of a page. A banned player's score is among them only if the ban is not settled yet, or an earlier version has
-    /// written the score since. It is then put aside first.
+    /// Reads the rows of a leaderboard page. If they include scores of banned players, it moves those out of the ranking and reads again.
+    /// That happens only if the ban has not been applied to the scores yet, or if an earlier Rookery release has written the score since.
     async fn entries(&self, ranking: &Ranking<'_>, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         let (Board { namespace, name, .. }, bucket) = (ranking.board, ranking.bucket);
         for _ in 0..READS_MAX {
@@ -240,7 +245,7 @@ impl Store {
     }
 }
 
-/// The columns of the primary key, in their order.
+/// Returns the statement arguments for the primary key of `board_scores`, in column order.
 fn key(ranking: &Ranking<'_>, owner: Arg) -> Vec<Arg> {
     let Board { namespace, name, .. } = ranking.board;
     args![namespace.as_str(), name.as_str(), owner, ranking.period, ranking.bucket]
@@ -251,7 +256,7 @@ fn list(owners: &[String]) -> Arg {
     Arg::list(owners)
 }
 
-/// Makes a page of rows that have `before` others ahead of them.
+/// Builds a leaderboard page from rows. `before` is the number of entries that rank above the first row.
 fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64, has_more: bool) -> Result<LeaderboardPage, StoreError> {
     let entry = |(row, rank): (&Row, u64)| {
         Ok(LeaderboardEntry {

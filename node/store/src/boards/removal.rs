@@ -15,7 +15,7 @@ use super::{Board, Ranking, write_moves};
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{News, Store, StoreError};
 
-/// The scores that one transaction removes.
+/// The maximum number of scores that one transaction removes.
 const REMOVED_AT_ONCE: u32 = 1_000;
 
 /// The outcome of one step of a removal.
@@ -26,7 +26,7 @@ pub struct Removal {
     pub more: bool,
 }
 
-/// Deletes the scores that the rest of a `select` finds.
+/// Builds a statement that deletes the scores selected by the given SQL fragments (the `where` clause and what follows it).
 macro_rules! remove {
     ($($which:expr),*) => {
         Sql {
@@ -40,7 +40,7 @@ macro_rules! remove {
     };
 }
 
-/// The scores of the owner $3: in the period $4 and the bucket $5, or in all where that is null.
+/// Expands to a `where` clause that selects owner $3's scores in period $4 and bucket $5. A null period or bucket matches all.
 macro_rules! of_owner {
     () => {
         "where namespace = $1 and board = $2 and owner = $3 and period = coalesce($4, period) and bucket = coalesce($5, bucket)"
@@ -58,7 +58,8 @@ const ANY_OF_OWNER: Sql = Sql::both(concat!(
 
 #[boxed]
 impl Store {
-    /// Removes scores of an owner: in the period of this ranking and in this bucket, or in all.
+    /// Removes a batch of an owner's scores from a leaderboard. `period` and `bucket` narrow the removal, and `None` means all periods or
+    /// all buckets.
     pub async fn remove_scores(
         &self,
         board: &Board,
@@ -122,7 +123,8 @@ fn bounds(places: Range<Vec<u8>>) -> Vec<Arg> {
     args![places.start, places.end]
 }
 
-/// Runs a statement that removes scores, which takes its limit last, and one that looks for any that are left.
+/// Runs `statement` to delete one batch of scores, and `any_left` to check whether more remain. The batch limit is passed as the last
+/// argument of `statement`.
 async fn remove(
     transaction: &mut Transaction,
     statement: &Sql,

@@ -1,4 +1,4 @@
-//! What tasks ask of the pulse, and what it shows them.
+//! The items that tasks can watch through the change poll, and the results that they get back.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -8,51 +8,55 @@ use tokio::time::Instant;
 
 use crate::leases::row::LeaseRow;
 
-/// What a task waits for, and what its mark is. A mark is 0 if there is nothing.
+/// An item in the database that a task watches through the change poll. Each poll reports one number for it, called its mark, which each
+/// variant describes. The mark is 0 if there is nothing to report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Watched {
-    /// No mark: the leases alone.
+    /// Watches only the leases, which every poll returns. This item has no number of its own.
     Leases,
-    /// How many matches this node has to start.
+    /// Watches the number of matches that this node has to start.
     Starting,
-    /// How many matches run on this node by their rows.
+    /// Watches the number of matches that the `matches` table lists as running on this node.
     Running,
-    /// 1 if any match may be parked.
+    /// Watches for parked matches. The poll reports 1 if any match may be parked.
     Parked,
-    /// A millisecond after the next sleeping match is due.
+    /// Watches when the next sleeping match is due to wake. The poll reports that time plus 1 ms.
     Alarm,
-    /// Changes when a zone falls asleep, wakes, begins or ends. Its cost follows those that are awake.
+    /// Watches a number that changes when a zone falls asleep, wakes, begins or ends. The query's cost grows with the number of zones that
+    /// are awake.
     OwnedZones,
     /// When a token was last revoked, a password changed, or a player banned, unbanned or erased.
     Access,
     /// When a player's name was last changed.
     Renames,
-    /// Changes with the state of certificates by ACME.
+    /// Watches a number that changes whenever the stored state of ACME certificates changes.
     Acme,
-    /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
+    /// Watches for changes to operator tokens. The poll reports the sum of [`OperatorRow::mark`](crate::OperatorRow::mark) over all of
+    /// them.
     Operators,
-    /// Changes whenever a name gets another version, or is removed.
+    /// Watches a number that changes whenever a module name gets another version or is removed.
     Publications,
-    /// Changes with the publications, and whenever a schedule is declared or takes a step.
+    /// Watches a number that changes whenever a module is published or removed, or a schedule is declared or advances.
     Schedules,
-    /// Changes whenever a release is activated or removed.
+    /// Watches a number that changes whenever a game release is activated or removed.
     Releases,
-    /// Rises with each change of a modder or a mod.
+    /// Watches a counter that rises with each change to a modder or a mod.
     Mods,
-    /// The last version of shared content.
+    /// Watches the newest version number of shared content.
     Content,
-    /// A millisecond after the next job is due.
+    /// Watches when the next job is due. The poll reports that time plus 1 ms.
     Jobs,
-    /// 1 if any ticket waits or is matched.
+    /// Watches for matchmaking tickets. The poll reports 1 if any ticket is waiting or matched.
     Tickets,
-    /// 1 if an erasure may be due, or a player's name lacks its key.
+    /// Watches for pending work on players. The poll reports 1 if an erasure may be due, or if a player's name still lacks its look-up key.
     Players,
-    /// The sum of [`ZoneRow::mark`](crate::ZoneRow::mark) of the live zones among these names. For one task at a time.
+    /// Watches the zones with these names. The poll reports the sum of [`ZoneRow::mark`](crate::ZoneRow::mark) over those that are live.
+    /// Only one task at a time may watch this item.
     Zones(Vec<String>),
 }
 
 impl Watched {
-    /// Its bit in the statement's third argument, and its column.
+    /// Returns the bit that selects this item in the change poll's third argument, and the name of the item's result column.
     pub(super) fn place(&self) -> (u32, &'static str) {
         match self {
             Self::Leases => (0, "no_mark"),
@@ -78,10 +82,10 @@ impl Watched {
     }
 }
 
-/// What one pulse has shown to one task.
+/// The result of one change poll for one watched item.
 #[derive(Debug, Clone)]
 pub struct Polled {
-    /// When it was requested, by [`boot_ms`](rookery_base::clock::boot_ms).
+    /// When the poll was sent to the database, by [`boot_ms`](rookery_base::clock::boot_ms).
     pub asked_ms: u64,
     /// The database's clock.
     pub now_ms: u64,
@@ -90,7 +94,7 @@ pub struct Polled {
     pub leases: Arc<BTreeMap<String, LeaseRow>>,
 }
 
-/// A task that waits for the first pulse that begins at `from` or later.
+/// A task that waits for the first change poll that starts at `from` or later.
 #[derive(Debug)]
 pub(super) struct Waiter {
     pub watched: Watched,
@@ -98,17 +102,17 @@ pub(super) struct Waiter {
     pub answer: oneshot::Sender<Polled>,
 }
 
-/// The tasks that wait for a pulse. None while there is no pulse.
+/// The tasks that wait for a change poll. Holds `None` while the poll is not running.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters(Mutex<Option<Vec<Waiter>>>);
 
 impl Waiters {
-    /// Returns false if there is no pulse to wait for.
+    /// Registers a waiter. Returns false if the change poll is not running.
     pub(super) fn add(&self, waiter: Waiter) -> bool {
         self.lock().as_mut().map(|waiters| waiters.push(waiter)).is_some()
     }
 
-    /// Takes those for the pulse that begins now, and forgets those that wait no more.
+    /// Removes and returns the waiters that the poll starting at `now` should answer. Drops the waiters that have given up.
     pub(super) fn take_due(&self, now: Instant) -> Vec<Waiter> {
         let mut waiters = self.lock();
         let waiters = waiters.get_or_insert_default();

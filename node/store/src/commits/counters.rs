@@ -8,8 +8,8 @@ use crate::StoreError;
 use crate::sql::{Arg, Sql, Transaction};
 use crate::tombstones::Excluded;
 
-/// Locks counters in the order of the rows, each `[namespace, owner, name]`. An absent one gets a row without lines, which the
-/// transaction changes or deletes.
+/// Locks counters in the order of the input rows, each `[namespace, owner, name]`. A missing counter gets a placeholder row with no ledger
+/// lines, which the transaction later updates or deletes.
 const LOCK: Sql = Sql {
     sqlite: "insert into counters (namespace, owner, name, value, lines)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, 0, 0 from jsonb_each($1) as r where true
@@ -43,7 +43,7 @@ const WRITE: Sql = Sql {
                from jsonb_array_elements($2::jsonb) as r (v)",
 };
 
-/// Each row `[namespace, owner, name]`.
+/// Deletes counters. Each input row is `[namespace, owner, name]`.
 const DELETE: Sql = Sql {
     sqlite: "delete from counters where (namespace, owner, name) in (
                  select value ->> 0, value ->> 1, value ->> 2 from json_each($1))",

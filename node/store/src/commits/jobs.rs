@@ -13,10 +13,11 @@ use crate::jobs::{self, Entry, NewJob};
 use crate::sql::{Arg, Sql, Transaction};
 use crate::tombstones::{Excluded, ID_LEN};
 
-/// A job whose data has more ids than this is no single player's.
+/// The maximum number of ids in a job's data that are checked to find the player it belongs to. Data with more ids is not attributed to any
+/// single player.
 const NAMED_MAX: usize = 8;
 
-/// Precedes the random part of an id that is otherwise derived.
+/// The character in a job id that separates the part derived from the commit from a random suffix.
 const SALT_MARK: char = '~';
 
 const ACCOUNTS: Sql = Sql {
@@ -34,9 +35,10 @@ pub(super) struct Jobs {
 /// The player of the commit that has enqueued a job.
 #[derive(Clone, Copy)]
 struct Origin {
-    /// The player whose call it was.
+    /// The player whose call made the commit. `None` if a job made it.
     caller: Option<PlayerId>,
-    /// The player of the job whose commit it was. A job that it enqueues for one other player is that player's.
+    /// If a job made the commit, the player that job belongs to. A new job inherits this player, unless its data names exactly one other
+    /// player.
     inherited: Option<PlayerId>,
 }
 
@@ -51,7 +53,7 @@ impl Origin {
 }
 
 impl Jobs {
-    /// Takes the operations of an accepted commit.
+    /// Collects the jobs that an accepted commit enqueues, and gives each an id.
     pub(super) fn add(&mut self, commit: &Commit) {
         let enqueued = commit.ops.iter().filter_map(|op| match op {
             Op::Enqueue(job) => Some(job),
@@ -78,7 +80,8 @@ impl Jobs {
         }
     }
 
-    /// Inserts the jobs. One that no player's call has made belongs to a player if its data names that player and no other.
+    /// Inserts the collected jobs. A job that was not made by a player's call is attributed to a player if its data names that player and
+    /// no other.
     pub(super) async fn write(self, transaction: &mut Transaction) -> Result<(), StoreError> {
         let mut named = Vec::new();
         for (_, job, Origin { caller, .. }) in &self.jobs {
@@ -111,8 +114,8 @@ impl Jobs {
     }
 }
 
-/// The id that a job gets again when its commit is made again, after a restore of the database. It has 80 bits of the commit's key,
-/// 10 of its place among the commit's jobs, so that they begin in their order, and 38 of its content.
+/// Derives a job's id from its commit, so that the job gets the same id if the commit is made again after a database restore. The id has 80
+/// bits from the commit's key, 10 for the job's index in the commit (so that jobs start in order), and 38 from the job's content.
 fn derived_id(commit: &Commit, index: usize, job: &Enqueue) -> Option<Ulid> {
     // The key of `once` comes last, and is the same whoever makes the commit.
     let key = commit.keys.last()?.key.as_str();
@@ -137,7 +140,7 @@ fn derived_id(commit: &Commit, index: usize, job: &Enqueue) -> Option<Ulid> {
     ))
 }
 
-/// The ids in a job's data; none if there are many.
+/// Returns the strings in a job's data that parse as player ids. The set is empty if there are more than `NAMED_MAX`.
 fn ids_in(data: &str) -> BTreeSet<PlayerId> {
     let words = data.split(|c: char| !c.is_ascii_alphanumeric());
     let ids = words

@@ -1,4 +1,5 @@
-//! The keys of commits. A key is locked by inserting its row, so of two transactions with one key the second waits for the first.
+//! Stores the idempotency keys of commits. A key is locked by inserting its row, so if two transactions use the same key, the second waits
+//! for the first.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use rookery_rules::subjects::Subjects;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
-/// Each row `[namespace, key, answer, how long it is kept, player]`, in order. Returns the keys that are new.
+/// Locks idempotency keys by inserting their rows in order, and returns the keys that are new. Each input row is `[namespace, key, answer,
+/// how long it is kept, player]`.
 const LOCK: Sql = Sql {
     sqlite: "insert into commit_keys (namespace, key, answer, expires_at, player)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, (select now_ms from clock) + (r.value ->> 3), r.value ->> 4
@@ -21,7 +23,7 @@ const LOCK: Sql = Sql {
                on conflict do nothing returning namespace, key",
 };
 
-/// Each row `[namespace, key]`.
+/// Reads the stored answer and digest of idempotency keys. Each input row is `[namespace, key]`.
 const READ: Sql = Sql {
     sqlite: "select k.namespace, k.key, k.answer, k.ops_digest from jsonb_each($1) as r
              cross join commit_keys k on k.namespace = r.value ->> 0 and k.key = r.value ->> 1",
@@ -30,7 +32,8 @@ const READ: Sql = Sql {
                    select * from commit_keys where namespace = r.v ->> 0 and key = r.v ->> 1 limit 1) as k",
 };
 
-/// Each row `[namespace, key, answer, digest]`. The rows exist; an insert finds them by the index, whatever the planner thinks of the table.
+/// Stores the answers of locked idempotency keys. Each input row is `[namespace, key, answer, digest]`. The rows already exist, but an
+/// upsert always finds them by the index, whatever the planner's statistics say.
 const ANSWER: Sql = Sql {
     sqlite: "insert into commit_keys (namespace, key, answer, ops_digest, expires_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, 0 from jsonb_each($1) as r where true
@@ -40,7 +43,7 @@ const ANSWER: Sql = Sql {
                on conflict (namespace, key) do update set answer = excluded.answer, ops_digest = excluded.ops_digest",
 };
 
-/// Each row `[namespace, key]`.
+/// Deletes idempotency keys, so that they can be used again. Each input row is `[namespace, key]`.
 const FREE: Sql = Sql {
     sqlite: "delete from commit_keys where (namespace, key) in (select value ->> 0, value ->> 1 from json_each($1))",
     postgres: "delete from commit_keys where ctid = any (array(
@@ -59,7 +62,7 @@ const SWEEP: Sql = Sql {
                    select ctid from commit_keys where expires_at < (select now_ms from clock) order by expires_at limit $1))",
 };
 
-/// A namespace and a key.
+/// The full name of an idempotency key: its namespace and the key.
 pub(super) type Name = (String, String);
 
 /// The keys whose rows a transaction has inserted, each with the answer in its row.
@@ -133,7 +136,7 @@ impl Keys {
 
 #[boxed]
 impl Store {
-    /// The first answer under a key, if a commit has used it.
+    /// Returns the receipt (the stored first answer) for an idempotency key, or `None` if no commit has used the key.
     #[near]
     pub async fn read_receipt(&self, namespace: &str, key: &str) -> Result<Option<Receipt>, StoreError> {
         let rows = self
@@ -142,7 +145,8 @@ impl Store {
         rows.first().map(receipt_of).transpose()
     }
 
-    /// Replaces the receipt of a call that has not counted, or frees its key. False if the key has another receipt by now.
+    /// Replaces the receipt `old` of a call that did not take effect, or frees its idempotency key if `new` is `None`. Returns false if the
+    /// key has a different receipt by now.
     pub async fn replace_receipt(
         &self,
         (namespace, key): (&str, &str),
@@ -169,7 +173,7 @@ impl Store {
         .await
     }
 
-    /// Deletes at most `limit` keys whose time is over, and returns how many.
+    /// Deletes at most `limit` expired idempotency keys, and returns how many it deleted.
     #[near]
     pub async fn sweep_commit_keys(&self, limit: u32) -> Result<u64, StoreError> {
         self.write_by_age("sweep", async |transaction| {

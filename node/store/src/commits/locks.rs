@@ -1,7 +1,7 @@
-//! Locks the rows of a commit before the function runs that makes it, so that nobody changes what it reads.
+//! Locks the rows that a function's commit will use before the function runs, so that nobody can change what it reads.
 //!
-//! The rows are those of the function's previous run, locked in the order of all commits. The next run may name others. It then waits for
-//! them only briefly, because it is out of that order.
+//! The locked rows are those that the function's previous run used, taken in the lock order that all commits follow. The next run may need
+//! other rows. It waits only briefly for those, because it locks them out of order.
 
 use rookery_boxed::boxed;
 
@@ -9,13 +9,15 @@ use super::{Commit, Committed, News, Purpose, apply, lock_for};
 use crate::sql::{Sql, Transaction};
 use crate::{Store, StoreError};
 
-/// Far less than PostgreSQL takes to find a deadlock, so that this transaction gives way and no group of commits does.
+/// Sets a lock timeout far shorter than PostgreSQL's deadlock detection. In a deadlock this transaction then fails, rather than a whole
+/// batch of commits.
 const WAIT_BRIEFLY: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local lock_timeout = '100ms'",
 };
 
-/// An open transaction. Other commits wait for its rows, and on SQLite all writes do, so its holder must be brief.
+/// An open transaction that holds the row locks for one commit. Hold it only briefly: other commits wait for its rows, and on SQLite all
+/// writes wait.
 pub struct CommitLocks {
     store: Store,
     transaction: Transaction,

@@ -1,16 +1,16 @@
-//! Tells the parts of this node what its commits have changed, so that they need not wait for their next look at the database.
+//! Notifies other components of this node of what its commits have changed, so that they need not wait for their next database poll.
 //!
-//! It is only a hint: there is none if the answer to COMMIT was lost, or for a listener that lags.
+//! A notification is only a hint. It is missed if the reply to COMMIT was lost, or if the listener lags.
 
 use std::sync::Arc;
 
 use rookery_protocol::peer::SocialNews;
 use tokio::sync::broadcast;
 
-/// The news of one transaction.
+/// What one transaction has changed, as announced to listeners on this node.
 #[derive(Debug, Default, PartialEq)]
 pub struct News {
-    /// Scores have changed their places, so there are moves to be folded.
+    /// Whether scores have changed position in a ranking, so that there are recorded moves to fold into the rank counts.
     pub scores_moved: bool,
     pub social: SocialNews,
     /// How many notifications were written.
@@ -18,7 +18,7 @@ pub struct News {
 }
 
 impl News {
-    /// Sends the news of a transaction that has committed, if there is any.
+    /// Broadcasts the changes of a committed transaction to the listeners, if there are any changes.
     pub(crate) fn send(self, listeners: &broadcast::Sender<Arc<Self>>) {
         if self != Self::default() {
             // Nobody may listen.

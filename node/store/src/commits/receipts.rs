@@ -1,10 +1,11 @@
-//! Bounds what the receipts of one player take, by one row for each player and without counting theirs.
+//! Limits the storage that one player's receipts (idempotency keys with their stored answers) take. It keeps one accounting row per player,
+//! and never counts the receipts.
 //!
-//! Long answers form a ring: the newest are kept, and older ones leave only their key and whether the call has counted. Keys are never
-//! dropped early, or a repeat would count twice. So they are limited by a leaky bucket, in which a key weighs its bytes times how long it
-//! is kept.
+//! Long answers form a ring buffer: the newest are kept, and older ones are reduced to their key and whether the call took effect. Keys are
+//! never dropped early, or a retry would be applied twice. Instead they are limited by a leaky bucket, in which a key weighs its size in
+//! bytes times its retention time.
 //!
-//! A commit is charged before its outcome is known, so one that is stale or refused is charged too.
+//! A commit is charged before its outcome is known, so a stale or refused commit is charged too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,19 +17,20 @@ use crate::StoreError;
 use crate::sql::{Arg, Sql, Transaction};
 use crate::tombstones::Excluded;
 
-/// An answer with more bytes is a long one.
+/// The maximum size of a short stored answer. Longer answers go into the player's ring buffer, from which newer ones evict them.
 const SHORT_BYTES_MAX: u64 = 256;
 
-/// What a row takes besides its key and its answer.
+/// The overhead in bytes that is charged for a receipt's row, in addition to its key and answer.
 const ROW_BYTES: u64 = 64;
 
-/// The parts of the limit, in sixteenths: long answers, the keys of steady calls, and the keys of a burst.
+/// The part of a player's receipt storage limit that is for long answers, in sixteenths. `STEADY_PART` is for keys used at a steady rate,
+/// and `BURST_PART` for keys used in a burst.
 const ANSWERS_PART: u64 = 4;
 const STEADY_PART: u64 = 9;
 const BURST_PART: u64 = 3;
 
-/// Each row `[player, debt, bytes of long answers]`, in order. Returns the players whose debt was at most $2; the others are not charged.
-/// A step of the clock counts as time that has passed, in either direction.
+/// Charges new receipts to players' leaky buckets. The input rows are sorted, each `[player, debt, bytes of long answers]`. Returns the
+/// players whose debt was at most $2; the others are not charged. A clock jump in either direction counts as elapsed time.
 const CHARGE: Sql = Sql {
     sqlite: "insert into receipt_accounts as a (player, debt_ms, at, answer_bytes)
              select r.value ->> 0, r.value ->> 1, (select now_ms from clock), r.value ->> 2 from json_each($1) as r where true
@@ -47,7 +49,8 @@ const CHARGE: Sql = Sql {
                returning player, answer_bytes",
 };
 
-/// Each row `[namespace, key, place in the ring]`. The rows exist; an insert finds them by the index.
+/// Records the position of long answers in their player's ring buffer. Each input row is `[namespace, key, position]`. The rows already
+/// exist, but an upsert is sure to find them by the index.
 const PLACE: Sql = Sql {
     sqlite: "insert into commit_keys (namespace, key, answer, expires_at, answer_end)
              select r.value ->> 0, r.value ->> 1, '', 0, r.value ->> 2 from json_each($1) as r where true
@@ -67,7 +70,7 @@ macro_rules! forget {
     };
 }
 
-/// Drops the answers of the player $1 up to the place $2. The longest answer displaces 1,024 others.
+/// Evicts the long answers of player $1 up to position $2 of their ring buffer. One answer of maximum size can evict up to 1,024 others.
 const FORGET: Sql = Sql {
     sqlite: forget!(
         "(namespace, key) in (
@@ -80,7 +83,7 @@ const FORGET: Sql = Sql {
     ),
 };
 
-/// The players who may have no further receipt for now.
+/// The players who have reached their receipt storage limit, so that their new commits are refused for now.
 #[derive(Default)]
 pub(super) struct Full(BTreeSet<PlayerId>);
 
@@ -94,11 +97,12 @@ impl Full {
 #[derive(Default)]
 struct Added {
     debt_ms: u64,
-    /// The keys with long answers, and the bytes of these.
+    /// The idempotency keys that have long answers, each with the answer's size in bytes.
     long: BTreeMap<Name, u64>,
 }
 
-/// Charges the new keys of commits to their players, and drops the answers that theirs displace.
+/// Charges the new idempotency keys of commits to their players' storage limits, and evicts the old answers that the new ones displace.
+/// Returns the players who are over their limit.
 pub(super) async fn charge(
     transaction: &mut Transaction,
     commits: &[&Commit],

@@ -15,7 +15,7 @@ use crate::sql::{Arg, Sql, Transaction};
 use crate::text::hex;
 use crate::tombstones::Excluded;
 
-/// Returns the boards, each `[namespace, board]`, and keeps their rules from changing.
+/// Reads leaderboard definitions, with a shared lock that keeps them from changing. Each input row is `[namespace, board]`.
 const BOARDS: Sql = Sql {
     sqlite: "select b.*, (select now_ms from clock) as now_ms
              from json_each($1) as r cross join boards b on b.namespace = r.value ->> 0 and b.board = r.value ->> 1",
@@ -24,8 +24,8 @@ const BOARDS: Sql = Sql {
                    select * from boards where namespace = r.v ->> 0 and board = r.v ->> 1 for key share) as b",
 };
 
-/// Locks scores in the order of the rows, each a [`Key`]. An absent one gets a row without a place, which the transaction changes or
-/// deletes.
+/// Locks scores in the order of the input rows, each a [`Key`]. A missing score gets a placeholder row without a sort key (`place`), which
+/// the transaction later updates or deletes.
 const LOCK: Sql = Sql {
     sqlite: concat!(
         "insert into board_scores (namespace, board, owner, period, bucket, score, at)
@@ -44,7 +44,7 @@ const LOCK: Sql = Sql {
     ),
 };
 
-/// Each row `[namespace, board, owner, period, bucket, score, at, data, place]`.
+/// Inserts or updates scores. Each input row is `[namespace, board, owner, period, bucket, score, at, data, place]`.
 const WRITE: Sql = Sql {
     sqlite: "insert into board_scores (namespace, board, owner, period, bucket, score, at, data, place)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5, r.value ->> 6,
@@ -60,7 +60,7 @@ const WRITE: Sql = Sql {
                set score = excluded.score, at = excluded.at, data = excluded.data, place = excluded.place",
 };
 
-/// Each row a [`Key`].
+/// Deletes scores. Each input row is a [`Key`].
 const DELETE: Sql = Sql {
     sqlite: "delete from board_scores where rowid in (
                  select s.rowid from json_each($1) as r cross join board_scores s
@@ -77,12 +77,12 @@ const DELETE: Sql = Sql {
 #[derive(Default)]
 pub(super) struct Stored {
     scores: BTreeMap<Key, Option<Score>>,
-    /// Those of their owners who are banned.
+    /// The owners of the locked scores who are banned.
     banned: BTreeSet<String>,
 }
 
 impl Stored {
-    /// Returns a score with the place that its owner's ban, or the lack of one, asks for.
+    /// Returns the score with its sort key (`place`) set outside the ranking if its owner is banned, and inside it otherwise.
     fn placed(&self, (namespace, board, owner, ..): &Key, score: &Score) -> Score {
         Score {
             place: placed(namespace, board, &score.place, self.banned.contains(owner)),
@@ -106,7 +106,7 @@ pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> 
     Ok((scores, stored))
 }
 
-/// Locks and reads scores, each given as absent.
+/// Locks and reads the scores with the given keys. The caller passes `None` as each value, and scores that exist are filled in.
 async fn lock_scores(
     transaction: &mut Transaction,
     scores: BTreeMap<Key, Option<Score>>,
@@ -141,7 +141,8 @@ async fn lock_scores(
     Ok(stored)
 }
 
-/// Moves scores aside or back, as a commit would that changes them.
+/// Moves scores out of their rankings or back into them, according to whether their owners are banned. A commit does the same for the
+/// scores that it changes.
 pub(crate) async fn settle(transaction: &mut Transaction, keys: Vec<Key>, news: &mut News) -> Result<(), StoreError> {
     let owners = keys.iter().map(|(_, _, owner, ..)| owner.clone()).collect();
     let erased = Excluded::erased(transaction, owners).await?;

@@ -1,4 +1,4 @@
-//! What tells one effect from another, and the refusal of one whose epoch is over.
+//! Defines the id of an effect, and the error for an effect whose epoch is over.
 
 use rookery_protocol::MatchId;
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,8 @@ pub struct EffectId {
     pub index: u32,
 }
 
-/// The match produced the effect under an epoch that is over, or its end is written; or a line is that of a player who may not chat.
-/// Nothing was written.
+/// The error for a write that was refused, with nothing written. Either the effect's epoch is over, or its match has ended, or the write is
+/// a chat line of a player who may not chat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("the write was made under an epoch that is over")]
 pub struct Fenced;

@@ -1,5 +1,5 @@
-//! Applies many changes of values in their order, also several of one value, with at most three statements: it locks
-//! the values, works the changes out in memory, and writes what is left of each value.
+//! Applies a batch of changes to stored values in order, with at most three statements. It locks the values, evaluates the changes in
+//! memory, and writes each value's final state. A batch may change one value several times.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +63,7 @@ pub(crate) async fn lock(
     Ok(values)
 }
 
-/// Writes what is left of each locked value. An erased player's values go, as if they had been written just before the erasure.
+/// Writes the final state of each locked value. An erased player's values are deleted, as if they had been written just before the erasure.
 pub(crate) async fn write(
     transaction: &mut Transaction,
     values: &BTreeMap<Columns, Locked>,

@@ -1,7 +1,7 @@
-//! The webhook `match.ended`, which is enqueued by every transaction that ends a match or marks it as lost.
+//! Enqueues the `match.ended` webhook, in every transaction that ends a match or marks it as lost.
 //!
-//! Its id is made of the match, the endpoint and all that it says but the time. So a match that ends again after a restore of the database
-//! has the same id exactly if it ends in the same way. Without listeners it costs no statement.
+//! The webhook's id is derived from the match, the endpoint and the whole payload except the time. So a match that ends again after a
+//! database restore gets the same id if and only if it ends in the same way. No statement runs if there are no listeners.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -31,7 +31,8 @@ macro_rules! ended {
     };
 }
 
-/// Matches with their players; of a zone that has had more, the first 1,000.
+/// Reads matches and their players for the `match.ended` webhook. For a zone that has had more than 1,000 players, it returns the first
+/// 1,000.
 const ENDED: Sql = Sql {
     sqlite: ended!("json_each($1) as r"),
     postgres: ended!("jsonb_array_elements_text($1::jsonb) as r (value)"),
@@ -57,7 +58,7 @@ struct Ended {
 }
 
 impl Store {
-    /// Sets who hears of the matches that this process ends. Only the first call counts.
+    /// Sets the webhook listeners that are notified of the matches that this process ends. Only the first call has an effect.
     pub fn announce_ends_to(&self, listeners: Vec<EndListener>) {
         self.inner.database.jobs().end_listeners.get_or_init(|| listeners);
     }

@@ -1,4 +1,4 @@
-//! Operators' requests about jobs, and the upkeep of failed ones.
+//! Lists, retries and deletes jobs for operators, and sweeps old failed jobs.
 
 use rookery_boxed::boxed;
 use serde::{Deserialize, Serialize};
@@ -11,10 +11,10 @@ use crate::{Store, StoreError};
 /// Selects jobs, in the order of their ids.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobQuery {
-    /// Only failed jobs, or only the others.
+    /// `Some(true)` selects only failed jobs, `Some(false)` only jobs that have not failed, and `None` both.
     pub failed: Option<bool>,
     pub module: Option<String>,
-    /// The function, the endpoint or the match.
+    /// Selects only jobs with this target: a function, an endpoint or a match.
     pub target: Option<String>,
     /// The last id of the previous page.
     pub after: Option<String>,
@@ -28,7 +28,7 @@ macro_rules! selected {
     };
 }
 
-/// A retry begins at once, with all attempts before it. A running attempt is left alone.
+/// Expands to the start of a statement that makes jobs due at once and resets their attempt count. It skips jobs with a running attempt.
 macro_rules! retry {
     () => {
         "update jobs set failed_at = null, run_at = (select now_ms from clock), attempts = 0 where claim is null and "
@@ -103,19 +103,19 @@ impl Store {
         self.change_job(&RETRY_ONE, id).await
     }
 
-    /// False if there is no such job. A running attempt is not stopped.
+    /// Deletes a job. Returns false if there is no such job. A running attempt is not stopped.
     #[near]
     pub async fn delete_job(&self, id: &str) -> Result<bool, StoreError> {
         self.change_job(&DELETE_ONE, id).await
     }
 
-    /// Makes a page of jobs due now, and returns their ids in the order of pages.
+    /// Makes the page of jobs that `query` selects due now, and returns their ids in pagination order.
     #[near]
     pub async fn retry_jobs(&self, query: &JobQuery) -> Result<Vec<String>, StoreError> {
         self.change_jobs(&RETRY, query).await
     }
 
-    /// Deletes a page of jobs, and returns their ids in the order of pages.
+    /// Deletes the page of jobs that `query` selects, and returns their ids in pagination order.
     #[near]
     pub async fn delete_jobs(&self, query: &JobQuery) -> Result<Vec<String>, StoreError> {
         self.change_jobs(&DELETE, query).await

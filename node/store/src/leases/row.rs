@@ -17,7 +17,7 @@ pub struct LeaseRow {
 }
 
 impl LeaseRow {
-    /// Whether this life of a node holds the lease.
+    /// Whether the given run of a node process holds the lease.
     pub fn is_held_by(&self, life: &NodeLife) -> bool {
         self.holder.as_ref() == Some(life)
     }

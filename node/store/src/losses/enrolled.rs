@@ -14,17 +14,17 @@ use super::held::Held;
 pub struct Loss {
     pub from_ms: u64,
     pub to_ms: u64,
-    /// When a node noticed it.
+    /// When a node detected the loss.
     pub found_ms: u64,
 }
 
-/// What a node on PostgreSQL keeps in order to notice and mend a loss.
+/// The state that a node on PostgreSQL keeps in order to detect and repair lost writes.
 pub(crate) struct Enrolled {
     pub(super) life: NodeLife,
-    /// Its addresses for clients and peers, and its version.
+    /// This node's client address, peer address and version.
     pub(super) registration: [String; 3],
     pub(super) origin: i64,
-    /// The last confirmed renewal: its number, its report, and its time by `boot_ms`.
+    /// This node's last confirmed lease renewal: its sequence number, the report sent with it, and its time by `boot_ms`.
     pub(crate) renewal: Mutex<(u64, Option<String>, u64)>,
     pub(crate) held: Mutex<Held>,
     pub(super) last_seen: Mutex<(Primary, Vec<Loss>)>,

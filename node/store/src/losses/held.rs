@@ -1,5 +1,5 @@
-//! What a node remembers of its matches' rows, so that it can write them again: those of the matches and copies that it has, and the ends
-//! of the last minutes with their commits.
+//! Keeps the database rows of a node's matches in memory, so that the node can rewrite them if the database loses writes. It covers the
+//! matches that the node owns or backs up, and the matches that ended in the last few minutes, with their final commits.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,22 +13,24 @@ use rookery_protocol::{Digest, MatchId, PlayerId};
 
 use crate::matches::row::{MatchRow, MatchStatus};
 
-/// A standby that is further behind is seldom promoted.
+/// How long a match's end is kept in memory, to be rewritten if a database failover loses it. A standby that lags by more than this is
+/// seldom promoted.
 const ENDS_FOR: Duration = Duration::from_secs(5 * 60);
 
-/// About 10,000 ends with a prize each.
+/// The memory limit for the match ends that are kept for rewriting. It holds about 10,000 ends with one prize each.
 const ENDS_BYTES_MAX: usize = 16 << 20;
 
-/// What a row takes besides its parameters and invited players.
+/// The estimated memory that a remembered match row takes, besides its parameters and invited players.
 const ROW_BYTES: usize = 1 << 10;
 
-/// As many as the webhook of its end names.
+/// The maximum number of players remembered per match. It equals the number that the `match.ended` webhook lists.
 const PLAYERS_MAX: usize = 1_000;
 
-/// The latest releases of names that are remembered of a match.
+/// How many of the names that a match has released are remembered. The most recent ones are kept.
 const RELEASED_MAX: usize = 64;
 
-/// A match may be between two forms when it is looked for, or about to begin.
+/// How many checks in a row may find a match absent from this node before its row is forgotten. A check can miss a match that is about to
+/// start, or is changing form (such as from backup to owner).
 const MISSES_MAX: u8 = 3;
 
 #[derive(Debug, Clone)]
@@ -37,7 +39,7 @@ pub(crate) struct HeldMatch {
     pub(super) names: BTreeSet<String>,
     pub(super) released: VecDeque<String>,
     pub(super) players: Vec<PlayerId>,
-    /// The versions from which this node has upgraded it.
+    /// The module versions from which this node has upgraded the match.
     pub(super) earlier_digests: Vec<Digest>,
     misses: u8,
 }
@@ -45,7 +47,7 @@ pub(crate) struct HeldMatch {
 #[derive(Debug)]
 pub(super) struct HeldEnd {
     pub(super) of: HeldMatch,
-    /// An encoded `CommitWrite`.
+    /// The write that ended the match, with its final commits, as an encoded `CommitWrite`.
     pub(super) write: Bytes,
     ended_ms: u64,
 }
@@ -54,15 +56,17 @@ pub(super) struct HeldEnd {
 pub(crate) struct Held {
     pub(crate) live: BTreeMap<MatchId, Box<HeldMatch>>,
     ends: VecDeque<Arc<HeldEnd>>,
-    /// Ends that were lost, and are not written again yet.
+    /// The match ends that the database has lost and that have not been rewritten yet.
     pub(super) lost_ends: BTreeMap<MatchId, Arc<HeldEnd>>,
     ends_bytes: usize,
-    /// An end is forgotten well before its row is swept, also by a clock that has stepped. Otherwise it would look lost, and pay again.
+    /// How long a match's end may still be rewritten. This is well before the match's row is deleted, even after a clock jump. Otherwise
+    /// the deleted row would look like a lost write, and its commits would be applied twice.
     ends_valid_for: Duration,
 }
 
 impl HeldMatch {
-    /// Whether the database has lost something that this row shows. An end in the database is final.
+    /// Whether this remembered row is newer than the `stored` one, which means that the database has lost a write. Always false if the
+    /// stored match has ended, because that is final.
     pub(super) fn is_ahead_of(&self, stored: Option<&MatchRow>) -> bool {
         let Some(stored) = stored else { return true };
         let (held, found) = (&self.row.configuration, &stored.configuration);
@@ -145,7 +149,8 @@ impl Held {
         self.forget_ends(now_ms);
     }
 
-    /// Takes the matches of which the node has nothing now.
+    /// Counts a miss for each `absent` match, which this node neither runs nor backs up now. Forgets the matches that were missed more than
+    /// `MISSES_MAX` times in a row.
     pub(super) fn miss(&mut self, absent: &BTreeSet<MatchId>) {
         self.live.retain(|id, held| {
             held.misses = if absent.contains(id) { held.misses + 1 } else { 0 };
@@ -153,12 +158,13 @@ impl Held {
         });
     }
 
-    /// Call it only while the database is known to have what it has acknowledged.
+    /// Forgets old match ends. Call it only while the database is known to have all writes that it acknowledged.
     pub(super) fn forget_ends(&mut self, now_ms: u64) {
         self.forget_ends_after(now_ms, ENDS_FOR.min(self.ends_valid_for));
     }
 
-    /// The ends that may be written again. An outage may have lasted much longer than [`ENDS_FOR`].
+    /// Returns the remembered match ends that are still safe to rewrite. They can be older than [`ENDS_FOR`], because an outage may have
+    /// lasted much longer.
     pub(super) fn valid_ends(&mut self, now_ms: u64) -> VecDeque<Arc<HeldEnd>> {
         self.forget_ends_after(now_ms, self.ends_valid_for);
         self.ends.clone()

@@ -1,8 +1,8 @@
-//! Writes the rows of matches again that the database has lost. First come the owners and epochs, while all nodes hold their other
+//! Rewrites the match rows that the database has lost. First come the owners and epochs, while all nodes hold their other
 //! statements back. Players, names and ends follow as ordinary writes.
 //!
-//! Invariant: a row only moves forward. Every node that has a match or its copy offers the last row that it has seen, and the highest
-//! epoch stays. So whatever an epoch had fenced off before the loss is fenced off after it.
+//! Invariant: a row only moves forward. Every node that owns or backs up a match offers the last row that it has seen, and the highest
+//! epoch wins. So whatever an epoch had fenced off before the loss is fenced off after it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,14 +24,16 @@ const ROWS_AT_ONCE: usize = 1_000;
 const PLAYERS_AT_ONCE: usize = 5_000;
 const ENDS_AT_ONCE: usize = 128;
 
-/// How often a name is claimed. Its holder's node may be about to write a release or an end again.
+/// The maximum number of attempts to reclaim a match's name after lost writes. If the name is taken, the holder's node may be about to
+/// rewrite its release of the name, or the holder's end.
 const CLAIMS_MAX: u32 = 6;
 const CLAIM_EVERY: Duration = Duration::from_secs(1);
 
-/// Whether the node has a match, in any form.
+/// A predicate that tells whether this node has a match in any form, such as running or as a backup.
 pub(crate) type Has<'a> = &'a (dyn Fn(MatchId) -> bool + Sync);
 
-/// Each row `[name, id, time of creation]`. An older match with that name has ended, although the database may not know it.
+/// Takes names away from older matches, so that rewritten matches can have them. An older match with the same name must have ended, even if
+/// the database has lost that. Each input row is `[name, id, time of creation]`.
 const FREE_NAMES: Sql = Sql {
     sqlite: "select 1",
     postgres: "update matches set name = null where id = any (array(
@@ -40,7 +42,8 @@ const FREE_NAMES: Sql = Sql {
                    where m.id <> v ->> 1 and m.created_at <= (v ->> 2)::bigint))",
 };
 
-/// Each row has the values of the first 19 columns. The condition is that of [`HeldMatch::is_ahead_of`], or a lost upgrade.
+/// Rewrites lost match rows. Each input row has the values of the first 19 columns. An existing row is updated only under the condition of
+/// [`HeldMatch::is_ahead_of`], or if a module upgrade was lost.
 const REWRITE: Sql = Sql {
     sqlite: "select 1",
     postgres: "insert into matches as m (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
@@ -60,7 +63,8 @@ const REWRITE: Sql = Sql {
                        and (m.status = 'starting' or m.owner = $2))",
 };
 
-/// Each row `[match, player]`. It takes no lock against erasures: they walk the tables a second time.
+/// Rewrites lost rows of `match_players`. Each input row is `[match, player]`. It takes no lock against player erasures, because those scan
+/// the tables a second time.
 const RESEAT: Sql = Sql {
     sqlite: "select 1",
     postgres: "insert into match_players (match_id, player)
@@ -72,7 +76,8 @@ const RESEAT: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Remembers the row of a match or a copy of this node, unless a later one is known. The database must have confirmed that it runs.
+    /// Remembers the row of a match that this node owns or backs up, so that it can be rewritten after lost writes. Does nothing if a row
+    /// of that epoch or a later one is remembered. The database must have confirmed that the match is running.
     pub fn hold(&self, row: &MatchRow) {
         self.with_held(|held| {
             if held.epoch_of(row.id) < Some(row.configuration.epoch) {
@@ -81,7 +86,7 @@ impl Store {
         });
     }
 
-    /// Those of these matches whose remembered row is not of this epoch yet.
+    /// Returns the given matches whose remembered row is missing or older than the given epoch.
     pub fn held_before(&self, epochs: &BTreeMap<MatchId, u64>) -> Vec<MatchId> {
         let earlier = |held: &mut Held| {
             epochs
@@ -93,13 +98,15 @@ impl Store {
         self.with_held(earlier).unwrap_or_default()
     }
 
-    /// Whether this row of a match that runs here will be written again. Then it has asked for that.
+    /// Checks whether the `stored` row of a match that runs here is behind the remembered one. If so, it requests a repair, and returns
+    /// true if the row will be rewritten.
     pub fn mends(&self, id: MatchId, stored: Option<&MatchRow>) -> bool {
         let is_ahead = self.with_held(|held| held.live.get(&id).is_some_and(|held| held.is_ahead_of(stored)));
         is_ahead == Some(true) && self.suspect_loss()
     }
 
-    /// Holds statements back until the database is inspected and the rows of the matches are compared. False if nobody would do that.
+    /// Reports suspected lost writes, which holds statements back until the database has been inspected and the match rows compared.
+    /// Returns false if no task is set up to do that.
     pub fn suspect_loss(&self) -> bool {
         let gate = self.gate().filter(|gate| gate.is_enrolled());
         gate.inspect(|gate| gate.doubt()).is_some()
@@ -110,7 +117,7 @@ impl Store {
         self.with_held(|held| held.lost_ends.contains_key(&id)) == Some(true)
     }
 
-    /// Forgets old ends, and the matches that were absent in several calls.
+    /// Forgets old match ends, and the rows of matches that were absent from this node in several calls in a row.
     pub fn forget_held(&self, has: Has<'_>) {
         let ids = self.with_held(|held| Vec::from_iter(held.live.keys().copied()));
         let absent = ids.into_iter().flatten().filter(|id| !has(*id)).collect();
@@ -168,7 +175,8 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the players of this node's matches again while other statements are held. An end that waits there announces its players.
+    /// Rewrites the player lists of this node's matches while other statements are still held back. One of those may end a match, and its
+    /// webhook lists the players.
     pub async fn rewrite_players(&self, has: Has<'_>) -> Result<(), StoreError> {
         for some in seats(self.held_matches(has).iter()).chunks(PLAYERS_AT_ONCE) {
             self.mend_with(&RESEAT, vec![Arg::list(some)]).await?;
@@ -176,7 +184,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes the players and claimed names of this node's matches again, and the ends that were lost. May be repeated.
+    /// Rewrites the players and claimed names of this node's matches, and the match ends that the database has lost. Safe to retry.
     pub async fn rewrite_rest(&self, has: Has<'_>) -> Result<(), StoreError> {
         let ends = self.with_held(|held| Vec::from_iter(held.lost_ends.values().cloned()));
         let (live, ends) = (self.held_matches(has), ends.unwrap_or_default());
@@ -196,7 +204,8 @@ impl Store {
         Some(work(&mut self.inner.enrolled.get()?.held.lock()))
     }
 
-    /// A match's own name is claimed too: its row lacks the name if another node wrote an older match's row at the same time.
+    /// Rewrites the name claims and releases of live matches. A match's own name is claimed too, because its row lacks the name if another
+    /// node rewrote an older match's row at the same time.
     async fn rewrite_names(&self, live: &[HeldMatch]) -> Result<(), StoreError> {
         let mut wanted = Vec::new();
         for held in live {
@@ -229,7 +238,8 @@ impl Store {
         Ok(())
     }
 
-    /// The match plays on meanwhile, and may claim and release names.
+    /// Checks whether `fact` is still true of a remembered match. The match keeps running during the rewrite, and may claim and release
+    /// names.
     fn still_holds(&self, id: MatchId, fact: impl FnOnce(&HeldMatch) -> bool) -> bool {
         self.with_held(|held| held.live.get(&id).is_some_and(|held| fact(held))) == Some(true)
     }

@@ -1,4 +1,4 @@
-//! A match's row, and the words that it stores.
+//! Defines a row of the `matches` table, and the enums that it stores as text.
 
 use std::str::FromStr;
 
@@ -16,7 +16,7 @@ macro_rules! stored_words {
         }
 
         impl $name {
-            /// The word in the database and in responses to operators.
+            /// Returns the name of this variant as it appears in the database and in responses to operators.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $($name::$variant => $word,)*
@@ -55,7 +55,7 @@ stored_words! {
 
 stored_words! {
     MatchStatus {
-        /// The row exists, but its owner has not started the match, and no output was released.
+        /// The match's row exists, but its owner has not started it, and it has sent no output.
         Starting = "starting",
         Running = "running",
         Ended = "ended",
@@ -76,10 +76,10 @@ impl MatchStatus {
 /// The owner and backup of a match, and their epoch. Changes of ownership replace one configuration by another.
 pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
 
-/// The owner's generation in the row of a parked match. No life of a node has it.
+/// The owner generation that marks a match as parked. No real node process has this generation.
 pub(crate) const PARKED_GENERATION: u64 = 0;
 
-/// The owner's name in the row of a sleeping match, with the same generation. Statements and triggers spell it out.
+/// The owner name that marks a match as sleeping, together with `PARKED_GENERATION`. SQL statements and triggers hard-code this string.
 pub(crate) const SLEEPING_OWNER: &str = "_asleep_";
 
 /// A match's row.
@@ -102,7 +102,7 @@ pub struct MatchRow {
     pub status: MatchStatus,
     pub outcome: Option<Bytes>,
     pub reason: Option<String>,
-    /// The error with which one of its last commits was refused.
+    /// The error, if one of the match's final commits was refused.
     pub commit_refused: Option<String>,
     pub quick_key: Option<String>,
     pub created_at_ms: u64,
@@ -111,7 +111,7 @@ pub struct MatchRow {
 }
 
 impl MatchRow {
-    /// For tests of this crate and those above: the row of a running match.
+    /// Returns a sample row of a running match, for tests in this crate and in crates that depend on it.
     #[doc(hidden)]
     pub fn of_tests() -> Self {
         let owner = NodeLife {
@@ -148,7 +148,7 @@ impl MatchRow {
         }
     }
 
-    /// Whether the match is held under its node's lease: its owner may release output only while the lease lasts, and
+    /// Whether the match is held under its node's lease: its owner may send output only while the lease lasts, and
     /// no other node takes the match over before that.
     pub fn is_leased(&self) -> bool {
         self.is_saved() || self.name.is_some()
@@ -159,7 +159,7 @@ impl MatchRow {
         self.status.is_live() && self.configuration.owner.generation == PARKED_GENERATION && !self.is_sleeping()
     }
 
-    /// Whether the match waits in the store until something needs it.
+    /// Whether the match is asleep: it runs on no node, and waits in the database until something wakes it.
     pub fn is_sleeping(&self) -> bool {
         self.status.is_live() && is_nobody(&self.configuration.owner)
     }
@@ -175,7 +175,7 @@ impl MatchRow {
     }
 }
 
-/// Whether this is the owner of the matches that sleep.
+/// Whether `owner` is the placeholder owner of sleeping matches.
 pub(crate) fn is_nobody(owner: &NodeLife) -> bool {
     owner.generation == PARKED_GENERATION && owner.name.as_str() == SLEEPING_OWNER
 }

@@ -1,4 +1,5 @@
-//! What a mod has in the database beside its versions: who has joined it, how much it is, and how it is erased.
+//! Manages a mod's data in the database, apart from its versions: records which players have joined the mod, measures the data's size, and
+//! erases it.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -18,7 +19,8 @@ pub struct ModBytes {
     pub recorded: u64,
 }
 
-/// Each row counts with 128 bytes for its other columns and its indexes, and a match's record with 512.
+/// Measures the size of a mod's data. Each row is charged 128 bytes for its other columns and its indexes, and a match's record is charged
+/// 512.
 const MEASURE: Sql = Sql::both(
     "select cast(
          (select coalesce(sum(128 + length(collection) + length(key) + length(value)), 0) from storage where module = $1)
@@ -34,7 +36,7 @@ const MEASURE: Sql = Sql::both(
                from matches m where m.module = $1 and m.ended_at is not null) as bigint) as recorded",
 );
 
-/// Each row `[module, player]`.
+/// Records that players have joined mods. Each input row is `[module, player]`.
 const JOIN: Sql = Sql {
     sqlite: "insert into mod_players (module, player) select value ->> 0, value ->> 1 from json_each($1) where true on conflict do nothing",
     postgres:
@@ -96,7 +98,7 @@ const ERASE: [Sql; 6] = [
 
 #[boxed]
 impl Store {
-    /// Adds up a mod's rows. Its quota bounds how many they are.
+    /// Returns the total size of a mod's rows. The mod's quota bounds the number of rows to add up.
     pub async fn measure_mod(&self, name: &str) -> Result<ModBytes, StoreError> {
         let row = super::one(self.read("read_mods", &MEASURE, args![name]).await?.pop())?;
         Ok(ModBytes {
@@ -120,7 +122,7 @@ impl Store {
         .await
     }
 
-    /// Those of these players who have joined a mod.
+    /// Returns the given players who have joined the mod `name`.
     #[near]
     pub async fn joined_among(&self, name: &str, players: &[PlayerId]) -> Result<Vec<PlayerId>, StoreError> {
         let rows = self.read("read_mods", &JOINED, args![name, Arg::list(players)]).await?;
@@ -145,7 +147,7 @@ impl Store {
         Ok(true)
     }
 
-    /// Returns how many it has deleted; none if the mod has been published again.
+    /// Deletes a batch of a removed mod's rows, and returns how many. `None` if the mod has been published again.
     #[near]
     pub(crate) async fn erase_mod_rows(&self, name: &str) -> Result<Option<u64>, StoreError> {
         self.write("write_mods", async |transaction| {

@@ -1,7 +1,7 @@
 //! Erases a player. One transaction writes the tombstone and deletes the account. Then the tables are walked in bounded transactions.
 //!
-//! The walk keeps no state: it may be cut off at any point, and repeated by any number of nodes at once. The tombstone says when it is
-//! due. It is made twice, the second time a minute later, for anything that was written meanwhile.
+//! The walk keeps no state: it may be cut off at any point, and repeated by any number of nodes at once. The tombstone stores when the walk
+//! is due. The walk runs a second time a minute later, to catch anything that was written meanwhile.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -23,10 +23,10 @@ use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::tickets::FormedPlayer;
 use crate::{News, Store, StoreError};
 
-/// The type of the webhook.
+/// The type of the webhook that reports a player's erasure.
 pub const PLAYER_ERASED: &str = "player.erased";
 
-/// The pause between two full transactions, in which other processes get their turn on a SQLite file.
+/// The pause after each full batch of an erasure, which lets other processes write to a SQLite file.
 const STEP_PAUSE: Duration = Duration::from_millis(5);
 
 /// Who has asked for an erasure.
@@ -55,7 +55,7 @@ pub struct ErasureProgress {
     pub is_done: bool,
 }
 
-/// The node that begins an erasure has 15 s for it; then any node goes on.
+/// Inserts an erased player's tombstone. The node that starts the erasure has 15 s to do it. After that, any node may continue it.
 const BURY: Sql = Sql::both(
     "insert into erased_players (player, cause, erased_at, due_at) select $1, $2, now_ms, now_ms + 15000 from clock where true
      on conflict do nothing",
@@ -76,13 +76,15 @@ const DONE_AGAIN: Sql =
 const DUE: Sql =
     Sql::both("select player from erased_players where due_at <= (select now_ms from clock) order by due_at limit 100");
 
-/// A match's last log lines and its recording are written after its end, so a record is emptied again a minute later.
+/// Selects ended matches of erased players whose records are due to be emptied. Each record is emptied a second time a minute later,
+/// because a match's last log lines and its recording are written after its end.
 const RECORDS_DUE: Sql = Sql::both(
     "select match_id as id from erased_matches e
      where due_at <= (select now_ms from clock) and (select ended_at from matches where id = e.match_id) is not null limit 20",
 );
 
-/// After the second time the mark is never due again. It stays, so that nodes know that their copies of the record are void.
+/// Reschedules the emptying of erased players' match records: a minute later after the first time, and never after the second. The row in
+/// `erased_matches` stays, so that nodes know that their copies of the record are invalid.
 const POSTPONE: Sql = in_list!(
     "update erased_matches set due_at = case when due_at = 0 then (select now_ms from clock) + 60000 else 253370764800000 end
      where match_id"
@@ -110,7 +112,7 @@ impl Store {
         rows.first().map(|row| row.unsigned("erased_at")).transpose()
     }
 
-    /// Those of these players who are erased.
+    /// Returns the given players who are erased.
     pub async fn erased_among(&self, players: BTreeSet<PlayerId>) -> Result<BTreeSet<PlayerId>, StoreError> {
         let rows = self
             .read("read_player", &ERASED_AMONG, vec![Arg::list(players)])
@@ -124,8 +126,8 @@ impl Store {
         rows.iter().map(|row| row.parse("player")).collect()
     }
 
-    /// Removes what is left of a player who has a tombstone. It stops at `until`, after at least one transaction. When nothing is left
-    /// for the first time, these endpoints get the webhook.
+    /// Removes the remaining data of a player who has a tombstone. It stops at `until`, but runs at least one transaction. The first time
+    /// that nothing is left, the `player.erased` webhook is enqueued for the `endpoints`.
     pub async fn continue_erasure(
         &self,
         player: PlayerId,

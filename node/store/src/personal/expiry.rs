@@ -1,4 +1,5 @@
-//! Notes when players were last seen, and erases the guests who have stayed away. A guest is a player with no credential but devices.
+//! Records when players were last seen, and erases guests who have been absent for too long. A guest is a player whose only credentials are
+//! devices.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -8,7 +9,7 @@ use crate::claims::LOCK_PLAYER;
 use crate::sql::{Arg, Sql, args};
 use crate::{Store, StoreError};
 
-/// The players that one look covers. `seen_at` has no index, so that writing it stays cheap.
+/// How many players one scan for absent guests covers. It scans by id because `seen_at` has no index, which keeps writing it cheap.
 const LOOKED_AT_ONCE: u32 = 1_000;
 
 const SEE: Sql = Sql {
@@ -18,8 +19,8 @@ const SEE: Sql = Sql {
                    for no key update skip locked))",
 };
 
-/// Whether the player `p` is a guest who has been away for $2 ms. Earlier versions wrote no `seen_at`, only refresh tokens. The
-/// time of a ban does not count.
+/// Expands to the SQL condition that player `p` is a guest who has been absent for $2 ms. It also checks refresh tokens, because earlier
+/// Rookery releases wrote no `seen_at`. Time spent banned does not count as absence.
 macro_rules! is_expired {
     () => {
         "p.created_at < c.since and coalesce(p.seen_at, (select at from seen_since)) < c.since
@@ -44,7 +45,7 @@ const STILL: Sql = Sql::both(concat!(
 
 #[boxed]
 impl Store {
-    /// Notes that these players have a session.
+    /// Records that these players have a session now, by updating their last-seen time.
     #[near]
     pub async fn see_players(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         self.write("see_players", async |transaction| {
@@ -53,7 +54,8 @@ impl Store {
         .await
     }
 
-    /// Looks at some players after this one. Returns the guests among them who have been away for so long, and where to go on.
+    /// Scans a batch of players whose ids follow `after`. Returns the guests among them who have been absent for `away_ms`, and the id
+    /// after which to continue.
     pub async fn absent_guests(
         &self,
         after: Option<PlayerId>,
@@ -71,7 +73,7 @@ impl Store {
         Ok((guests, last.map(|last| last.parse("id")).transpose()?))
     }
 
-    /// Begins the erasure of a guest, if they still have been away for so long. Returns whether it has.
+    /// Starts erasing a guest, if they are still absent for `away_ms`. Returns whether the erasure was started.
     #[near]
     pub async fn expire_guest(&self, player: PlayerId, away_ms: u64) -> Result<bool, StoreError> {
         self.write_by_age("sweep", async |transaction| {

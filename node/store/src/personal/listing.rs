@@ -11,30 +11,30 @@ use crate::cursor::{self, BadCursor, Page};
 use crate::sql::{Arg, Row, Sql, args};
 use crate::{Store, StoreError};
 
-/// One list of an export.
+/// Describes one list in the export of a player's data, and the query that reads it page by page.
 pub struct Listing {
-    /// Its name in the document.
+    /// The list's name in the exported document.
     pub name: &'static str,
-    /// The most rows of a page; few where one can be large.
+    /// The maximum number of rows in a page. It is small for lists whose rows can be large.
     pub page_len_max: u32,
-    /// Takes the player, the limit, and the key after which the page begins.
+    /// The query for one page. Its arguments are the player, the limit, and the key after which the page begins.
     pub(super) sql: Sql,
-    /// The columns of the key.
+    /// The columns by which rows are ordered and paginated.
     pub(super) key: &'static [Column],
     pub(super) others: &'static [Column],
 }
 
-/// A column of a listing, by its name in both the statement and the object. Null is left out.
+/// A column of an exported list. Its name is the same in the SQL statement and in the JSON object. Null values are omitted from the object.
 #[derive(Clone, Copy)]
 pub(super) enum Column {
     Text(&'static str),
-    /// A text that only orders the rows.
+    /// A text column that is used only to order the rows, and is not exported.
     Secret(&'static str),
     Number(&'static str),
-    /// A number by which the rows descend.
+    /// A numeric column by which the rows are sorted in descending order.
     Newest(&'static str),
     Json(&'static str),
-    /// Bytes: as JSON if they are JSON, else under the name with `_base64`.
+    /// A binary column. It is exported as JSON if it is valid JSON, and otherwise in base64, with `_base64` appended to its name.
     Payload(&'static str),
 }
 
@@ -70,7 +70,7 @@ impl Store {
 }
 
 impl Column {
-    /// A value before that of any row.
+    /// Returns a value for this key column that sorts before every row, from which the first page starts.
     fn first(self) -> Arg {
         match self {
             Self::Number(_) => i64::MIN.into(),

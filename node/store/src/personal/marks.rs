@@ -1,11 +1,11 @@
-//! Marks the matches of erased players. A match's logic may have put their names and words anywhere into its record, so the record is
-//! emptied as a whole, once the match has ended.
+//! Marks the matches of erased players, so that their records are emptied. A match's logic may have put a player's name and messages
+//! anywhere in its record, so the whole record is emptied once the match has ended.
 
 use crate::StoreError;
 use crate::recorded::removal::VOID;
 use crate::sql::{Arg, Sql, Transaction};
 
-/// A statement with the condition that a column is in the JSON list $1.
+/// Builds a statement from SQL that ends in a column name, by appending the condition that the column is in the JSON list $1.
 macro_rules! in_list {
     ($before:expr) => {
         in_list!($before, "")
@@ -28,13 +28,14 @@ const MARK: Sql = in_list!(
     "order by id on conflict (match_id) do update set due_at = 0"
 );
 
-/// Only a match that is saved can be started from its row again.
+/// Clears the parameters and invited players of running matches that are not saved. They are no longer needed, because only a saved match
+/// can be restarted from its row.
 const FORGET_START: Sql = in_list!(
     "update matches set params = $2, invited = '[]' where id",
     "and status = 'running' and kind = 'match' and durability <> 'stored'"
 );
 
-/// Marks those of these matches that exist.
+/// Marks the given matches as involving an erased player, so that their records are emptied. Ids that do not exist are skipped.
 pub(crate) async fn mark(transaction: &mut Transaction, matches: &[String]) -> Result<(), StoreError> {
     if !matches.is_empty() {
         let args = vec![Arg::list(matches), Vec::<u8>::new().into()];

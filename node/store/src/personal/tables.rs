@@ -1,7 +1,8 @@
-//! The list of all tables: what an export shows of each, and what an erasure does to it. A test fails when a table is missing.
+//! Lists all database tables, with what a player's data export shows of each and what a player's erasure does to it. A test fails when a
+//! table is missing.
 //!
-//! An erasure takes the steps in the order of the list. It removes the player's own rows, and their words from other rows. Their id may
-//! stay in rows of others.
+//! An erasure takes the steps in the order of the list. It removes the player's own rows, and the text that they wrote from other rows.
+//! Their id may stay in rows of others.
 
 use super::listing::Column::{Json, Newest, Number, Payload, Secret, Text};
 use super::listing::{Column, Listing};
@@ -16,29 +17,36 @@ pub struct Table {
     pub(super) erase: &'static [Step],
 }
 
-/// A part of an erasure. `find` takes the player and selects what is left to do; the step is repeated until that is nothing.
+/// One step of a player's erasure. In each variant, `find` takes the player and selects the remaining work. The step is repeated until
+/// `find` returns nothing.
 pub(super) enum Step {
-    /// Runs once, with the player, in the transaction that writes the tombstone.
+    /// An erasure step that runs once, in the transaction that writes the tombstone. The statement takes the player's id.
     Account(Sql),
-    /// `change` takes the player, and deals with a bounded number of rows.
+    /// An erasure step that deletes or updates a player's rows in batches. `change` takes the player's id, and handles a bounded number of
+    /// rows.
     Rows { find: Sql, change: Sql },
-    /// As `Rows`. `change` returns the places that the scores have left.
+    /// An erasure step that removes a player's scores in batches, like `Rows`. `change` returns the sort keys (`place`) of the removed
+    /// scores.
     Scores { find: Sql, change: Sql },
-    /// The player leaves their party, which then has a leader as after any other leaving.
+    /// An erasure step that removes the player from their party. The leader is then chosen as when any member leaves.
     Party { find: Sql },
-    /// Ends the relations found by their rules, so that the others are told and groups keep an owner. `delete` takes one's key.
+    /// An erasure step that ends the relations selected by `find` through the normal rules, so that other players are notified and groups
+    /// keep an owner. `delete` takes the key of one relation.
     Relations { find: Sql, delete: Sql },
-    /// Marks the matches `id`. `release` takes their list and the player.
+    /// An erasure step that marks the matches selected by `find` (column `id`), so that their records are emptied. `release` takes the list
+    /// of these matches and the player, and unlinks the player from them.
     Matches { find: Sql, release: Sql },
-    /// Takes the player out of the JSON list `players`, and marks the match if `id` is one. `write` takes the id and the list.
+    /// An erasure step that removes the player from the JSON list in the column `players`. If the row's `id` is a match, that match is
+    /// marked so that its record is emptied. `write` takes the id and the new list.
     Lineup { find: Sql, write: Sql },
-    /// Empties the webhooks `id` with their `data`.
+    /// An erasure step that empties the payloads of webhooks. `find` selects their `id` and `data`.
     Webhooks { find: Sql },
-    /// Runs with a list of marked matches that have ended. Their webhooks in `jobs` are emptied with them.
+    /// An erasure step that empties match records. The statement takes a list of ended matches that were marked for an erased player. Their
+    /// webhooks in `jobs` are emptied at the same time.
     Record(Sql),
 }
 
-/// A step that deletes or updates 500 rows of a table at a time.
+/// Builds an erasure step that deletes or updates 500 rows of a table at a time.
 macro_rules! rows {
     ($step:ident, $table:literal by $key:literal, $which:literal, [$($change:literal),+], $returning:literal) => {
         Step::$step {
@@ -65,7 +73,7 @@ const fn table(name: &'static str, export: Option<&'static Listing>, erase: &'st
     Table { name, export, erase }
 }
 
-/// A table without players' names or words.
+/// Declares a table that holds no players' names or text, so it is neither exported nor erased.
 const fn impersonal(name: &'static str) -> Table {
     table(name, None, &[])
 }
@@ -258,7 +266,7 @@ const fn large(listing: Listing) -> Listing {
     }
 }
 
-/// The newest first.
+/// Lists a player's sign-ins for the data export, newest first.
 pub const SIGN_INS: Listing = listing(
     "sign_ins",
     "select created_at, family, rotated_at as refreshed_at, expires_at from refresh_tokens
@@ -267,7 +275,8 @@ pub const SIGN_INS: Listing = listing(
     &[Number("refreshed_at"), Number("expires_at")],
 );
 
-/// `account` is the registered name, or the provider or issuer and the subject with a space between them.
+/// Lists a player's credentials for the data export. `account` is the registered name, or the provider or issuer followed by a space and
+/// the subject.
 pub const CREDENTIALS: Listing = listing(
     "credentials",
     "select kind, key, created_at, case when kind <> 'device' then replace(replace(key, 'provider\n', ''), '\n', ' ') end as account
@@ -276,7 +285,7 @@ pub const CREDENTIALS: Listing = listing(
     &[Text("account"), Number("created_at")],
 );
 
-/// The newest first. `expires_at` is that of a reset code.
+/// Lists a player's password events for the data export, newest first. `expires_at` is the expiry time of a reset code.
 pub const PASSWORD_EVENTS: Listing = listing(
     "password_events",
     "select at, event, author, until as expires_at from password_events
@@ -354,8 +363,9 @@ pub const STORAGE: Listing = large(listing(
     &[Text("version"), Number("updated_at"), Payload("value")],
 ));
 
-/// The ledger has no index by owner. A page goes on in one namespace, and then in the next in which the player has a counter with lines.
-/// A private match may pay a stranger, who must not learn its id while that admits them.
+/// Lists the changes of a player's counters for the data export. The `ledger` table has no index by owner, so a page continues in one
+/// namespace, and then in the next one in which the player has a counter with ledger lines. The id of a live private match is hidden,
+/// because the match may pay an outsider and its id would admit them.
 const LEDGER: Listing = listing(
     "ledger",
     "select namespace, name, number, amount, value, reason, at,
@@ -404,7 +414,7 @@ const MODS: Listing = listing(
     &[],
 );
 
-/// Only the answers that the player has got themselves.
+/// Lists stored function answers for the data export. It includes only the answers that the player received themselves.
 const ANSWERS: Listing = large(listing(
     "function_answers",
     "select namespace, key, answer, expires_at from commit_keys
@@ -413,7 +423,8 @@ const ANSWERS: Listing = large(listing(
     &[Json("answer"), Number("expires_at")],
 ));
 
-/// A job's data is meant for the game's own code, and may hold what players must not know.
+/// Lists a player's jobs for the data export, without their payload. The payload is meant for the game's own code, and may hold what
+/// players must not know.
 const JOBS: Listing = listing(
     "jobs",
     "select id as job, kind, module, created_at, due_at from jobs where player = $1 and id > $3 order by id limit $2",

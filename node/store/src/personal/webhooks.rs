@@ -1,7 +1,8 @@
-//! Empties the webhook `match.ended` with the record of its match. It keeps its id, and says that it was emptied.
+//! Empties the payload of a queued `match.ended` webhook when an erasure empties its match's record. The webhook keeps its id, and states
+//! that it was emptied.
 //!
-//! A match's webhooks are found by their ids, which begin with the match's. A webhook may wait for longer than the record is kept; then
-//! `webhook_players` says whose it is.
+//! A match's webhooks are found by their ids, which begin with the match's id. A webhook may stay queued for longer than the record is
+//! kept. The table `webhook_players` then records which players it concerns.
 
 use rookery_protocol::{MatchId, PlayerId};
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,8 @@ use crate::StoreError;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::tombstones::Excluded;
 
-/// Selects the webhooks `j` of those matches `r.value` in the list $1 that meet a condition. A dot follows a hyphen in ASCII.
+/// Builds a statement that selects the webhooks (aliased as `j`) that meet a condition, for the matches (`r.value`) in the list $1. The id
+/// range works as a prefix search, because `.` follows `-` in ASCII.
 macro_rules! of_matches {
     ($columns:literal, $condition:literal) => {
         Sql {
@@ -42,7 +44,7 @@ const OF_ALL: Sql = of_matches!("j.id, r.value as match_id", "true");
 
 const WRITE: Sql = Sql::both("update jobs set data = $2 where id = $1");
 
-/// Each row `[match, job]`.
+/// Records in `webhook_players` which players a queued webhook concerns: its match's players and creator. Each input row is `[match, job]`.
 const NOTE_PLAYERS: Sql = Sql {
     sqlite: "insert into webhook_players (player, job)
              select p.player, r.value ->> 1 from json_each($1) as r cross join match_players p on p.match_id = r.value ->> 0
@@ -89,7 +91,8 @@ pub(crate) async fn empty_marked(transaction: &mut Transaction, matches: Arg) ->
     Ok(())
 }
 
-/// Keeps the webhooks of these matches within the reach of erasures. Their records are deleted next.
+/// Prepares the queued webhooks of matches whose records are about to be deleted, so that a later erasure of a player can still find and
+/// empty them.
 pub(crate) async fn outlive_records(transaction: &mut Transaction, matches: &[MatchId]) -> Result<(), StoreError> {
     let mut waiting: Vec<(String, String)> = Vec::new();
     for webhook in transaction.rows(&OF_ALL, vec![Arg::list(matches)]).await? {
@@ -102,7 +105,7 @@ pub(crate) async fn outlive_records(transaction: &mut Transaction, matches: &[Ma
     Ok(())
 }
 
-/// Empties a webhook of an erased player that has outlived its record.
+/// Empties a queued webhook that concerns an erased player, and whose match record has already been deleted.
 pub(super) async fn empty_outlived(
     transaction: &mut Transaction,
     player: PlayerId,

@@ -1,6 +1,7 @@
-//! Adds pieces to whole recordings, those of many matches in one transaction.
+//! Appends pieces to recordings of whole matches, for many matches in one transaction.
 //!
-//! Invariants: no recording and not their total outgrows its bound by a piece. A recording that has stopped or is void gets no further piece.
+//! Invariants: no piece is added that would take a recording, or the total of all recordings, over its limit. A recording that has stopped
+//! or is void (marked for deletion) gets no more pieces.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,17 +18,18 @@ use crate::sql::{Arg, Sql, Transaction, args};
 use crate::text::hex;
 use crate::{Store, StoreError, transact};
 
-/// What a row takes besides its piece. It counts against the bounds, which so limit the number of rows too.
+/// The overhead in bytes that is charged for each piece's row. It counts against the size limits, which therefore also bound the number of
+/// rows.
 const ROW_BYTES: u64 = 128;
 
-/// A larger piece gets a statement of its own, in which it is not spelled out in hex.
+/// The largest piece that is inserted hex-encoded in a batch. A larger piece gets its own statement, and is passed as raw bytes.
 const LISTED_BYTES_MAX: usize = 32 << 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewPiece {
     pub match_id: MatchId,
     pub epoch: u64,
-    /// The version of the module, if the piece begins a chapter.
+    /// The module's version, if this piece begins a chapter (a part of the recording that can be replayed without the parts before it).
     pub digest: Option<Digest>,
     pub piece: Bytes,
 }
@@ -38,15 +40,15 @@ pub struct RecordingLimits {
     pub total_bytes: u64,
 }
 
-/// What came of adding pieces.
+/// The result of appending pieces to recordings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appended {
     pub bytes: u64,
-    /// The matches of which no further piece is taken: their recordings have stopped, a player is erased, or they are gone.
+    /// The matches whose recordings accept no more pieces, because the recording has stopped, a player was erased, or the match is gone.
     pub closed: BTreeSet<MatchId>,
-    /// How many recordings have stopped at a bound just now.
+    /// How many recordings reached a size limit and stopped in this call.
     pub stopped: u64,
-    /// How many recordings of ended matches were made void, to make room.
+    /// How many recordings of ended matches were marked for deletion to free space.
     pub evicted: u64,
 }
 
@@ -56,7 +58,8 @@ const READ: Sql = in_list!(
      from matches m left join recorded_matches r on r.match_id = m.id where m.id"
 );
 
-/// Each row `[match, epoch, pieces, bytes, stopped]`. An erasure may have made the recording void since it was read.
+/// Inserts or updates recordings' metadata. Each input row is `[match, epoch, pieces, bytes, stopped]`. A recording that an erasure has
+/// marked void since it was read stays void.
 const WRITE: Sql = Sql {
     sqlite: "insert into recorded_matches (match_id, epoch, pieces, bytes, stopped, written_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4,
@@ -72,7 +75,7 @@ const WRITE: Sql = Sql {
                    written_at = case when recorded_matches.written_at = 0 then 0 else excluded.written_at end",
 };
 
-/// Each row `[match, number, epoch, digest, piece in hex]`.
+/// Inserts a batch of small recording pieces. Each input row is `[match, number, epoch, digest, piece in hex]`.
 const INSERT_LISTED: Sql = Sql {
     sqlite: "insert into recording_pieces (match_id, number, epoch, digest, piece)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, unhex(r.value ->> 4)
@@ -88,7 +91,8 @@ const INSERT: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Adds pieces in this order. Recordings of ended matches make room if that is needed, the oldest first and kept ones last.
+    /// Appends pieces to recordings in the given order. If space is needed, recordings of ended matches are evicted: the oldest first, and
+    /// last those that their match asked to keep.
     #[near]
     pub async fn append_recordings(
         &self,
@@ -170,7 +174,7 @@ async fn append(
     Ok(appended)
 }
 
-/// Those of these matches whose recordings take pieces, each with its row if it has one.
+/// Returns the given matches whose recordings accept more pieces, each with its recording's metadata if it has any.
 async fn open_recordings(
     transaction: &mut Transaction,
     ids: &BTreeSet<MatchId>,

@@ -1,7 +1,8 @@
-//! Recordings that their matches have asked to keep. `matches.kept_for` says for how long, and keeps the match's row.
+//! Extends the retention of recordings that their matches have asked to keep. `matches.kept_for` says for how long, and keeps the match's
+//! row.
 //!
 //! `written_at` of such a recording is [`KEPT`] plus the time at which it expires. So it comes after all others in the one index by which
-//! recordings expire and make room.
+//! recordings expire and are evicted.
 
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
@@ -11,7 +12,8 @@ use crate::personal::marks::in_list;
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{Fenced, Store, StoreError};
 
-/// Later than any real time.
+/// An offset later than any real time. It is added to `written_at` of a recording that its match asked to keep, so that it sorts after all
+/// others.
 pub(super) const KEPT: u64 = 1 << 52;
 
 const IS_KEPT: Sql =
@@ -23,7 +25,8 @@ const KEEP: Sql = Sql::both(
     "update recorded_matches set written_at = (select now_ms from clock) + $2 where match_id = $1 and written_at <> 0",
 );
 
-/// The `+` takes the clock's affinity away, with which SQLite would read the whole index.
+/// Selects the ended matches whose extended retention (`kept_for`) has run out. The unary `+` removes the clock column's type affinity,
+/// with which SQLite would read the whole index.
 const KEPT_LONG_ENOUGH: Sql = Sql::both(
     "select id from matches where kept_for is not null and ended_at + kept_for < +(select now_ms from clock)
      order by ended_at + kept_for limit $1",
@@ -36,7 +39,7 @@ pub(super) const RELEASE_ROWS: Sql = in_list!(
 
 #[boxed]
 impl Store {
-    /// Has the recording of a live match, and its row, kept for so long after its end. The recording may be yet to begin.
+    /// Asks for a live match's recording and row to be kept for `for_ms` after the match ends. The recording need not have started yet.
     #[near]
     pub async fn prolong_recording(
         &self,
@@ -70,7 +73,7 @@ impl Store {
     }
 }
 
-/// Leaves some rows of matches whose time is over to the usual sweep.
+/// Clears `kept_for` on up to `limit` matches whose extended retention has run out, so that the usual sweep deletes their rows.
 pub(crate) async fn release_rows(transaction: &mut Transaction, limit: u32) -> Result<(), StoreError> {
     let rows = transaction.rows(&KEPT_LONG_ENOUGH, args![limit]).await?;
     let ids: Vec<String> = rows.iter().map(|row| row.get("id")).collect::<Result<_, _>>()?;

@@ -1,6 +1,6 @@
-//! The moments that matches have marked in their recordings. A mark may come before the recording's first piece.
+//! Stores the moments that matches have marked in their recordings. A mark may arrive before the recording's first piece.
 //!
-//! A mark is its time and its text, so one that is written again counts once.
+//! A mark is identified by its time and its text, so writing it again has no effect.
 
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;

@@ -1,6 +1,7 @@
-//! Deletes whole recordings: those that are too old, those that must make room, and those of erased players.
+//! Deletes recordings of whole matches: those that are too old, those evicted to free space, and those of erased players.
 //!
-//! Invariant: the total is the sum of all rows' bytes. Whoever changes a row's bytes has locked the total before.
+//! Invariant: the stored total equals the sum of all recordings' bytes. A transaction must lock the total before it changes a recording's
+//! bytes.
 
 use std::collections::BTreeSet;
 
@@ -13,13 +14,13 @@ use crate::personal::marks::in_list;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
-/// The recordings that one transaction makes void or deletes, and the pieces that it deletes.
+/// The maximum number of recordings that one transaction marks for deletion or deletes. `PIECES_AT_ONCE` limits the pieces that it deletes.
 const MATCHES_AT_ONCE: u32 = 100;
 const PIECES_AT_ONCE: u64 = 200;
 
 pub(crate) const VOID: Sql = in_list!("update recorded_matches set written_at = 0 where match_id");
 
-/// The bytes of a recording that makes room are free at once.
+/// Marks evicted recordings for deletion, and sets their size to 0 so that the space counts as free at once.
 const EVICT: Sql = in_list!("update recorded_matches set written_at = 0, bytes = 0 where match_id");
 
 const ADD_TO_TOTAL: Sql = Sql::both(
@@ -50,7 +51,8 @@ const DELETE: Sql = Sql::both("delete from recorded_matches where match_id = $1"
 
 #[boxed]
 impl Store {
-    /// Makes some recordings void that have ended or stopped longer ago than this, or than they are kept. Returns whether there were any.
+    /// Marks a batch of expired recordings for deletion, and returns whether there were any. A recording expires `kept_for_ms` after it
+    /// ended or stopped, or after the retention time that its match asked for.
     #[near]
     pub async fn expire_recordings(&self, kept_for_ms: u64) -> Result<bool, StoreError> {
         self.write_by_age("sweep", async |transaction| {
@@ -64,7 +66,8 @@ impl Store {
         .await
     }
 
-    /// Deletes some pieces of void recordings, and the recordings that have no more. Returns whether there were any.
+    /// Deletes a batch of pieces of void recordings (those marked for deletion), and the void recordings that have no pieces left. Returns
+    /// whether there were any.
     #[near]
     pub async fn delete_void_recordings(&self) -> Result<bool, StoreError> {
         if self.read("sweep", &VOIDED, args![1_u32]).await?.is_empty() {
@@ -92,20 +95,20 @@ impl Store {
         .await
     }
 
-    /// Whether the store has any whole recording, void or not.
+    /// Whether the database has any recording of a whole match, including those marked for deletion.
     pub async fn has_recordings(&self) -> Result<bool, StoreError> {
         Ok(!self.read("sweep", &ANY, args![]).await?.is_empty())
     }
 }
 
-/// Returns the new total, which stays locked.
+/// Adds `bytes` to the total size of all recordings, and returns the new total. Its row stays locked until the transaction ends.
 pub(super) async fn add_to_total(transaction: &mut Transaction, bytes: i64) -> Result<u64, StoreError> {
     let total = transaction.row(&ADD_TO_TOTAL, args![bytes]).await?;
     total.ok_or(StoreError::Damaged { column: "bytes" })?.unsigned("bytes")
 }
 
-/// Makes some of the oldest recordings of ended matches void, as many as free the `wanted` bytes. Returns their number and their bytes,
-/// which the caller takes off the total.
+/// Marks the oldest recordings of ended matches for deletion, up to one batch, until `wanted` bytes are freed. Returns their count and
+/// their total bytes, which the caller must subtract from the stored total.
 pub(super) async fn evict(
     transaction: &mut Transaction,
     wanted: u64,

@@ -1,7 +1,8 @@
-//! Locks and reads what some changes of relations and some notifications need, lets them happen in memory, and writes the result.
+//! Applies a batch of relation changes and notifications: it locks and reads the rows that they need, applies them in memory, and writes
+//! the result.
 //!
-//! The number of statements does not depend on the number of changes. The rules are not here. The invariant: every player whose relations
-//! change, or who is told of a change, is locked.
+//! The number of statements does not depend on the number of changes. The rules are not here. Invariant: every player whose relations
+//! change, or who is notified of a change, is locked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +33,7 @@ const NAMESAKES: Sql = Sql {
                    select * from player_groups where name_key = n.v offset 0) as g",
 };
 
-/// The ids are sorted.
+/// Locks and reads groups. The caller passes their ids sorted.
 pub(super) const LOCK_GROUPS: Sql = Sql {
     sqlite: "select g.* from json_each($1) as i cross join player_groups g on g.id = i.value",
     postgres: "select g.* from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
@@ -50,7 +51,8 @@ const PLAYERS_OF_GROUPS: Sql = Sql {
     ),
 };
 
-/// Each row `[player, id]`: the player's relations with that player or group, and that player's invitations. A row may come twice.
+/// Reads relations. For each input row `[player, id]`, it returns the player's relations with that other player or group, and the other
+/// player's invitations. A relation may be returned twice.
 const LINKS: Sql = Sql {
     sqlite: with_tries!(
         "from (
@@ -68,7 +70,7 @@ const LINKS: Sql = Sql {
     ),
 };
 
-/// Each row `[player, kind]`.
+/// Counts players' relations of one kind, by state. Each input row is `[player, kind]`.
 const COUNTS: Sql = Sql {
     sqlite: "select r.player, r.kind, r.state, count(*) as count
              from json_each($1) as p cross join relations r on r.player = p.value ->> 0 and r.kind = p.value ->> 1 group by 1, 2, 3",
@@ -76,7 +78,7 @@ const COUNTS: Sql = Sql {
                    select kind, state, count(*) as count from relations where player = p.v ->> 0 and kind = p.v ->> 1 group by 1, 2) as r",
 };
 
-/// Each row `[player, kind, target, state, role, inviter, tries, at]`.
+/// Inserts or updates relations. Each input row is `[player, kind, target, state, role, inviter, tries, at]`.
 const PUT_LINKS: Sql = Sql {
     sqlite: "insert into relations (player, kind, target, state, role, inviter, tries, at)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7
@@ -90,7 +92,7 @@ const PUT_LINKS: Sql = Sql {
                set state = excluded.state, role = excluded.role, inviter = excluded.inviter, tries = excluded.tries, at = excluded.at",
 };
 
-/// Each row `[player, kind, target]`.
+/// Deletes relations. Each input row is `[player, kind, target]`.
 const DELETE_LINKS: Sql = Sql {
     sqlite: "delete from relations where rowid in (
                  select r.rowid from json_each($1) as k
@@ -100,7 +102,7 @@ const DELETE_LINKS: Sql = Sql {
                        select ctid from relations where (player, kind, target) = (k.v ->> 0, k.v ->> 1, k.v ->> 2) offset 0) as r))",
 };
 
-/// Each row `[id, name, name_key, open, max_members, created_at, founder]`.
+/// Inserts groups. Each input row is `[id, name, name_key, open, max_members, created_at, founder]`.
 const INSERT_GROUPS: Sql = Sql {
     sqlite: "insert into player_groups (id, name, name_key, open, max_members, created_at, founder)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 from json_each($1)",
@@ -109,7 +111,7 @@ const INSERT_GROUPS: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v)",
 };
 
-/// Triggers count the members from then on.
+/// Creates the member counts of new groups, starting at 0. Database triggers keep them up to date from then on.
 const INSERT_SIZES: Sql = Sql {
     sqlite: "insert into group_sizes (id, members) select value, 0 from json_each($1)",
     postgres: "insert into group_sizes (id, members) select v, 0 from jsonb_array_elements_text($1::jsonb) as i (v)",
@@ -120,7 +122,8 @@ const DELETE_GROUPS: Sql = Sql {
     postgres: "delete from player_groups where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// Each row `[player, number, subject, kind, target, state, role, answered, at]`.
+/// Inserts the relation changes that players are to be sent. Each input row is `[player, number, subject, kind, target, state, role,
+/// answered, at]`.
 const INSERT_CHANGES: Sql = Sql {
     sqlite: "insert into relation_changes (player, number, subject, kind, target, state, role, answered, at)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7, value ->> 8
@@ -135,21 +138,22 @@ const DELETE_INBOXES: Sql = Sql {
     postgres: "delete from inboxes where player = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// Relations and notifications within one transaction.
+/// The in-memory working copy of the relations and notifications that one transaction changes.
 #[derive(Debug, Default)]
 pub struct SocialDraft {
     pub social: Social,
     /// The inboxes of the players who are locked, as they were read.
     inboxes: BTreeMap<PlayerId, Inbox>,
-    /// The erased ones among the locked players. They are told nothing, and keep no inbox.
+    /// The locked players who are erased. They get no notifications, and no inbox is kept for them.
     erased: Excluded,
-    /// The session that gets a relation as its answer: its player, and the relation's player and target.
+    /// The session that receives a changed relation as the response to its request, so that it needs no push. The tuple holds the session's
+    /// player, the relation's player and the relation's target.
     answered: Option<(SessionId, (PlayerId, PlayerId, Target))>,
 }
 
 #[boxed]
 impl SocialDraft {
-    /// Locks and reads all that these changes, in any order, and notifications to these players need.
+    /// Locks and reads all rows that are needed to apply `changes` in any order, and to send notifications to the `notified` players.
     pub async fn lock(
         transaction: &mut Transaction,
         changes: &[&Relate],
@@ -212,7 +216,8 @@ impl SocialDraft {
         self.load_links(transaction, &LINKS, Arg::list(&pairs)).await
     }
 
-    /// Counts the relations that a limit may be checked against: those of the kind that a change adds, of the players who get it.
+    /// Reads the relation counts that are needed to check limits: for each change that adds a relation, how many of that kind the affected
+    /// players already have.
     async fn read_counts(&mut self, transaction: &mut Transaction, changes: &[&Relate]) -> Result<(), StoreError> {
         let mut limited = BTreeSet::new();
         let adding = changes.iter().filter(|change| !change.only_ends());
@@ -241,13 +246,13 @@ impl SocialDraft {
         Ok(())
     }
 
-    /// Notes that a session gets the relation that its change names as the answer.
+    /// Records that `session` receives the changed relation as the response to its request, so that it needs no push.
     pub(super) fn set_answered(&mut self, change: &Relate, session: SessionId) {
         let named = change.actor().zip(change.subject());
         self.answered = named.map(|(actor, (player, target))| (session, (actor, player, target)));
     }
 
-    /// Writes all that was not undone.
+    /// Writes the draft's changes to the database, except those that were rolled back.
     pub async fn write(&self, transaction: &mut Transaction) -> Result<SocialNews, StoreError> {
         let mut after = self.inboxes.clone();
         self.write_graph(transaction).await?;

@@ -1,4 +1,4 @@
-//! Pages of relations and groups, as clients, modules and operators get them, and the changes that players are to be sent.
+//! Reads pages of relations and groups for clients, modules and operators, and the relation changes that players are to be sent.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::{Store, StoreError};
 pub struct RelationChange {
     pub number: u64,
     pub relation: Relation,
-    /// The session that has it as the answer to its request.
+    /// The session that already received this change as the response to its request, if any.
     pub answered: Option<SessionId>,
 }
 
@@ -45,12 +45,13 @@ const ONE_OF_GROUP: Sql = Sql::both(concat!(
 
 const GROUP: Sql = Sql::both(sized!("where g.id = $1"));
 
-/// The names from $1 and below $2, but for $3. Each side has one bound, because SQLite uses only one.
+/// Selects a page of groups whose name key is at least $1 and below $2, excluding $3. Each side of the range has a single bound, because
+/// SQLite uses only one.
 const GROUPS: Sql = Sql::both(sized!(
     "where g.name_key >= $1 and g.name_key < $2 and g.name_key <> $3 order by g.name_key limit $4"
 ));
 
-/// Each row `[player, after, through]`.
+/// Reads ranges of players' relation changes. Each input row is `[player, after, through]`.
 const CHANGES: Sql = Sql {
     sqlite: concat!(
         "select r.player, r.number, r.answered, ",
@@ -68,7 +69,7 @@ const CHANGES: Sql = Sql {
     ),
 };
 
-/// Each row `[player, time]`.
+/// Selects the number of each player's first relation change since a given time. Each input row is `[player, time]`.
 const FIRST_CHANGES: Sql = Sql {
     sqlite: "select r.player, min(r.number) as number from json_each($1) as p cross join relation_changes r
              on r.player = p.value ->> 0 and +r.at >= p.value ->> 1 group by r.player",

@@ -1,4 +1,4 @@
-//! Answers the questions that other subjects ask about relations: who is a friend, and who must be kept apart. Only reads.
+//! Read-only look-ups of relations for other features: who is a friend, and which players must be kept apart because of a block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ const BLOCK_BETWEEN: Sql = Sql::both(
      union all select player from relations where player = $2 and kind = 'block' and target = $1",
 );
 
-/// Each row `[player, group]`.
+/// Selects active group memberships. Each input row is `[player, group]`.
 const MEMBERSHIPS: Sql = Sql {
     sqlite: "select r.* from json_each($1) as p cross join relations r
              on (r.player, r.kind, r.target) = (p.value ->> 0, 'member', p.value ->> 1) where r.state = 'active'",
@@ -56,7 +56,7 @@ impl Store {
         rows.iter().map(|row| row.parse("target")).collect()
     }
 
-    /// The blocks of which both players are among these, each as the player who blocks and the one who is blocked.
+    /// Returns all blocks between two of the given players, each as `(blocker, blocked)`.
     pub async fn blocks_among(&self, players: &[PlayerId]) -> Result<Vec<(PlayerId, PlayerId)>, StoreError> {
         let players: BTreeSet<PlayerId> = players.iter().copied().collect();
         if players.len() < 2 {
@@ -76,7 +76,7 @@ impl Store {
         Ok(blocks)
     }
 
-    /// Each of these players with everybody whom they block or who blocks them.
+    /// Returns a pair for each given player and everybody whom they block or who blocks them.
     pub async fn kept_apart(&self, players: &[PlayerId]) -> Result<Vec<(PlayerId, PlayerId)>, StoreError> {
         if players.is_empty() {
             return Ok(Vec::new());

@@ -28,7 +28,7 @@ pub fn target(row: &Row) -> Result<Target, StoreError> {
     })
 }
 
-/// Reads a row of `with_tries`.
+/// Decodes a relation from a row that `with_tries` has selected.
 pub fn link(row: &Row) -> Result<Link, StoreError> {
     let mut link = Link {
         state: state(row)?,
@@ -51,7 +51,7 @@ pub fn group(row: &Row) -> Result<GroupRow, StoreError> {
     })
 }
 
-/// Reads a row of [`named`].
+/// Decodes a relation, with its player's and group's names, from a row that has the columns of [`named`].
 pub fn relation(row: &Row) -> Result<Relation, StoreError> {
     let link = Link {
         state: state(row)?,

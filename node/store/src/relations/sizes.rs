@@ -1,7 +1,8 @@
-//! The number of each group's members, so that a page of groups does not count them.
+//! Keeps each group's member count, so that listing groups does not have to count members.
 //!
-//! Triggers on `relations` keep a size, whichever version writes. A group that an earlier version has founded has none, and is counted
-//! when it is first read. Invariant: members change only while their group is locked, so a count under that lock misses no change.
+//! Triggers on `relations` maintain the count, whichever Rookery release writes. A group that an earlier release created has no count, and
+//! is counted when it is first read. Invariant: members change only while their group is locked, so a count taken under that lock misses no
+//! change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use super::rows;
 use crate::sql::{Arg, Row, Sql};
 use crate::{Store, StoreError};
 
-/// Selects groups `g` for [`Store::sized_groups`].
+/// Builds a statement that selects groups (aliased as `g`) with their member counts, for [`Store::sized_groups`].
 macro_rules! sized {
     ($rest:literal) => {
         concat!(
@@ -44,7 +45,8 @@ const COUNT: Sql = Sql {
 };
 
 impl Store {
-    /// Makes groups of the rows of [`sized`]. One that ends before it is counted is left out.
+    /// Converts the rows selected by [`sized`] into groups, and counts the members of those that have no stored count. A group that is
+    /// deleted before it is counted is omitted.
     pub(super) async fn sized_groups(&self, found: &[Row]) -> Result<Vec<Group>, StoreError> {
         let (mut sizes, mut uncounted) = (BTreeMap::<GroupId, u64>::new(), BTreeSet::<GroupId>::new());
         for row in found {

@@ -1,7 +1,7 @@
-//! Stores until when each of a relation's tries counts.
+//! Stores until when each invitation attempt (try) of a relation counts towards the limit on attempts.
 //!
-//! A row of `relations` has only their number and the time of its last change. That is enough for a single try, and for the rows that
-//! earlier versions wrote. Other times go into `relation_tries`, and hold while the relation's row is unchanged.
+//! A row of `relations` has only the number of tries and the time of its last change. That is enough for a single try, and for rows that
+//! earlier Rookery releases wrote. Other times are stored in `relation_tries`, and are valid while the relation's row is unchanged.
 
 use rookery_protocol::PlayerId;
 use rookery_rules::relations::{Link, Target, Tries};
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::StoreError;
 use crate::sql::{Row, Sql};
 
-/// Selects relations `r` for [`read`].
+/// Builds a statement that selects relations (aliased as `r`) with the times of their invitation attempts, for [`read`].
 macro_rules! with_tries {
     ($rest:literal) => {
         concat!(
@@ -23,7 +23,7 @@ macro_rules! with_tries {
 }
 pub(super) use with_tries;
 
-/// Each row `[player, kind, target, state, tries, at, times]`.
+/// Stores until when each invitation attempt of a relation counts. Each input row is `[player, kind, target, state, tries, at, times]`.
 pub(super) const PUT_TRIES: Sql = Sql {
     sqlite: "insert into relation_tries (player, kind, target, state, tries, at, times)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 from json_each($1) where true
@@ -36,7 +36,7 @@ pub(super) const PUT_TRIES: Sql = Sql {
                set state = excluded.state, tries = excluded.tries, at = excluded.at, times = excluded.times",
 };
 
-/// The tries of a row of [`with_tries`]. `link` has its other columns.
+/// Decodes a relation's invitation attempts from a row that [`with_tries`] has selected. `link` holds the row's other columns.
 pub(super) fn read(row: &Row, link: &Link) -> Result<Tries, StoreError> {
     let Some(times) = row.get::<Option<String>>("times")? else {
         return Ok(implied(link, row.unsigned("tries")? as usize));
@@ -45,7 +45,8 @@ pub(super) fn read(row: &Row, link: &Link) -> Result<Tries, StoreError> {
     Ok(times.into_iter().collect())
 }
 
-/// A link's row for [`PUT_TRIES`], if it needs one.
+/// Builds the input row of [`PUT_TRIES`] for a relation. `None` if the relation's own row already implies the times of its invitation
+/// attempts.
 pub(super) fn row(player: PlayerId, target: Target, link: &Link) -> Option<Value> {
     let times = Vec::from_iter(link.tries.until_ms());
     (link.tries != implied(link, times.len())).then(|| {

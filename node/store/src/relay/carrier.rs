@@ -1,4 +1,4 @@
-//! What the store needs of the mesh in order to hand operations over.
+//! Defines the transport that the store needs from the cluster mesh in order to relay operations to another node.
 
 use std::sync::Arc;
 
@@ -6,10 +6,11 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rookery_database::StoreError;
 
-/// The encoded result of an operation. None if this node must run it.
+/// A future for the encoded result of an operation that was relayed to another node. It yields `None` if this node must run the operation
+/// itself.
 pub type Asking = BoxFuture<'static, Result<Option<Bytes>, StoreError>>;
 
-/// The way to a nearer node.
+/// The transport that relays store operations to a node closer to the database.
 pub trait Carrier: Send + Sync {
     fn has_route(&self) -> bool;
     fn carry(self: Arc<Self>, operation: &'static str, arguments: Bytes) -> Asking;

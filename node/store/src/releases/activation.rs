@@ -1,4 +1,4 @@
-//! The transaction that makes a release active, with its modules and their leaderboards.
+//! The transaction that activates a game release, with its modules and their leaderboards.
 
 use std::collections::BTreeSet;
 
@@ -12,28 +12,28 @@ use crate::modules::{self, ModuleLimits, ModulePut, NewModule};
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
-/// A deploy or a rollback.
+/// A request to activate a game release, for a deploy or a rollback.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Activation {
-    /// The mark of the state for which it was decided.
+    /// The version number (`ReleaseState::mark`) of the state on which the caller based this activation.
     pub mark: u64,
-    /// The id of the request, and what [`Store::release_outcome`] returns for it from now on.
+    /// The id of the request. From now on [`Store::release_outcome`] returns `outcome` for this id.
     pub request: String,
     pub outcome: String,
-    /// Of a release that is stored already, only the signatures change.
+    /// The game release to activate. If it is already stored, only its signatures are updated.
     pub release: ReleaseRow,
-    /// The chunks that must be stored.
+    /// The chunks that must already be in the database for the activation to succeed.
     pub chunks: BTreeSet<Digest>,
     pub modules: Vec<(NewModule, Definitions)>,
-    /// The modules of which clients create no matches from now on.
+    /// The modules for which clients may not create matches once this game release is active.
     pub guarded: BTreeSet<String>,
     pub names_max: u32,
 }
 
-/// Why a release was not activated. Nothing was written.
+/// Why a game release was not activated. Nothing was written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ActivationRefusal {
-    /// The state has another mark.
+    /// The state of the game releases has changed since the caller read it.
     Stale,
     ChunksMissing,
     TooManyNames,

@@ -1,6 +1,6 @@
-//! The chunks of releases, by their SHA-256. The caller checks the hashes.
+//! Stores the chunks of game releases, keyed by their SHA-256. The caller checks the hashes.
 //!
-//! Rows are locked in the order of their digests and before the state, so two uploads do not deadlock.
+//! Rows are locked in the order of their digests and before the releases' state row, so two uploads do not deadlock.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::{Store, StoreError};
 /// The most chunks in one call.
 pub const CHUNKS_AT_ONCE: usize = 1_000;
 
-/// What a chunk costs beyond its length: two rows and their index entries.
+/// The bytes that a chunk counts against the storage limit in addition to its length, for its two rows and their index entries.
 pub const CHUNK_OVERHEAD: u64 = 400;
 
 /// A chunk without its content.
@@ -23,7 +23,7 @@ pub const CHUNK_OVERHEAD: u64 = 400;
 pub struct ChunkRow {
     pub digest: Digest,
     pub bytes: u64,
-    /// When a deploy has last uploaded it or asked for it.
+    /// When a deploy last uploaded the chunk or asked whether it is stored.
     pub wanted_at: u64,
 }
 
@@ -36,7 +36,7 @@ const INSERT: Sql = Sql {
                on conflict (digest) do update set wanted_at = excluded.wanted_at",
 };
 
-/// `$1` has the digest, length and position of each chunk within `$2`.
+/// Inserts the contents of chunks. `$1` lists each chunk's digest, length and offset within the bytes `$2`.
 const INSERT_CONTENTS: Sql = Sql {
     sqlite: "insert into release_contents (digest, content)
              select r.value ->> 0, substr($2, r.value ->> 2, r.value ->> 1) from json_each($1) as r where true
@@ -65,8 +65,8 @@ const LIST: Sql =
 
 #[boxed]
 impl Store {
-    /// How many bytes one call of [`Store::put_chunks`] should have. On SQLite all other writers wait for it. On PostgreSQL none does,
-    /// and each call costs round trips.
+    /// The recommended number of bytes for one call of [`Store::put_chunks`]. It is smaller on SQLite, where all other writers wait for the
+    /// call. On PostgreSQL none wait, and each call costs round trips.
     pub fn chunk_bytes_at_once(&self) -> u64 {
         match *self.inner.database {
             Database::Sqlite { .. } => 1 << 20,
@@ -74,7 +74,7 @@ impl Store {
         }
     }
 
-    /// Stores chunks. Returns false, and stores none, if all chunks would then cost more than `bytes_max`.
+    /// Stores chunks of a game release. Returns false, and stores none, if all stored chunks would then take more than `bytes_max`.
     #[near]
     pub async fn put_chunks(&self, chunks: &BTreeMap<Digest, Bytes>, bytes_max: u64) -> Result<bool, StoreError> {
         let (mut places, mut contents) = (Vec::new(), Vec::new());
@@ -121,7 +121,7 @@ impl Store {
             .transpose()
     }
 
-    /// The next chunks in the order of their digests.
+    /// Lists a page of stored chunks, ordered by digest and beginning after `after`.
     pub async fn list_chunks(&self, after: Option<Digest>) -> Result<Vec<ChunkRow>, StoreError> {
         let after = after.map(|digest| digest.to_string()).unwrap_or_default();
         let rows = self
@@ -138,7 +138,7 @@ impl Store {
     }
 }
 
-/// What the chunks with these `bytes` cost.
+/// Returns how much these chunk rows count against the storage limit: each row's `bytes` plus the per-chunk overhead.
 pub(super) fn cost(rows: &[Row]) -> Result<u64, StoreError> {
     rows.iter().map(|row| Ok(row.unsigned("bytes")? + CHUNK_OVERHEAD)).sum()
 }

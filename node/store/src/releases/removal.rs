@@ -1,5 +1,5 @@
-//! Removes releases, and the chunks and versions of modules that none has any more. Each method returns false, and removes nothing, if the
-//! state no longer has the caller's mark.
+//! Removes game releases, and the chunks and module versions that no game release uses any more. Each method returns false, and removes
+//! nothing, if the state's version number no longer equals the caller's `mark`.
 
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
@@ -13,7 +13,8 @@ const DELETE: Sql = Sql::both("delete from releases where number = $1 and replac
 
 const RELINK: Sql = Sql::both("update releases set previous = $2 where previous = $1");
 
-/// A row that is locked is wanted by an upload, which may be waiting for the state.
+/// Deletes chunks that no deploy has wanted since $2. It skips locked rows, because an upload wants those and may be waiting for the lock
+/// on the releases' state.
 const DELETE_CHUNKS: Sql = Sql {
     sqlite: "delete from release_chunks where digest in (select value from json_each($1)) and wanted_at < $2 returning bytes",
     postgres: "delete from release_chunks where digest = any (array(
@@ -38,7 +39,7 @@ const IDLE_MODULE: Sql = idle_modules!(" and r.digest = $1");
 
 #[boxed]
 impl Store {
-    /// Removes those of these releases that are not active. A rollback passes over them from now on.
+    /// Removes the given game releases, except the active one. Later rollbacks skip the removed ones.
     #[near]
     pub async fn remove_releases(&self, mark: u64, numbers: &[u64]) -> Result<bool, StoreError> {
         self.write("sweep_releases", async |transaction| {
@@ -74,7 +75,8 @@ impl Store {
         .await
     }
 
-    /// The versions that releases alone have published, that no name means, and that no recording needs.
+    /// Returns the module versions that only game releases have published, that are not the current version of any name, and that no
+    /// recording needs.
     pub async fn idle_released_modules(&self) -> Result<Vec<Digest>, StoreError> {
         let rows = self.read("read_releases", &IDLE_MODULES, args![]).await?;
         rows.iter().map(|row| row.parse("digest")).collect()

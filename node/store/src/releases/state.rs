@@ -1,4 +1,4 @@
-//! Reads and locks the state of the releases.
+//! Reads and locks the state of the game releases.
 
 use std::collections::BTreeSet;
 
@@ -9,39 +9,39 @@ use serde::{Deserialize, Serialize};
 use crate::sql::{Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
-/// All releases at one moment.
+/// A snapshot of all stored game releases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReleaseState {
-    /// Differs after each activation or removal of a release.
+    /// The version number of this state. It changes with each activation or removal of a game release.
     pub mark: u64,
-    /// The mark of the last activation.
+    /// The value of `mark` at the last activation of a game release.
     pub activated: u64,
     pub active: Option<u64>,
-    /// The highest number so far.
+    /// The highest number that any game release has had.
     pub last: u64,
-    /// What all chunks cost.
+    /// The total size of all stored chunks, as counted against the storage limit.
     pub bytes: u64,
-    /// The modules of which clients create no matches.
+    /// The modules for which clients may not create matches.
     pub guarded: BTreeSet<String>,
     pub now_ms: u64,
-    /// Beginning with the highest number.
+    /// The stored game releases, highest number first.
     pub releases: Vec<ReleaseRow>,
 }
 
-/// A stored release.
+/// A stored game release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReleaseRow {
     pub number: u64,
     pub digest: Digest,
-    /// The chunks of the manifest.
+    /// The digests of the chunks that make up the game release's manifest.
     pub manifest: Vec<Digest>,
-    /// As JSON.
+    /// The game release's signatures as JSON, if it has any.
     pub signatures: Option<String>,
-    /// The release to which a rollback returns.
+    /// The game release to which a rollback returns.
     pub previous: Option<u64>,
     pub author: String,
     pub created_at: u64,
-    /// When it was last active. None while it is.
+    /// When the game release stopped being active. `None` while it is active.
     pub replaced_at: Option<u64>,
 }
 
@@ -93,7 +93,8 @@ impl Store {
     }
 }
 
-/// Returns whether the state has this mark. If so, it keeps it until the transaction changes it or ends.
+/// Locks the state of the game releases if its version number equals `mark`, and returns whether it does. No other transaction can then
+/// change it until this one ends.
 pub(super) async fn lock(transaction: &mut Transaction, mark: u64) -> Result<bool, StoreError> {
     Ok(transaction.row(&LOCK, args![mark]).await?.is_some())
 }

@@ -22,7 +22,7 @@ pub struct BackfillClaim {
     pub tickets: Vec<(TicketId, FormedPlayer)>,
 }
 
-/// Tickets that still wait, and those that have a match.
+/// Locks the given tickets that are still waiting with their player present, or are already matched.
 const LOCK: Sql = Sql {
     sqlite: "select t.id, t.match_id from json_each($1) as r join tickets t on t.id = r.value
              where (t.state = 'waiting' and t.seen_at > 0) or t.state = 'matched'",
@@ -31,7 +31,7 @@ const LOCK: Sql = Sql {
                    and ((state = 'waiting' and seen_at > 0) or state = 'matched') order by id for update",
 };
 
-/// Each row `[ticket, match, team, players]`.
+/// Marks tickets as matched with a running match (backfill). Each input row is `[ticket, match, team, players]`.
 const SEND: Sql = Sql {
     sqlite: "update tickets set state = 'matched', match_id = r.value ->> 1, team = r.value ->> 2,
                  matched_at = (select now_ms from clock), backfill_match = r.value ->> 1, backfill_players = r.value ->> 3,
@@ -51,8 +51,8 @@ const SEND: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Marks tickets as matched, for each claim all or none. Returns how long they had waited, or none for a claim of which a ticket
-    /// no longer waits. A claim that is repeated succeeds, without waiting times.
+    /// Marks tickets as matched with running matches, all or none for each claim. Returns for each claim how long its tickets waited, or
+    /// `None` if one of them is no longer waiting. A retried claim succeeds, but returns no waiting times.
     #[near]
     pub async fn claim_backfill(
         &self,

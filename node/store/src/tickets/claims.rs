@@ -45,7 +45,7 @@ pub struct Claimed {
     pub waited_ms: Vec<u64>,
 }
 
-/// The latest matches make up one in this many parts of the estimate.
+/// The smoothing factor of a queue's wait estimate, a moving average. The latest matches get a weight of 1 divided by this number.
 const ESTIMATE_WEIGHT: u32 = 4;
 
 const POOL: Sql = Sql::both(
@@ -62,7 +62,7 @@ const STILL_WAITING: Sql = Sql {
                    and state = 'waiting' and seen_at > 0 order by id for update",
 };
 
-/// Each row `[ticket, match, team]`.
+/// Marks tickets as matched with a new match. Each input row is `[ticket, match, team]`.
 const MATCH: Sql = Sql {
     sqlite:
         "update tickets set state = 'matched', match_id = r.value ->> 1, team = r.value ->> 2, backfill_match = null,
@@ -76,7 +76,7 @@ const MATCH: Sql = Sql {
                returning match_id, matched_at - created_at as waited",
 };
 
-/// Each row `[match, players]`.
+/// Records the players of newly formed matches. Each input row is `[match, players]`.
 const INSERT_FORMED: Sql = Sql {
     sqlite: "insert into formed_matches (match_id, players, formed_at)
              select r.value ->> 0, r.value ->> 1, (select now_ms from clock) from json_each($1) as r where true
@@ -211,7 +211,7 @@ async fn claim(
         .collect())
 }
 
-/// Moves the queue's estimate towards these waiting times.
+/// Updates the queue's estimated waiting time, a moving average, with these waiting times.
 pub(super) async fn note_waits(transaction: &mut Transaction, queue: &str, waits: &[u64]) -> Result<(), StoreError> {
     let mean = waits.iter().sum::<u64>() / waits.len().max(1) as u64;
     let noted = transaction.rows(&NOTE_WAIT, args![queue, mean, ESTIMATE_WEIGHT]);

@@ -1,4 +1,4 @@
-//! Keeps a party's tickets whole: they are those of all its members, and a party gets one match, in however many queues it waits.
+//! Keeps a party's tickets consistent: every member has one, and the party gets only one match, however many queues it waits in.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::NewTickets;
 use crate::StoreError;
 use crate::sql::{Arg, Sql, Transaction, args};
 
-/// The ids are sorted.
+/// Takes shared locks on parties, on PostgreSQL only. The caller passes their ids sorted.
 const LOCK_PARTIES: Sql = Sql {
     sqlite: "select 1",
     postgres: "select p.id from jsonb_array_elements_text($1::jsonb) as a (v), lateral (
@@ -21,7 +21,7 @@ const MEMBERS: Sql = Sql {
                    select party, player from party_members where party = a.v offset 0) as m",
 };
 
-/// The tickets that the parties of those in the list $1 have waiting in another queue than $2.
+/// For the tickets in the list $1, selects the tickets that their parties have waiting in queues other than $2.
 const WITH_OTHER_QUEUES: Sql = Sql {
     sqlite: "select distinct o.id, t.id as beside from json_each($1) as a cross join tickets t on t.id = a.value
              cross join tickets o on o.party = t.party where o.party is not null and +o.state = 'waiting' and o.queue <> $2",
@@ -31,7 +31,7 @@ const WITH_OTHER_QUEUES: Sql = Sql {
                where o.state = 'waiting' and o.queue <> $2",
 };
 
-/// The ids are sorted.
+/// Locks tickets, on PostgreSQL only. The caller passes their ids sorted.
 const LOCK_TICKETS: Sql = Sql {
     sqlite: "select 1",
     postgres: "select t.id from jsonb_array_elements_text($1::jsonb) as a (v), lateral (
@@ -44,7 +44,7 @@ const EXPIRE_WAITING: Sql = Sql {
                where id = any (array(select jsonb_array_elements_text($1::jsonb))) and state || '' = 'waiting'",
 };
 
-/// Locks the parties that enter queues. Returns the tickets of those that a player has joined or left since they were read.
+/// Locks the parties that are entering queues. Returns the new tickets of each party whose membership has changed since the caller read it.
 pub(super) async fn lock_changed(
     transaction: &mut Transaction,
     new: &[Box<NewTickets>],
@@ -66,11 +66,13 @@ pub(super) async fn lock_changed(
     Ok(changed.flat_map(|new| &new.players).map(|ticket| ticket.id).collect())
 }
 
-/// The tickets that parties have in other queues, each with one that a transaction is about to claim.
+/// The tickets that parties have waiting in other queues. Each is paired with a ticket of the same party that this transaction is about to
+/// claim.
 pub(super) struct Elsewhere(Vec<(TicketId, TicketId)>);
 
 impl Elsewhere {
-    /// Locks them together with the wanted ones, in one order. So of two queues that claim a party at once, one finds it gone.
+    /// Finds the tickets that the `wanted` tickets' parties have in other queues, and locks both sets in one order. So if two queues claim
+    /// a party at once, one of them finds it gone.
     pub(super) async fn lock(
         transaction: &mut Transaction,
         queue: &str,
@@ -90,7 +92,7 @@ impl Elsewhere {
         Ok(Self(others))
     }
 
-    /// Ends those of the parties that were matched.
+    /// Expires the tickets in other queues of each party whose ticket was claimed.
     pub(super) async fn expire(
         self,
         transaction: &mut Transaction,

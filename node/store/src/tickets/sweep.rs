@@ -18,17 +18,17 @@ use crate::{Store, StoreError};
 pub enum SweepOutcome {
     /// No match was found in time, or the player did not join the match in time.
     Expired,
-    /// Its match could not be started or was lost, or the running match that it was sent to has no seat for it any more. The ticket
-    /// waits again, with its earlier waiting time.
+    /// The ticket is back in its queue, and keeps its earlier waiting time. Its match could not be started or was lost, or the running
+    /// match that it was sent to no longer has a seat for it.
     Requeued,
 }
 
 /// Expired tickets are deleted after this time even if their players were not notified.
 const NOTIFY_WITHIN_MS: u64 = 3_600_000;
 
-/// Tickets of a queue (of all queues if it is null) that have expired or whose match has ended. A seat in a running match is reserved
-/// from when the ticket was sent there, and is gone if that match ends or goes back to an older state. The tickets that are spared after a
-/// pause come last, since they may fill the page.
+/// Expands to the query for tickets that have expired or whose match has ended, in one queue or, if that is null, in all. A seat in a
+/// running match is reserved from when the ticket was sent there, and is lost if that match ends or goes back to an older state. Tickets
+/// that may be exempt from expiry after a cluster pause are sorted last, because they could otherwise fill the page.
 macro_rules! due {
     () => {
         "select t.id, t.player, t.party, t.state, m.status,
@@ -59,7 +59,8 @@ const DUE: Sql = Sql {
     postgres: concat!(due!(), " for update of t skip locked"),
 };
 
-/// Each row `[ticket, party size]`. The time in the match does not count against the ticket's expiry.
+/// Puts matched tickets back into their queue. Each input row is `[ticket, party size]`. The time spent matched does not count towards the
+/// ticket's expiry.
 const RETURN: Sql = Sql {
     sqlite: "update tickets set state = 'waiting', match_id = null, team = null, party_size = r.value ->> 1,
                  expires_at = expires_at + (select now_ms from clock) - matched_at, matched_at = null
@@ -70,7 +71,7 @@ const RETURN: Sql = Sql {
                returning id",
 };
 
-/// `|| ''` keeps the database from reading all waiting tickets.
+/// Marks the given tickets as expired if they are still waiting. `|| ''` keeps the database from reading all waiting tickets.
 const EXPIRE_WAITING: Sql = Sql {
     sqlite: "update tickets set state = 'expired'
              where id in (select value from json_each($1)) and state || '' = 'waiting' returning player",
@@ -133,7 +134,7 @@ impl Store {
         .await
     }
 
-    /// Deletes expired tickets of which nobody was notified, and the players of formed matches without tickets.
+    /// Deletes old expired tickets whose players were never notified, and the player lists of formed matches that have no tickets left.
     #[near]
     pub async fn sweep_old_tickets(&self) -> Result<(), StoreError> {
         self.write_by_age("sweep_tickets", async |transaction| {

@@ -33,7 +33,7 @@ const WALKERS: [&str; 4] = ["Rosalind", "Silas", "Edda", "Barnaby"];
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a bot waits for a frame before it acts. Also the delay with which it notices that the demo ends.
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
-/// As often as a person changes direction.
+/// How often a bot changes direction, which is about as often as a person does.
 const STEER_EVERY: Duration = Duration::from_millis(150);
 /// The pause after a lost connection or match.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -298,7 +298,8 @@ fn unit((dx, dy): (i32, i32)) -> [i8; 2] {
     [dx, dy].map(|part| (part / length * 127.0) as i8)
 }
 
-/// The rows of the arena's state (examples/arena) that a bot needs. A client that does not ask for frames gets them as published values.
+/// The positions from the arena's state (examples/arena) that a bot needs. A client that does not ask for state frames receives them as
+/// published values.
 #[derive(Debug, Default)]
 struct Places {
     own: Option<(i32, i32)>,
@@ -306,7 +307,7 @@ struct Places {
 }
 
 impl Places {
-    /// Takes a published value: a row as JSON in base64, or none for a row that is gone.
+    /// Updates the positions from a published value. `data` is a row as base64-encoded JSON, or `None` if the row was deleted.
     fn take(&mut self, seat: u64, key: &str, data: Option<&str>) {
         let place = || {
             let row: Value = serde_json::from_slice(&STANDARD.decode(data?).ok()?).ok()?;

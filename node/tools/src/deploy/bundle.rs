@@ -1,4 +1,5 @@
-//! A release on the author's machine: its manifest, and where each chunk is. Files stay on disk, and are read again to be sent.
+//! Assembles a game release on the author's machine: its manifest, and the location of each chunk. Files stay on disk, and are read again
+//! when they are sent.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,7 +16,7 @@ use super::progress::with_progress;
 
 const CHANGED: &str = "has changed while it was deployed; deploy again when nothing writes to it";
 
-/// A release that is being put together.
+/// A game release that is being assembled for upload.
 #[derive(Debug, Default)]
 pub struct Bundle {
     pub manifest: Manifest,
@@ -88,7 +89,7 @@ impl Bundle {
         Ok(())
     }
 
-    /// Reads a chunk of the manifest, and fails unless it is as it was hashed.
+    /// Reads a chunk that the manifest lists. Fails if its content has changed since it was hashed.
     pub(super) fn chunk(&self, digest: &Digest) -> anyhow::Result<Vec<u8>> {
         match &self.places[digest] {
             Place::Memory(chunk) => Ok(chunk.clone()),

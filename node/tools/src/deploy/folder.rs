@@ -8,7 +8,7 @@ use rookery_platform::paths;
 
 use crate::script::site::is_source;
 
-/// How many entries a note names.
+/// The maximum number of file names that a notice about skipped files lists.
 const NAMES_MAX: usize = 5;
 
 pub(super) const WELL_KNOWN: &str = ".well-known";
@@ -16,14 +16,14 @@ pub(super) const WELL_KNOWN: &str = ".well-known";
 /// The files of a page, by their paths in it.
 pub type Files = BTreeMap<String, PathBuf>;
 
-/// Whether source maps belong to a page.
+/// Whether source maps are included among a page's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Maps {
     Shipped,
     LeftOut,
 }
 
-/// Fails at a link to a file outside the folder, which may be private.
+/// Lists the files of a web page's folder. Fails on a symbolic link to a file outside the folder, which may be private.
 pub(super) fn list(dir: &Path, maps: Maps) -> anyhow::Result<Files> {
     let root = paths::real(dir).with_context(|| format!("cannot read the folder {}", dir.display()))?;
     let (mut files, mut waiting) = (Files::new(), vec![String::new()]);

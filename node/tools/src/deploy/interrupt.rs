@@ -1,4 +1,4 @@
-//! Ends a deploy at Ctrl-C: says what that leaves behind, and removes the folder of its build.
+//! Handles Ctrl-C during a deploy: prints what state the game is left in, removes the temporary build folder, and exits.
 
 use std::io::Write;
 use std::path::Path;
@@ -40,7 +40,7 @@ impl Interrupt {
         self.scratch.path()
     }
 
-    /// Sets what is true if the command ends from now on.
+    /// Sets the message that describes the game's state if the command is interrupted from now on.
     pub(super) fn would_mean(&self, outcome: impl Into<String>) {
         *self.outcome.lock() = outcome.into();
     }

@@ -1,4 +1,4 @@
-//! Builds a project's page for a release. An earlier build in `dist/` is never taken for it.
+//! Builds a project's web page for a game release. It never uses an earlier build in `dist/` instead.
 
 mod bundled;
 
@@ -11,7 +11,8 @@ pub use super::folder::{Files, Maps};
 use crate::script::Script;
 use crate::script::site::{Bundler, DIR, INDEX, MAIN, Site, own_server};
 
-/// Returns the page of the project with this module, or no files if it has none. Our own build goes into the empty folder `scratch`.
+/// Builds the web page of the project with this module, and returns its files, or none if it has no page. If Rookery builds the page
+/// itself, the output goes into the empty folder `scratch`.
 pub fn build(script: &Script, module: &str, maps: Maps, scratch: &Path) -> anyhow::Result<Files> {
     let bundler = Bundler::of_page(script).or_else(|| Bundler::of_output(script, &script.root.join("dist")));
     if let Some(bundler) = bundler {

@@ -9,10 +9,10 @@ use bytesize::ByteSize;
 
 const REDRAW_EVERY: Duration = Duration::from_millis(250);
 const LOG_EVERY: Duration = Duration::from_secs(2);
-/// No line is longer.
+/// The width to which the progress line is padded on a terminal. No line is longer.
 const WIDTH: usize = 60;
 
-/// The bytes that are done.
+/// A counter of the bytes processed so far, for the progress line.
 #[derive(Default)]
 pub(super) struct Progress(AtomicU64);
 
@@ -22,7 +22,7 @@ impl Progress {
     }
 }
 
-/// Does work of `total` bytes. With 0, only its time is shown.
+/// Runs `work` while showing its progress towards `total` bytes on stderr. If `total` is 0, only the elapsed time is shown.
 pub(super) fn with_progress<T>(title: &str, total: u64, work: impl FnOnce(&Progress) -> T) -> T {
     let (progress, began) = (&Progress::default(), Instant::now());
     let line = move || {

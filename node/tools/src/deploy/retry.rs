@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::operator::OpsError;
 
-/// Together they outlast a node's restart or a database's failover.
+/// The pauses between retries, in seconds. Together they outlast a node's restart or a database failover.
 const PAUSES_S: [u64; 7] = [1, 1, 2, 4, 8, 15, 30];
 
 pub fn retried<T>(mut request: impl FnMut() -> Result<T, OpsError>) -> Result<T, OpsError> {

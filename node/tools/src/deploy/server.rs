@@ -1,4 +1,5 @@
-//! The client of the routes of releases. A request that activates a release has an id, so it can be repeated until its outcome is known.
+//! The HTTP client for the server's game release routes. A request that activates a game release has an id, so it can be retried until its
+//! outcome is known.
 
 use anyhow::{Context, bail};
 use rookery_protocol::ErrorCode;
@@ -15,15 +16,15 @@ use crate::operator::{OpsClient, OpsError};
 
 const RELEASES: &str = "/v1/releases";
 
-/// How often chunks are sent again that the server has lost, for example in a failover.
+/// The maximum number of times that chunks are uploaded again after the server has lost them, for example in a failover.
 const RESENDS_MAX: usize = 3;
 
 const UNKNOWN: &str = "it is not known whether the release was activated; `rookery deploy --list` shows the active one";
 
-/// A server that takes releases.
+/// A Rookery server to which game releases are deployed.
 pub struct Server {
     pub client: OpsClient,
-    /// What it had at the first contact.
+    /// The game releases that the server had when this command first connected.
     pub releases: ReleasesView,
 }
 
@@ -63,7 +64,7 @@ impl Server {
         bytes_of(&pieces(bundle, &plan.missing))
     }
 
-    /// Uploads and activates a release. Also returns how many bytes it has sent.
+    /// Uploads and activates a game release. Also returns how many bytes it has sent.
     pub fn deploy(
         &self,
         bundle: &Bundle,
@@ -90,7 +91,7 @@ impl Server {
         }
     }
 
-    /// Leaves the release that was active at the first contact.
+    /// Rolls back from the game release that was active when this command first connected.
     pub fn roll_back(&self, interrupt: &Interrupt) -> anyhow::Result<Activated> {
         let request = ReleaseRollback {
             id: new_id(),
@@ -118,7 +119,8 @@ impl Server {
     }
 }
 
-/// Repeats a request if a node or its proxy has answered. Silence is not retried, since the address is probably wrong.
+/// Sends the first request to a server, and retries temporary failures only if a node or its proxy has answered. No answer at all is not
+/// retried, because the address is probably wrong.
 fn first_contact<T>(request: impl Fn() -> Result<T, OpsError>) -> Result<T, OpsError> {
     let mut first = match request() {
         silence @ Err(OpsError::Unreachable { .. }) => return silence,
@@ -127,7 +129,7 @@ fn first_contact<T>(request: impl Fn() -> Result<T, OpsError>) -> Result<T, OpsE
     retried(|| first.take().unwrap_or_else(&request))
 }
 
-/// A server's text as one line, in which nothing controls a terminal.
+/// Makes text from a server safe to print as one terminal line, by replacing its control characters.
 pub fn printable(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
 }

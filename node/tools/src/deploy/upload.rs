@@ -43,7 +43,7 @@ pub(super) fn bytes_of(pieces: &[Piece]) -> u64 {
     pieces.iter().map(|(_, bytes)| bytes).sum()
 }
 
-/// Returns how many bytes it has sent.
+/// Uploads the `missing` chunks of a bundle, and returns how many bytes it sent.
 pub(super) fn upload(client: &OpsClient, bundle: &Bundle, missing: &[Digest]) -> anyhow::Result<u64> {
     let waiting = pieces(bundle, missing);
     let (total, began) = (bytes_of(&waiting), Instant::now());
@@ -83,14 +83,15 @@ impl Upload<'_> {
         Ok(())
     }
 
-    /// Sends on a second connection until anything fails. The first one then meets the failure again, or does the rest.
+    /// Uploads batches on a second connection, and stops silently at the first failure. The first connection then either hits the same
+    /// failure or sends the rest.
     fn assist(&self, client: &OpsClient) {
         let Some(client) = client.second() else { return };
         let mut size = BATCH_BYTES_MIN;
         while let Ok(true) = self.send_batch(&mut size, |body| post(&client, body)) {}
     }
 
-    /// Returns false if nothing waits. A batch that fails waits again.
+    /// Sends one batch of chunks. Returns false if none are left to send. The chunks of a failed batch go back into the queue.
     fn send_batch(&self, size: &mut u64, send: impl Fn(&[u8]) -> Result<(), OpsError>) -> anyhow::Result<bool> {
         let (pieces, began) = (take(&mut self.waiting.lock(), *size), Instant::now());
         if pieces.is_empty() {

@@ -1,4 +1,4 @@
-//! What `rookery dev` has to say about a project, for the terminal and for its view.
+//! Collects the status and messages of a `rookery dev` project, for the terminal and for the development view in the browser.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,24 +13,25 @@ use serde_json::{Map, Value};
 use crate::console::say;
 use crate::script::site::Site;
 
-/// Lines that the view shows.
+/// The maximum number of log lines that the development view shows.
 const LINES_MAX: usize = 100;
 
-/// A line that is one of the last so many is counted, and not shown again: a tick may throw twenty times a second.
+/// An error that repeats one of this many latest lines is only counted, and not shown again. A tick may throw twenty times a second.
 const REPEATS_WITHIN: usize = 3;
 
-/// Warnings of a node that also come as trouble, as those of failed calls do.
+/// Node warnings that are not shown, because the same problem is also reported as a match's error (trouble), as it is for failed calls.
 const TOLD_OTHERWISE: [&str; 2] = ["a match was not created", "a match was not upgraded"];
 
 pub(super) type SharedBoard = Arc<Mutex<Board>>;
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Board {
-    /// For each source, the version that was published last.
+    /// For each module source, the version that was published last.
     pub(super) modules: Vec<Option<Module>>,
-    /// Why each module, then the page and last the configuration is not as the files say.
+    /// The current error, if any, that keeps the files on disk from being live: one entry for each module, then one for the page, and last
+    /// one for the configuration.
     pub(super) faults: Vec<Option<String>>,
-    /// Changes when the page is to be loaded again.
+    /// A random value that changes whenever the browser should reload the game's page.
     pub(super) page: u32,
     #[serde(skip)]
     pub(super) site: Option<Arc<Site>>,
@@ -38,7 +39,7 @@ pub(super) struct Board {
     #[serde(skip)]
     pub(super) headers: PageHeaders,
     lines: VecDeque<Line>,
-    /// The latest examples of trouble.
+    /// The most recent example messages of matches' errors and warnings, kept so that the same text is not shown twice.
     #[serde(skip)]
     examples: VecDeque<String>,
 }
@@ -58,12 +59,12 @@ struct Line {
 }
 
 impl Board {
-    /// Makes room for so many modules.
+    /// Resets the lists of modules and errors, with a slot for each of this many modules.
     pub(super) fn expect(&mut self, modules: usize) {
         (self.modules, self.faults) = (vec![None; modules], vec![None; modules + 2]);
     }
 
-    /// Shows why the nodes have not taken the configuration, or that they have.
+    /// Shows the error with which the nodes rejected the configuration, or clears it if `fault` is `None`.
     pub(super) fn show_settings(&mut self, fault: Option<String>) {
         self.faults.pop();
         self.faults.push(fault.inspect(|fault| say(fault)));
@@ -100,7 +101,7 @@ impl Board {
         });
     }
 
-    /// Takes a line of a node's log.
+    /// Parses a line of a node's log, and shows it unless the same problem is reported in another way.
     pub(super) fn hear(&mut self, node: &str, line: &str) {
         let Ok(Value::Object(mut fields)) = serde_json::from_str(line) else {
             return self.tell(format!("{node}: {line}"), true);
@@ -136,7 +137,7 @@ impl Board {
         }
     }
 
-    /// Shows an example, and the count when that has reached 10, 100 and so on.
+    /// Shows the example message of a match's error or warning. Also prints its count when that reaches 10, 100 and so on.
     fn hear_trouble(&mut self, mut fields: Map<String, Value>) {
         let [kind, place, example] = ["kind", "place", "example"].map(|name| take(&mut fields, name));
         if kind == TroubleKind::UpgradeFailed.as_str() {

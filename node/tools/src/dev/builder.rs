@@ -1,4 +1,5 @@
-//! Builds the modules and the page whenever their files have changed. A version with a fault is shown, and the last one stays.
+//! Rebuilds the modules and the web page whenever their files change. If a build fails, the error is shown and the last good version stays
+//! live.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,15 +20,15 @@ use crate::godot;
 use crate::script::site::{BOT, Bundler, MAIN, Site};
 use crate::script::{self, Mode, Script, types};
 
-/// What the check finds with an input or parameters that it has made up does not keep a game from being tried.
+/// The prefixes of check errors that do not block publishing during development. The check provokes them with made-up inputs or parameters.
 const FORGIVEN: [&str; 3] = ["message failed", "join failed", "start was refused"];
 
-/// What a module is made of.
+/// The source of a module: a script, a Rust crate or a prebuilt component.
 pub(super) enum Source {
     Script {
         script: Script,
         mode: Mode,
-        /// What the last build has read.
+        /// The files that the last build read, which are watched for changes.
         read: Option<Project>,
     },
     Crate(CrateSources),
@@ -65,7 +66,7 @@ impl Source {
         }
     }
 
-    /// The line that says that it is watched, if it is.
+    /// Returns the "watching …" message for this source, or `None` if it is not watched.
     pub(super) fn watching(&self) -> Option<String> {
         let line = format!("watching {}", self.path().display());
         match self {
@@ -122,13 +123,13 @@ impl Source {
     }
 }
 
-/// Where the view's page comes from.
+/// Where the game page that the development view shows comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Page {
-    /// It is the `client/` of the source with this index.
+    /// The page is built from the `client/` folder of the source with this index.
     Own(usize),
     Outside,
-    /// The node's playground stands in for it.
+    /// The game has no page, so the node's playground is shown instead.
     None,
 }
 
@@ -138,7 +139,7 @@ pub(super) struct Builder {
     engine: Engine,
     nodes: Arc<Nodes>,
     board: SharedBoard,
-    /// What the last build of the page has read.
+    /// The files that the last build of the page read, which are watched for changes.
     page_read: Option<Project>,
 }
 
@@ -159,7 +160,7 @@ impl Builder {
         self.sources.iter_mut().any(Source::is_stale) || self.page_read.as_ref().is_some_and(Project::has_changed)
     }
 
-    /// Blocks.
+    /// Rebuilds and publishes the modules whose sources have changed, and rebuilds the page if needed. Blocks the calling thread.
     pub(super) fn update(&mut self) {
         let names_before = self.board.lock().names();
         for index in 0..self.sources.len() {
@@ -253,7 +254,8 @@ impl Builder {
         Ok(())
     }
 
-    /// Keeps the classes of a Godot project current. Of the modules in one directory, they are those of the first main one.
+    /// Keeps the generated classes of a Godot project up to date. If several modules share a directory, only the first main module's
+    /// classes are written.
     fn write_classes(&self, index: usize, manifest: &Manifest) {
         let root = self.sources[index].root();
         let is_main_here = |source: &Source| {
@@ -266,7 +268,8 @@ impl Builder {
         }
     }
 
-    /// Writes the types for a project that has a page or types. Of the scripts in one directory, the first is `rookery/game`.
+    /// Writes the editor's type files for a project that has a page or already has such files. If several scripts share a directory, the
+    /// first one defines the module `rookery/game`.
     fn write_types(&self, index: usize, name: &str) -> anyhow::Result<()> {
         let Some(script) = self.sources[index].script() else {
             return Ok(());

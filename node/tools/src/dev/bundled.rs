@@ -1,5 +1,5 @@
-//! The page of a project that has a bundler of its own, when `--page` names no server. The Vite plugin notes its server's URL in the
-//! project, so Vite and `rookery dev` may start in any order.
+//! Serves the page of a project that has its own bundler, when `--page` names no server. The Vite plugin writes its server's URL to a file
+//! in the project, so Vite and `rookery dev` may start in any order.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use super::outside::OutsidePage;
 use crate::script::site::Bundler;
 use crate::script::{Script, types};
 
-/// The file that `wasm-sdk/typescript/vite/vite.mjs` writes beside itself.
+/// The name of the file to which `wasm-sdk/typescript/vite/vite.mjs` writes its server's URL, in its own folder.
 const URL_FILE: &str = "page-url";
 
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ impl BundledPage {
         })
     }
 
-    /// Answers as the bundler's server does, or with the notice while none is known.
+    /// Proxies a request to the bundler's development server. While that server's URL is unknown, it responds with a notice instead.
     pub(super) async fn answer(&self, request: Request, change: fn(&[u8]) -> Vec<u8>) -> Response {
         let waiting = |text: &str| ([(REFRESH, "2"), (CACHE_CONTROL, "no-store")], format!("{text}\n")).into_response();
         let url = tokio::fs::read_to_string(&self.url_file).await;

@@ -9,16 +9,17 @@ use std::time::{Duration, Instant, SystemTime};
 
 use super::watch::Stamp;
 
-/// A check reads some hundred entries, most of them the SDK's, and a build takes seconds.
+/// How often a crate's sources are checked for changes. A check reads a few hundred directory entries, most of them the SDK's, and a build
+/// takes seconds.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
 type Stamps = BTreeMap<PathBuf, Stamp>;
 
 pub(super) struct CrateSources {
     dir: PathBuf,
-    /// Files, and the folders of packages.
+    /// The files and package folders that are watched for changes.
     known: BTreeSet<PathBuf>,
-    /// The files as the last build has found them; none once they have changed.
+    /// The files' metadata at the last build. `None` once any of them has changed.
     built: Option<Stamps>,
     checked: Instant,
 }

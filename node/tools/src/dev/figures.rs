@@ -1,4 +1,4 @@
-//! What the match logic of each module costs, from the nodes' metrics and the budgets of its matches.
+//! Collects performance figures for each module's match logic, from the nodes' metrics and its matches' budget usage.
 
 use std::collections::BTreeMap;
 
@@ -13,15 +13,15 @@ use crate::operator::segment;
 /// Counters of one module over all nodes. The view shows how they grow.
 #[derive(Debug, Default, PartialEq, Serialize)]
 pub(super) struct Figures {
-    /// Calls of the match logic, how many of them were ticks, and the time of all.
+    /// The number of calls into the match logic. `ticks` is how many of them were ticks, and `seconds` is their total time.
     calls: f64,
     ticks: f64,
     seconds: f64,
     matches: usize,
-    /// The longest call of a live match, and the time at which a call is cut.
+    /// The duration of the longest call in a live match, in microseconds. `limit_us` is the limit at which a call is aborted.
     longest_us: u64,
     limit_us: u64,
-    /// The trouble of its live matches.
+    /// The errors and warnings of the module's live matches.
     trouble: Vec<Trouble>,
 }
 
@@ -54,7 +54,7 @@ pub(super) fn gather(nodes: &Nodes, matches: &[MatchView]) -> BTreeMap<String, F
     figures
 }
 
-/// How many matches of a module are asked for their longest call and their trouble.
+/// The maximum number of a module's matches that are queried for their longest call and their errors and warnings.
 const ASKED_MAX: usize = 16;
 
 fn add_metrics(figures: &mut BTreeMap<String, Figures>, metrics: &str) {

@@ -1,4 +1,5 @@
-//! Follows the headers that `rookery deploy` would ship with the project, and decides which of them the view and its frames get.
+//! Watches the HTTP headers that `rookery deploy` would ship with the project, and decides which of them the development view and its
+//! iframes get.
 
 use std::path::PathBuf;
 
@@ -9,7 +10,8 @@ use rookery_config::PageHeaders;
 use super::board::SharedBoard;
 use super::settings::Settings;
 
-/// The headers that the view must share with the page. A frame is isolated only if its parent is, and only then can it reach its parent.
+/// The cross-origin isolation headers, which the development view must share with the game's page. An iframe is isolated only if its parent
+/// is, and only then can it reach its parent.
 const OF_ISOLATION: [&str; 4] = [
     "cross-origin-embedder-policy",
     "cross-origin-opener-policy",
@@ -17,14 +19,15 @@ const OF_ISOLATION: [&str; 4] = [
     "origin-agent-cluster",
 ];
 
-/// Keeps the board's headers as a file has them.
+/// Watches a settings file, and keeps the page's HTTP headers in the shared status (`Board`) in sync with it.
 pub(super) struct HeadersWatcher {
     settings: Settings,
     board: SharedBoard,
 }
 
 impl HeadersWatcher {
-    /// The first of the `candidates` that exists counts. The nodes report the faults of `of_nodes` themselves.
+    /// Starts watching the first of the `candidates` that exists. `of_nodes` is the nodes' configuration file, whose errors are not
+    /// reported here because the nodes report them.
     pub(super) fn new(candidates: Vec<PathBuf>, board: SharedBoard, of_nodes: Option<PathBuf>) -> Self {
         let settings = Settings::new(candidates);
         let watcher = Self { settings, board };
@@ -32,14 +35,14 @@ impl HeadersWatcher {
         watcher
     }
 
-    /// Has the pages loaded again if the headers have changed.
+    /// Checks the settings file, and makes the browser reload the pages if the headers have changed.
     pub(super) fn check(&mut self, of_nodes: Option<PathBuf>) {
         if self.settings.has_changed() && self.read(of_nodes) {
             self.board.lock().page = rand::random();
         }
     }
 
-    /// Returns whether the headers have changed.
+    /// Reads the page's headers from the settings file, and returns whether they have changed.
     fn read(&self, of_nodes: Option<PathBuf>) -> bool {
         let file = self.settings.file();
         let read = file.as_deref().map(PageHeaders::of_file).transpose();
@@ -60,14 +63,15 @@ impl HeadersWatcher {
     }
 }
 
-/// The headers of the view's own files.
+/// Returns the headers for the development view's own files: only the page's cross-origin isolation headers.
 pub(super) fn of_view(headers: &PageHeaders) -> HeaderMap {
     let all = headers.to_map();
     let shared = all.iter().filter(|(name, _)| OF_ISOLATION.contains(&name.as_str()));
     shared.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// The headers of a file of the page. A frame gets none that could forbid the frame itself, or the script that the view puts into it.
+/// Returns the headers for a file of the game's page. A request for an iframe gets none that could block the frame itself, or the script
+/// that the development view injects.
 pub(super) fn of_page(headers: &PageHeaders, request: &HeaderMap) -> HeaderMap {
     let mut all = headers.to_map();
     if request.get("sec-fetch-dest").is_some_and(|kind| kind == "iframe") {

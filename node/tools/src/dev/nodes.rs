@@ -1,4 +1,4 @@
-//! The nodes of a project: real processes, so that one can be killed. Each that ends is started again.
+//! Runs the nodes of a `rookery dev` project as real processes, so that one can be killed. A node that exits is restarted.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,32 +24,33 @@ use crate::operator::OpsClient;
 use crate::script::engines_dir;
 use crate::secret;
 
-/// Long enough to see that matches go on without it.
+/// The delay before a node that has exited is restarted. It is long enough to see that matches continue without it.
 const RESTART_AFTER: Duration = Duration::from_secs(6);
 
-/// Every version is published, a match outlasts a tick that keeps throwing, and every match is recorded.
+/// Configuration overrides for development: every match is recorded, every module version can be published, and a match survives a tick
+/// that keeps throwing.
 const LIMITS: [(&str, &str); 3] = [
     ("ROOKERY_MATCHES__RECORD", "all"),
     ("ROOKERY_LIMITS__MODULE_VERSIONS", "100000"),
     ("ROOKERY_LIMITS__MATCH_FAILURES", "10000"),
 ];
 
-/// The configuration file of a project that has none.
+/// The name of the empty configuration file that nodes get if the project has none.
 const EMPTY: &str = "rookery.toml";
 
 pub(super) struct Nodes {
     pub(super) ports: Vec<Ports>,
-    /// The compressed files of the project's page, which go with the nodes' folder.
+    /// The cache of compressed files of the project's page. It is deleted with the nodes' temporary folder.
     pub(super) copies: Arc<Copies>,
     config: Mutex<Option<PathBuf>>,
     /// The configuration's `ops.token`.
     token: Mutex<Option<String>>,
-    /// The URL of the page for timelines.
+    /// The URL of the game's page, for display in match timelines.
     page: Option<String>,
     secret: String,
     log: Log,
     reports: mpsc::Sender<Report>,
-    /// With whether each is ready.
+    /// The running node processes by index, each with whether it is ready.
     running: Mutex<BTreeMap<u16, (NodeProcess, bool)>>,
     holds: Mutex<Vec<PlayerHold>>,
     directory: TempDir,
@@ -101,7 +102,7 @@ impl Nodes {
         Ok((nodes, inbox))
     }
 
-    /// Players who connect before this call wait.
+    /// Lets players in. Players who connect before this call are kept waiting.
     pub(super) fn admit_players(&self) {
         self.holds.lock().clear();
     }
@@ -133,7 +134,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Starts all nodes again with another configuration, unless that has a fault. Their database stays.
+    /// Restarts all nodes with another configuration file, unless that is invalid. Their database is kept.
     pub(super) async fn reconfigure(&self, file: Option<PathBuf>) -> anyhow::Result<()> {
         self.configure(file)?;
         let (indices, processes): (Vec<u16>, Vec<_>) = std::mem::take(&mut *self.running.lock())
@@ -155,7 +156,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Returns only if a node ends before it is ready.
+    /// Tracks which nodes are ready, and restarts those that exit. Returns only if a node exits before it is ready.
     pub(super) async fn supervise(&self, mut inbox: mpsc::Receiver<Report>) -> anyhow::Result<()> {
         let mut resting = JoinSet::new();
         loop {
@@ -177,7 +178,7 @@ impl Nodes {
         }
     }
 
-    /// The indices of those that are ready.
+    /// Returns the indices of the nodes that are ready.
     pub(super) fn ready(&self) -> Vec<u16> {
         let running = self.running.lock();
         running
@@ -196,12 +197,12 @@ impl Nodes {
         self.ports[usize::from(index)].ops_client(self.token.lock().clone())
     }
 
-    /// Returns whether all worlds are online.
+    /// Waits a limited time for all worlds to come online, and returns whether they did.
     pub(super) async fn wait_for_worlds(&self) -> anyhow::Result<bool> {
         local::wait_for_worlds(self.ops()?).await
     }
 
-    /// Returns whether the node was ready.
+    /// Kills the node with this index if it is ready, and returns whether it was.
     pub(super) fn kill(&self, index: u16) -> bool {
         let running = self.running.lock();
         running

@@ -47,18 +47,18 @@ impl FromStr for OutsidePage {
 }
 
 impl OutsidePage {
-    /// The path, query and fragment at which players begin.
+    /// The path, query and fragment of the URL that players open first.
     pub(super) fn start(&self) -> &str {
         &self.0[Position::BeforePath..]
     }
 
-    /// Whether it is served on this port of loopback.
+    /// Whether the page is served on this port of the loopback interface.
     pub(super) fn is_at(&self, port: u16) -> bool {
         self.0.port() == Some(port) && matches!(self.0.host_str(), Some("127.0.0.1" | "localhost"))
     }
 
-    /// Like [`OutsidePage::forward`]. A path of a single-page app for which the server has nothing gets the document at which players
-    /// begin, since not every development server has a fallback of its own.
+    /// Proxies a request like [`OutsidePage::forward`]. If the server has nothing for a single-page app's path, it responds with the start
+    /// document instead, because not every development server has such a fallback.
     pub(super) async fn forward_or_start(&self, request: Request, change: fn(&[u8]) -> Vec<u8>) -> Response {
         let path = request.uri().path().trim_start_matches('/');
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
@@ -72,7 +72,7 @@ impl OutsidePage {
         }
     }
 
-    /// Answers a request as the page's server does. Documents pass through `change`.
+    /// Proxies a request to the page's server. HTML documents in the response are transformed by `change`.
     pub(super) async fn forward(&self, request: Request, change: fn(&[u8]) -> Vec<u8>) -> Response {
         self.ask(request, change).await.unwrap_or_else(|error| {
             let text = format!(

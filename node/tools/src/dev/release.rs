@@ -1,4 +1,4 @@
-//! Puts a new version of a module under its running matches.
+//! Publishes a new version of a module, and upgrades its running matches to it.
 
 use std::time::Instant;
 
@@ -8,7 +8,8 @@ use rookery_protocol::Digest;
 
 use crate::operator::{OpsClient, segment};
 
-/// Publishes a component and upgrades all matches of its module, whose name it returns. `tell` gets lines, and whether they are errors.
+/// Publishes a component, upgrades all matches of its module, and returns the module's name. `tell` is called with each message and whether
+/// it is an error.
 pub(super) fn release(
     client: &OpsClient,
     component: &[u8],
@@ -55,7 +56,7 @@ pub(super) fn release(
     Ok(name)
 }
 
-/// As many digits as the playground shows. `rookery module list` has them all.
+/// Shortens a digest to the 12 digits that the playground shows. `rookery module list` prints it in full.
 fn short(digest: Digest) -> String {
     digest.to_string()[..12].to_owned()
 }

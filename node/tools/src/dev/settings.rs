@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-/// A file and its content.
+/// The path and content of the configuration file, or `None` if there is no such file.
 type Version = Option<(PathBuf, Vec<u8>)>;
 
 pub(super) struct Settings {
-    /// The first of these that exists counts.
+    /// The possible paths of the configuration file. The first one that exists is used.
     candidates: Vec<PathBuf>,
     taken: Version,
     seen: Version,
@@ -26,7 +26,8 @@ impl Settings {
         self.taken.as_ref().map(|(file, _)| file.clone())
     }
 
-    /// Whether two checks in a row have found another version: an editor may write in several steps.
+    /// Checks whether the file has changed. A change counts only once two checks in a row see the same new content, because an editor may
+    /// write in several steps.
     pub(super) fn has_changed(&mut self) -> bool {
         let before = std::mem::replace(&mut self.seen, read(&self.candidates));
         let has_changed = before == self.seen && before != self.taken;

@@ -1,5 +1,5 @@
-//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players and the playground
-//! (`wasm-sdk/typescript/view`, `node/assets/dev`).
+//! The web server of `rookery dev`. It serves the project's page, or an external one, at `/`. At `/dev` it serves the development view,
+//! with two players and the playground (`wasm-sdk/typescript/view`, `node/assets/dev`).
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ macro_rules! files {
     ($($folder:literal: $($name:literal),+;)+) => { &[$($(($name, include_str!(concat!("../../../../", $folder, "/", $name)))),+),+] };
 }
 
-/// The view's files by their names. A node serves those of `node/assets` too, as the page with the playground alone.
+/// The development view's embedded files, by name. A node also serves the ones from `node/assets`, as its standalone playground page.
 const FILES: &[(&str, &str)] = files! {
     "wasm-sdk/typescript/view": "bot.html", "view.ts", "datagrams.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
     "clients/typescript/src/datagrams": "envelope.ts", "incoming.ts";
@@ -44,7 +44,8 @@ const FILES: &[(&str, &str)] = files! {
     "node/assets": "style.css", "favicon.svg", "msgpack.js";
 };
 
-/// The view's files are served from one folder. These are their imports from others, and what they become.
+/// The import paths that are rewritten in the development view's files, each with its replacement. This is needed because all the files are
+/// served from one folder.
 const IMPORTS: [(&str, &str); 4] = [
     ("../../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
     ("../../../clients/typescript/src/datagrams/", "./"),
@@ -52,7 +53,8 @@ const IMPORTS: [(&str, &str); 4] = [
     ("./envelope.js", "./envelope.ts"),
 ];
 
-/// Lets the view give a page a network and a storage of its own, before the page's scripts run.
+/// The script that is injected into the game's page. It lets the development view give the page its own simulated network and storage
+/// before the page's scripts run.
 const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
 
 type Change = fn(&[u8]) -> Vec<u8>;
@@ -109,7 +111,8 @@ pub(super) fn routes(
         .merge(rookery_admin::pages::console::link("/dev/console", ops)))
 }
 
-/// The page alone, for the frame of a timeline. Its origin has no way to the nodes or to the view's buttons.
+/// Builds the routes that serve only the game's page, for the iframe of a match timeline. That origin has no access to the nodes or to the
+/// development view's controls.
 pub(super) fn frame_routes(
     board: SharedBoard,
     nodes: Arc<Nodes>,
@@ -125,7 +128,8 @@ pub(super) fn frame_routes(
         .with_state(Parts { board, nodes, outside })
 }
 
-/// Documents pass through `change`.
+/// Builds the routes for the game's page: from an external server, a bundler's server or Rookery's own build. HTML documents are
+/// transformed by `change`.
 fn page_routes(outside: Option<OutsidePage>, bundled: Option<BundledPage>, change: Change) -> Router<Parts> {
     let routes = Router::new();
     match (outside, bundled) {
@@ -155,7 +159,8 @@ async fn add_headers(State(board): State<SharedBoard>, request: Request, next: N
     answer
 }
 
-/// Other sites in the author's browser may neither press the buttons nor, under a name of theirs, read the sources.
+/// Middleware that rejects requests from other origins and for other host names. Other sites in the author's browser must not use the
+/// view's controls, or read the sources through a host name of their own.
 async fn only_own_pages(request: Request, next: Next) -> Response {
     match is_own(request.headers()) {
         true => next.run(request).await,
@@ -174,7 +179,7 @@ fn is_own(headers: &HeaderMap) -> bool {
         && header(ORIGIN).is_none_or(|origin| origin.strip_prefix("http://") == Some(host))
 }
 
-/// Passes a request on to a node, for a page that takes its own origin for its server, as it may where a node serves it.
+/// Proxies a request to a node. This supports a page that uses its own origin as the game server, which works when a node serves the page.
 async fn to_node(State(parts): State<Parts>, request: Request) -> Response {
     let index = parts.nodes.ready().first().copied().unwrap_or(0);
     match parts.nodes.ports[usize::from(index)]
@@ -186,7 +191,7 @@ async fn to_node(State(parts): State<Parts>, request: Request) -> Response {
     }
 }
 
-/// A path of a single-page app gets `index.html`, as from a node with `node.page_fallback`.
+/// Serves a file of the project's page. A single-page app's path gets `index.html`, as from a node with `node.page_fallback`.
 async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: HeaderMap, change: Change) -> Response {
     let site = parts.board.lock().site.clone();
     let read = |path: &str| Some((path.to_owned(), block_in_place(|| site.as_ref()?.read(path))?));
@@ -228,7 +233,7 @@ fn file(name: &str, bytes: Vec<u8>) -> Response {
 }
 
 impl Parts {
-    /// Blocks.
+    /// Lists the live matches of all published modules. Blocks the calling thread.
     fn matches(&self) -> anyhow::Result<Vec<MatchView>> {
         let (modules, mut matches) = (self.board.lock().names(), Vec::new());
         for module in modules {
@@ -237,7 +242,8 @@ impl Parts {
         Ok(matches)
     }
 
-    /// The matches, or none while a node is down: a list waits for a node that has just been killed. Blocks.
+    /// Lists the live matches, but returns none while a node is down, because listing would wait for a node that has just been killed.
+    /// Blocks the calling thread.
     fn matches_at_once(&self) -> Vec<MatchView> {
         let is_whole = self.nodes.ready().len() == self.nodes.ports.len();
         is_whole.then(|| self.matches().ok()).flatten().unwrap_or_default()
@@ -270,7 +276,8 @@ async fn figures(State(parts): State<Parts>) -> Json<Value> {
     ))))
 }
 
-/// There is no content while the match, its node or the seat is gone, which a browser would log as an error otherwise.
+/// Serves a match's synced state. Responds with 204 No Content while the match, its node or the seat is gone, because a browser would log
+/// an error status.
 async fn synced_state(
     State(parts): State<Parts>,
     Path(id): Path<MatchId>,
@@ -305,7 +312,7 @@ fn may_sleep(found: &MatchView) -> bool {
     found.awake.is_some() || found.sleep.is_some()
 }
 
-/// Puts all matches to sleep whose modules sleep, and lets this time pass for them.
+/// Puts to sleep all matches whose modules support sleeping, and advances their time by `skip_ms`.
 async fn sleep(State(parts): State<Parts>, Path(skip_ms): Path<u64>) -> StatusCode {
     let tell = |line: String, is_error| parts.board.lock().tell(line, is_error);
     let slept = block_in_place(|| {
@@ -326,7 +333,7 @@ async fn sleep(State(parts): State<Parts>, Path(skip_ms): Path<u64>) -> StatusCo
     StatusCode::NO_CONTENT
 }
 
-/// Ends all matches, and has the pages loaded again.
+/// Ends all matches, and makes the browser reload the pages.
 async fn restart(State(parts): State<Parts>) -> StatusCode {
     let ended = block_in_place(|| {
         for found in parts.matches()? {

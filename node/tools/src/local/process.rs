@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// There are two reports for each life of a node. If the queue is full, senders wait.
+/// The capacity of the queue of node state reports. Each run of a node sends two reports. If the queue is full, senders wait.
 pub(crate) const REPORTS_MAX: usize = 64;
 
 /// The time between the order to stop and the kill. The demo promises to end within 5 s.
@@ -33,7 +33,7 @@ pub(crate) enum Report {
     },
 }
 
-/// Takes a node's name and a line of its log.
+/// A callback that receives a node's name and a line of its log.
 type Print = Arc<dyn Fn(&str, &str) + Send + Sync>;
 
 /// What nodes log, and where that goes.
@@ -45,7 +45,7 @@ pub(crate) struct Log {
 
 /// A running node. Dropping it kills the process.
 pub(crate) struct NodeProcess {
-    /// Never written to. The node stops when it closes.
+    /// The node's standard input, which is never written to. The node stops when this pipe closes.
     stdin: Option<ChildStdin>,
     stopping: CancellationToken,
     killing: CancellationToken,
@@ -53,7 +53,7 @@ pub(crate) struct NodeProcess {
     waiter: JoinHandle<()>,
 }
 
-/// For people, nodes are counted from 1.
+/// Returns the name of the node with this index. Names count from 1, so index 0 is `node-1`.
 pub(crate) fn name(index: u16) -> String {
     format!("node-{}", index + 1)
 }
@@ -104,7 +104,7 @@ impl NodeProcess {
         })
     }
 
-    /// As a crash does. The end is reported.
+    /// Kills the node's process, as in a crash. Its exit is reported like any unexpected one.
     pub(crate) fn kill(&self) {
         self.killing.cancel();
     }

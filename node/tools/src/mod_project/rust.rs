@@ -1,4 +1,5 @@
-//! A new mod in Rust. serde's `rename` gives fields and variants their names, which both derives of the SDK follow.
+//! Generates the source files of a new mod in Rust. Fields and variants get their schema names through serde's `rename`, which both of the
+//! SDK's derive macros follow.
 
 use std::collections::BTreeSet;
 
@@ -111,7 +112,7 @@ fn message(project: &ModProject<'_>) -> String {
         .into()
 }
 
-/// A row with each of its fields spelled out, so that the modder sees where they begin.
+/// Generates the Rust expression for a new row. It spells out each field, so that the modder sees the initial values.
 fn new_row(schemas: &Schemas, row: &Declared) -> String {
     let (Kind::Named(at), false, false) = (&row.kind, row.is_optional, has_rule(row)) else {
         return "Default::default()".into();
@@ -180,7 +181,8 @@ fn schema(schemas: &Schemas) -> String {
 struct Writer<'a> {
     schemas: &'a Schemas,
     taken: BTreeSet<String>,
-    /// The structs around rows that have a rule of their own, since only a field can have one.
+    /// The generated wrapper structs for rows that have their own visibility rule. They are needed because a rule can only be attached to a
+    /// field.
     wrappers: Vec<String>,
 }
 
@@ -214,7 +216,8 @@ impl Writer<'_> {
         }
     }
 
-    /// `is_at_top` is none for a part of an input.
+    /// Generates the field declarations of a Rust struct. `is_at_top` is whether the struct is the root type `State`, and `None` if it is
+    /// part of an input.
     fn fields(&mut self, members: &Members, is_at_top: Option<bool>, visibility: &str) -> String {
         let mut fields = String::new();
         for ((_, member), (own, rename)) in members.iter().zip(names_of(members)) {
@@ -229,7 +232,7 @@ impl Writer<'_> {
         fields
     }
 
-    /// Returns a type, and adds to the attributes of the field that has it.
+    /// Returns the Rust spelling of a type, and adds the attributes that a field of this type needs to `attributes`.
     fn written(&mut self, of: &Declared, attributes: &mut Vec<String>) -> String {
         let key = |key: &KeyKind| match key {
             KeyKind::Seat => "Seat",
@@ -298,7 +301,8 @@ fn has_rule(row: &Declared) -> bool {
         .any(|attribute| matches!(attribute, Attribute::Seen(..)))
 }
 
-/// A literal that needs no type: a whole number would be an `i32`.
+/// Formats a number as a Rust literal that needs no type suffix. A large whole number is written as a float, because it would otherwise be
+/// taken as an `i32`.
 fn number(value: f64) -> String {
     match value.abs() < f64::from(i32::MAX) && value.fract() == 0.0 {
         true => value.to_string(),

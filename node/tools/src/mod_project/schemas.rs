@@ -1,5 +1,5 @@
-//! Turns a base's schemas of state and inputs back into declarations: named types with their attributes. The types of `state_types` are what
-//! clients see, and have neither the rules of sight nor the bounds that a module must state.
+//! Converts a base game's state and input schemas back into declarations: named types with their attributes. It does not use the types of
+//! `state_types`, which are what clients see, and lack the visibility rules and bounds that a module must declare.
 
 use std::collections::BTreeSet;
 use std::f64::consts::TAU;
@@ -14,18 +14,18 @@ use serde_json::{Value, json};
 
 use crate::state_types::names::{identifier, pascal_case, spelled, unique};
 
-/// The names of types that a project has already, in either language.
+/// The type names that a mod project already uses in Rust or TypeScript, and that generated types must avoid.
 const TAKEN: &str = "Accepts Array BTreeMap Boolean Box Context Default Deserialize Durability Entry Error Failure Game If Infer Input Inputs \
     LeaveReason Level Manifest Map Match Member Notice Number Object Option Payload Player Refusal Result Role Saved Seat Self Serialize Set \
     Setup Signal State String Synced To Types Uint8Array Vec Viewer Viewers";
 
 #[derive(Debug)]
 pub(super) struct Schemas {
-    /// Each type comes after those in it. One is `State`.
+    /// The named types, each after the types that it contains. One of them is `State`.
     pub(super) named: Vec<Named>,
-    /// Each `type` with its fields. None if the base declares no inputs.
+    /// The input types, each as its `type` tag and its fields. `None` if the base game declares no inputs.
     pub(super) inputs: Option<Vec<(Value, Members)>>,
-    /// The names of types.
+    /// The type names that are already in use.
     pub(super) taken: BTreeSet<String>,
 }
 
@@ -45,7 +45,7 @@ pub(super) enum Definition {
 
 pub(super) type Members = Vec<(String, Declared)>;
 
-/// A type, with the attributes of the place that has it.
+/// A type, together with the attributes of the field or element that has this type.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Declared {
     pub(super) kind: Kind,
@@ -73,7 +73,7 @@ pub(super) enum Attribute {
     Min(f64),
     Max(f64),
     Rounded,
-    /// `owner` or `group`, and the field that decides. Without one a key does.
+    /// A visibility rule: `owner` or `group`, and the field that names the owner or group. Without a field, a collection's key decides.
     Seen(&'static str, Option<String>),
     Near {
         x: String,
@@ -84,7 +84,7 @@ pub(super) enum Attribute {
     History(u32),
 }
 
-/// A field or a child table, with what is left of its path.
+/// A field or child table of a schema table, with the part of its path that is not yet resolved into nested structs.
 #[derive(Clone, Copy)]
 struct Member<'a> {
     path: &'a [String],
@@ -97,7 +97,8 @@ enum Part<'a> {
     Table(&'a TableSchema),
 }
 
-/// A type of input, or a field of one. Numbers stay text, because serde_json may read one a step off.
+/// An input type, or one of its fields, as read from the input schema. Numbers are kept as text, because serde_json may parse a float one
+/// ULP off.
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Sent {
@@ -140,7 +141,8 @@ impl Schemas {
         Ok(schemas)
     }
 
-    /// Returns each map by seat that is in no other collection: the struct and the position of each member on the way, and its rows.
+    /// Returns each map keyed by seat that is not inside another collection. For each it gives the path from `State`, as pairs of a struct
+    /// and a member index, and the map's row type.
     pub(super) fn maps_by_seat(&self) -> Vec<(Vec<(&Members, usize)>, &Declared)> {
         let root = self.named.iter().position(|named| named.name == "State");
         self.maps_in(root.expect("there is a state"), &[])
@@ -166,7 +168,7 @@ impl Schemas {
         maps
     }
 
-    /// Returns an input of each type that fits.
+    /// Returns a valid example input of each input type, as JSON.
     pub(super) fn examples(&self) -> Vec<String> {
         let example = |(tag, members): &(Value, Members)| {
             let fields: String = self.example_fields(members).map(|field| format!(", {field}")).collect();
@@ -212,7 +214,7 @@ impl Schemas {
         declared
     }
 
-    /// `name` is that of the place, after which a new type is called.
+    /// Builds the declared type of one member of the state. `name` is the member's name, after which any new type is named.
     fn declared(&mut self, schema: &Schema, members: Vec<Member<'_>>, name: &str) -> Declared {
         match members[..] {
             [
@@ -309,7 +311,8 @@ impl Schemas {
         members
     }
 
-    /// Equal enums are one type, so that a value of an input can go into the state.
+    /// Adds a named type, and returns a reference to it. Identical enums become one type, so that a value from an input can be stored in
+    /// the state.
     fn define(&mut self, name: &str, definition: Definition, mark: fn(&mut Named)) -> Kind {
         let is_same = |named: &Named| matches!(definition, Definition::Enum(_)) && named.definition == definition;
         let at = self.named.iter().position(is_same).unwrap_or_else(|| {
@@ -341,7 +344,7 @@ impl Schemas {
 }
 
 impl Declared {
-    /// What a modder needs to know of a table, as sentences; none for a plain value.
+    /// Returns the comment that explains this table to a modder in the generated code. `None` for a plain value.
     pub(super) fn comment(&self, is_at_top: bool) -> Option<String> {
         let rows = match self.kind {
             Kind::Map(KeyKind::Seat, _) if is_at_top => {
@@ -387,7 +390,8 @@ fn members_of<'a>(schema: &'a Schema, table: &'a TableSchema) -> Vec<Member<'a>>
     members.map(|(path, part)| Member { path, part }).collect()
 }
 
-/// The schema of a number has its type's own bounds too, which a declaration leaves out.
+/// Converts a numeric input field into a declaration. The schema also lists the natural bounds of the number's type, which the declaration
+/// omits.
 fn sent_number(field: &Sent) -> Declared {
     let read = |given: &Option<Box<RawValue>>| given.as_ref().and_then(|text| text.get().parse::<f64>().ok());
     let (min, max, scale) = (read(&field.min), read(&field.max), read(&field.scale));

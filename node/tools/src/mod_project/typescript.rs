@@ -1,4 +1,4 @@
-//! A new mod in TypeScript.
+//! Generates the source files of a new mod in TypeScript.
 
 use rookery_state::schema::{FieldKind, KeyKind};
 use serde_json::{Value, json};
@@ -104,7 +104,7 @@ fn message(project: &ModProject<'_>) -> String {
     format!("switch (input.type) {{\n{cases}}}")
 }
 
-/// A row with each of its plain values spelled out, so that the modder sees where they begin.
+/// Generates the TypeScript expression for a new row. It spells out each plain value, so that the modder sees the initial values.
 fn new_row(schemas: &Schemas, row: &Declared) -> String {
     let Some((name, members)) = struct_of(schemas, row) else {
         return zero(schemas, row).unwrap_or_else(|| match row.kind {
@@ -193,7 +193,8 @@ fn schema(project: &ModProject<'_>) -> String {
     )
 }
 
-/// `is_at_top` is none for a part of an input, which has no tables to comment on.
+/// Generates the TypeScript schema of a struct. `is_at_top` is whether the struct is the root type `State`. It is `None` for part of an
+/// input, which has no tables to comment on.
 fn structure(schemas: &Schemas, members: &Members, is_at_top: Option<bool>) -> String {
     let member = |(name, member): &(String, Declared)| {
         let comment = is_at_top.and_then(|is_at_top| member.comment(is_at_top));

@@ -22,7 +22,7 @@ pub struct BadUrl {
 /// Why a request failed.
 #[derive(Debug)]
 pub enum OpsError {
-    /// Nothing was done, unless the connection broke while the response was sent.
+    /// The node could not be reached. The request had no effect, unless the connection broke during the response.
     Unreachable { url: String, source: Box<ureq::Error> },
     /// The node refused the request. Nothing was done.
     Refused(Refusal),
@@ -49,9 +49,10 @@ impl OpsError {
     }
 }
 
-/// Whether a proxy says that it has no answer from the node. The node may have acted nevertheless.
+/// Whether this HTTP status is a proxy reporting that it got no answer from the node. The node may have executed the request anyway.
 ///
-/// 520 to 525 are Cloudflare's, and its 530 includes a tunnel that is down. Its 526, a refused certificate, does not pass by itself.
+/// 520 to 525 are Cloudflare's codes, and its 530 includes a tunnel that is down. Its 526, a rejected certificate, is excluded because it
+/// is not temporary.
 fn is_proxy_outage(status: u16) -> bool {
     matches!(status, 408 | 502..=504 | 520..=525 | 530)
 }
@@ -117,7 +118,8 @@ fn remedy(url: &str, error: &ureq::Error) -> &'static str {
     }
 }
 
-/// A refusal for people, with the reason that a module gave and when to retry. It may quote a player, so nothing in it controls a terminal.
+/// Formats a refusal for people, with the reason that a module gave and when to retry. It may quote a player, so terminal control
+/// characters are neutralized.
 fn explained(refusal: &Refusal) -> String {
     let detail = |(key, value): (&String, &Value)| match value {
         Value::String(text) => format!("\n  {key}: {}", text.replace('\n', "\n    ")),

@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Below serde_json's limit of 128.
+/// The nesting depth at which JSON is cut off and kept as text. It is below serde_json's limit of 128.
 const DEPTH_MAX: usize = 120;
 
 /// Decodes an answer. If it is nested too deeply for that, the innermost parts become texts that hold their JSON.
@@ -38,7 +38,7 @@ fn flattened(json: &str) -> String {
     flat + &json[copied..]
 }
 
-/// JSON for programs. Where serde_json cannot decode a player's data, that stays as it was written.
+/// Pretty-prints a value as JSON for programs to read. Player data that serde_json cannot decode is kept as it was written.
 pub fn pretty(value: &impl Serialize) -> String {
     let text = match serde_json::to_value(value) {
         Ok(value) => serde_json::to_string_pretty(&value),
@@ -47,7 +47,7 @@ pub fn pretty(value: &impl Serialize) -> String {
     inert(&text.expect("views are plain data"))
 }
 
-/// The same JSON, in which no character controls a terminal. JSON itself has escaped those below the space.
+/// Escapes the terminal control characters U+007F to U+009F in JSON text. JSON itself already escapes those below the space.
 pub fn inert(json: &str) -> String {
     let mut inert = String::with_capacity(json.len());
     for c in json.chars() {

@@ -22,7 +22,7 @@ const PROMPTS_TIMEOUT: Duration = Duration::from_secs(120);
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(2);
 const READ_BYTES: usize = 16 << 10;
 
-/// Whether `ssh` may talk to the user.
+/// Whether `ssh` may prompt the user, for example for a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Prompts {
     Allowed,
@@ -48,7 +48,8 @@ pub(super) enum SshError {
     NoNode(String),
     #[error("the login works, but {0} cannot be reached there: no node listens, or the server forbids forwarding")]
     NotForwarded(String),
-    /// OpenSSH words a failure of the jump host as it does one of the server.
+    /// Forwarding failed on a route through a jump host or proxy. It is unknown which host failed, because OpenSSH reports both with the
+    /// same words.
     #[error(
         "{listener} cannot be reached: the jump host or proxy does not reach the server, the server forbids forwarding, or no node listens there; try `ssh` itself, and check the operators' port as in ssh://HOST/7712"
     )]
@@ -78,7 +79,8 @@ impl SshError {
         )
     }
 
-    /// Leaves open which host has failed to forward, if there is more than one.
+    /// Turns a forwarding error into `NotJumped` if the login goes through a jump host or proxy, because it is then unknown which host
+    /// failed.
     fn on_way_to(self, login: &Login) -> Self {
         let is_forbidden = matches!(self, Self::Forbidden(_));
         match self {
@@ -101,8 +103,8 @@ pub(super) fn agent(config: Config, login: Login, prompts: Prompts) -> ureq::Age
     ureq::Agent::with_parts(config, Ssh { login, prompts }, NoResolver)
 }
 
-/// Whether `ssh` reaches the server without a jump host or a proxy command. Only then does [`Prompts::Forbidden`] hold, because those are
-/// programs of their own, which `BatchMode` does not reach.
+/// Whether `ssh` reaches the server without a jump host or a proxy command. Only then does [`Prompts::Forbidden`] hold, because a jump host
+/// or proxy runs as a separate program, to which `BatchMode` does not apply.
 pub(super) fn is_direct(login: &Login) -> bool {
     let (login, prompts) = (login.clone(), Prompts::Forbidden);
     // With -G, `ssh` prints its settings for the server and connects to nothing.
@@ -233,7 +235,8 @@ impl Drop for Tunnel {
     }
 }
 
-/// Writes what it is sent, and confirms each piece.
+/// Starts a thread that writes to the standard input of `ssh`. Returns a channel for the bytes to write, and a channel that confirms each
+/// write.
 fn write_to(mut pipe: ChildStdin) -> (SyncSender<Vec<u8>>, Receiver<()>) {
     let ((output, pieces), (confirm, written)) = (mpsc::sync_channel::<Vec<u8>>(1), mpsc::sync_channel(1));
     std::thread::spawn(move || {
@@ -253,7 +256,8 @@ fn read_from(mut pipe: ChildStdout) -> Receiver<Vec<u8>> {
     input
 }
 
-/// Finds the first cause of a failure in the messages of `ssh`. Other lines are shown at once, since they may ask the user to touch a key.
+/// Finds the first cause of a failure in the messages of `ssh`. Other lines are shown at once, since they may ask the user to touch a
+/// security key.
 fn cause_in(pipe: ChildStderr, listener: String, prompts: Prompts) -> Receiver<SshError> {
     let (found, cause) = mpsc::sync_channel(1);
     std::thread::spawn(move || {
@@ -269,7 +273,7 @@ fn cause_in(pipe: ChildStderr, listener: String, prompts: Prompts) -> Receiver<S
     cause
 }
 
-/// Looks nothing up: the server resolves the listener's name.
+/// A DNS resolver that does no look-up, because the SSH server resolves the listener's name.
 #[derive(Debug)]
 struct NoResolver;
 

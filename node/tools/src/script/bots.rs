@@ -1,4 +1,5 @@
-//! An author's bot as a folder that Node.js runs, together with the program of `wasm-sdk/typescript/load`. It is built as `rookery dev` builds it.
+//! Builds an author's bot into a folder that Node.js runs, together with the program of `wasm-sdk/typescript/load`. It is built as `rookery
+//! dev` builds it.
 //!
 //! `own/` has the author's files, of which each bot gets instances of its own. `shared/` has the client, the SDK and packages, which all
 //! bots of a process share. `maps/` has the source maps, which are read only for an error.
@@ -28,10 +29,10 @@ const BOT: &str = "bot.js";
 const CLIENT: &str = "client.js";
 const MAP_MARK: &str = "//# sourceMappingURL=";
 
-/// Runs before the author's files, and tells the program whose they are.
+/// The code that runs before the author's files. It tells the load program which bot they belong to.
 const ENTER: &str = "import { enterFolder } from \"../owners.js\";\nenterFolder(import.meta.url);\n";
 
-/// The file that exports `play`, in its project.
+/// A bot's script: the file that exports `play`, and the project that it is in.
 #[derive(Debug)]
 pub struct BotScript {
     root: PathBuf,
@@ -39,7 +40,8 @@ pub struct BotScript {
 }
 
 impl BotScript {
-    /// The project is the nearest folder above the file that has match logic or a package, or else the file's own.
+    /// Locates a bot's script and its project. The project is the nearest folder above the file that has match logic or a package, or else
+    /// the file's own folder.
     pub fn at(path: &Path) -> anyhow::Result<Self> {
         let shown = path.display();
         anyhow::ensure!(path.is_file(), "there is no file {shown} (--bot)");
@@ -116,7 +118,8 @@ impl BotScript {
     }
 }
 
-/// Only files that were read from the disk have a source map.
+/// Returns the output folder of a built file: `own` for the author's files, and `shared` for the rest. It relies on the fact that only
+/// files that were read from disk have a source map.
 fn folder_of(name: &str, text: &str) -> &'static str {
     let installed = Project::page_file("node_modules");
     let is_installed = name.contains(installed.trim_start_matches("m~").trim_end_matches(".js"));

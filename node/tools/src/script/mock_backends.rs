@@ -1,5 +1,5 @@
-//! The backends in memory behind the `MockBackend`s of one run of tests. `wasm-sdk/typescript/sdk/mock-store.ts` gives the orders. The rules are
-//! those of `rookery_rules`, and this file only translates.
+//! Implements the in-memory backends behind the `MockBackend`s of one test run. `wasm-sdk/typescript/sdk/mock-store.ts` sends the commands.
+//! The rules are in `rookery_rules`, and this file only translates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,15 +13,15 @@ use rookery_rules::values::{Expect, ValueChange, ValueRow};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The backends by their numbers.
+/// The in-memory backends of a test run, by their numbers.
 #[derive(Default)]
 pub(super) struct MockBackends {
     memories: BTreeMap<u32, Memory>,
-    /// What each run of a function has read, by its number.
+    /// What each run of a backend function has read, by the run's number.
     runs: BTreeMap<u32, Vec<Seen>>,
 }
 
-/// A backend, its time, the module that asks, and what it asks for.
+/// A command from the TypeScript mock: the backend's number, its current time in milliseconds, the calling module, and the command itself.
 #[derive(Deserialize)]
 struct Envelope(u32, u64, String, Order);
 
@@ -29,34 +29,34 @@ struct Envelope(u32, u64, String, Order);
 #[serde(rename_all = "camelCase")]
 enum Order {
     Board(String, Value),
-    /// A schedule's name and declaration, and the module's jobs.
+    /// Declares a schedule. Holds its name, its declaration, and the names of the module's jobs.
     Schedule(String, Schedule, BTreeSet<String>),
     Hold(Option<String>),
-    /// A collection, a key and JSON.
+    /// Sets a value of shared content. Holds the collection, the key and the value as JSON.
     Content(String, String, String),
-    /// A request, and the run that makes it.
+    /// Performs a read. Holds the request as JSON, and the number of the function run that makes it, if any.
     Read(String, Option<u32>),
-    /// Checks a request of a public read.
+    /// Checks that this request is allowed in a public read, which must be read-only.
     ReadOnly(String),
-    /// A match and its request.
+    /// Applies a match's commit. Holds the match's id and the request as JSON.
     Commit(String, String),
     Receipt(CallKey),
     Fail(CallKey),
-    /// A run and its last request.
+    /// Ends a function's run. Holds the run's number, its final request as JSON, and the call's idempotency key.
     End(u32, String, CallKey),
     Value(Place),
     Values(Place),
-    /// The last field is the expected version.
+    /// Writes a stored value, or deletes it if the payload is `None`. The last field is the expected version.
     Write(Place, Option<Payload>, Option<String>),
     NextJob(u64),
     Jobs(()),
     Ledger(Option<String>),
 }
 
-/// A caller, a scope, and the key of a call within it.
+/// Identifies a function call for idempotency: the caller, a scope, and the call's key within that scope.
 type CallKey = (String, String, Option<String>);
 
-/// An owner, a collection, and a key or how keys begin.
+/// Addresses stored values: an owner, a collection, and a key or key prefix.
 type Place = (Option<String>, String, String);
 
 #[derive(Serialize, Deserialize)]
@@ -67,7 +67,7 @@ enum Payload {
 }
 
 impl MockBackends {
-    /// Carries out an order, and answers as a node answers a request.
+    /// Executes a command from the TypeScript mock, and answers in the format in which a node answers a request.
     pub(super) fn answer(&mut self, json: &str) -> String {
         answer_json(op::read(json).and_then(|envelope| self.carry_out(envelope)))
     }
@@ -145,7 +145,7 @@ impl MockBackends {
     }
 }
 
-/// The JSON of values, each `[key, payload, version]`.
+/// Encodes stored values as a JSON array, each as `[key, payload, version]`.
 fn rows(rows: impl IntoIterator<Item = ValueRow>) -> String {
     let rows = rows.into_iter().map(|ValueRow { key, value, version }| {
         let text = String::from_utf8(value.into()).map(Payload::Text);

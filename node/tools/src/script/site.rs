@@ -26,7 +26,7 @@ pub(super) const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
 pub(super) const WATCH_JS: &str = include_str!("../../../assets/watch.js");
 pub const INDEX: &str = "index.html";
 
-/// The scripts that a page begins with, by their names without an extension.
+/// The name of a page's entry script, without its extension. `BOT` is the name of the bot's entry script.
 pub const MAIN: &str = "main";
 pub const BOT: &str = "bot";
 
@@ -35,9 +35,9 @@ pub(crate) const DIR: &str = "client";
 #[derive(Debug, Clone)]
 pub struct Site {
     dir: PathBuf,
-    /// What differs from the files there.
+    /// The files that the build has generated or changed, by path. They take precedence over the files in `dir`.
     made: BTreeMap<String, String>,
-    /// The files that scripts name, wherever they are.
+    /// The asset files that scripts refer to, by their path in the page. They may be anywhere on disk.
     assets: BTreeMap<String, PathBuf>,
 }
 
@@ -46,7 +46,7 @@ impl Site {
         script.root.join(DIR).join(INDEX).is_file()
     }
 
-    /// `server` is an expression of JavaScript.
+    /// Builds a project's web page from these entry scripts. `server` is a JavaScript expression for the server's URL.
     pub fn build(
         script: &Script,
         sources: &mut Project,
@@ -108,8 +108,8 @@ impl Site {
         Ok(Self { dir, made, assets })
     }
 
-    /// Fails unless a browser can run the page. Missing JavaScript beside other scripts is returned as warnings, since the web server may
-    /// add a file, such as one with settings.
+    /// Checks that a browser can run the page, and fails otherwise. A missing JavaScript file is only returned as a warning if the page has
+    /// other scripts, because the web server may add a file, such as one with settings.
     fn check_scripts(&self) -> anyhow::Result<Vec<String>> {
         let html = &self.made[INDEX];
         let (scripts, mut missing) = (Scripts::of(html), Vec::new());
@@ -146,7 +146,8 @@ impl Site {
         self.made.contains_key(&format!("{BOT}.js"))
     }
 
-    /// A file by its path in a URL, without escapes and the first `/`. Nothing that is hidden or outside is found, unless a script names it.
+    /// Reads a file of the page by its URL path, unescaped and without the leading `/`. Hidden files and files outside the page's folder
+    /// are not found, unless a script refers to them.
     pub fn read(&self, path: &str) -> Option<Vec<u8>> {
         if let Some(text) = self.made.get(path) {
             return Some(text.clone().into_bytes());
@@ -184,8 +185,8 @@ fn imports_client(code: &[u8]) -> bool {
     String::from_utf8_lossy(code).lines().any(is_import)
 }
 
-/// The expression for the server of a page that was told none: its own directory if a node serves it there, behind a proxy with a path,
-/// and otherwise its origin.
+/// Returns the JavaScript expression for the server's URL, for a page that was built without one. It yields the page's own directory if a
+/// node serves the page there (behind a proxy with a path prefix), and otherwise the page's origin.
 pub fn own_server() -> String {
     format!(
         "new URL(\".\", import.meta.url).pathname !== \"/\" && (await fetch(import.meta.url)).headers.has(\"{SERVED_BY_NODE}\") \

@@ -1,4 +1,4 @@
-//! Scripts with a backend, as components. wasm-sdk/typescript/test/backend has the cases of the SDK, on the mock.
+//! Tests of scripts with a backend, built as components. The SDK's own cases run on the mock host, in wasm-sdk/typescript/test/backend.
 
 mod data;
 mod like_node;

@@ -1,6 +1,6 @@
-//! What an editor needs to know a project's imports, without anything installed: the sources of both SDKs in `.rookery`, and a
-//! `tsconfig.json` that names them. A bundler of the author's uses them too, Vite through the plugin beside them. The builds of `rookery`
-//! use those in this binary.
+//! Writes the files that let an editor resolve a project's imports with nothing installed: the sources of both SDKs in `.rookery`, and a
+//! `tsconfig.json` that points to them. The author's bundler uses them too, Vite through the plugin beside them. `rookery` itself builds
+//! with the copies in this binary.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use super::{Script, write};
 
 pub const DIR: &str = ".rookery";
 
-/// Where `rookery dev` and `rookery node` take clients by default.
+/// The default URL at which `rookery dev` and `rookery node` accept clients.
 pub const LOCAL_SERVER: &str = "http://127.0.0.1:7700";
 
 const OWN_CONFIG: &str = "{ \"extends\": \"./.rookery/tsconfig.json\" }\n";
@@ -21,7 +21,7 @@ macro_rules! plugin {
 
 const VITE_PLUGIN: &[(&str, &str)] = plugin!("vite.mjs", "vite.d.mts", "vite-data.mjs");
 
-/// The types of imported data files, which the `index.ts` of each SDK brings along.
+/// The TypeScript declarations for importing data files, by file name. The `index.ts` of each SDK references them.
 const DATA: &[(&str, &str)] = &[
     (
         "attributes.d.ts",
@@ -124,7 +124,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "watch/timeline.ts"
 );
 
-/// The values of the module `rookery/game`. `server` is an expression.
+/// Returns the source that exports the values of the module `rookery/game`. `server` is a JavaScript expression.
 pub(crate) fn game_values(name: &str, server: &str) -> String {
     format!(
         "export const name = {};\nexport const server = {server};\n",
@@ -141,7 +141,8 @@ pub(super) fn written_name(root: &Path) -> Option<String> {
     serde_json::from_str(name.strip_suffix(';')?).ok()
 }
 
-/// The expression for a page's server during development. The view of `rookery dev` gives each of its players a node.
+/// Returns the JavaScript expression for the server's URL during development. It yields the node that the view of `rookery dev` has
+/// assigned to this player, or else `otherwise`.
 pub(crate) fn server_in_view(otherwise: &str) -> String {
     format!("Reflect.get(globalThis, \"rookeryServer\") ?? {}", json!(otherwise))
 }

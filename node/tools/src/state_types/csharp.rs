@@ -19,7 +19,7 @@ const INHERITED: &str = "AsRow Equals Finalize GetHashCode GetType MemberwiseClo
 #[derive(Debug, Clone)]
 pub struct Namespace(String);
 
-/// The text cannot name a namespace.
+/// The error for a string that is not a valid C# namespace.
 #[derive(Debug, thiserror::Error)]
 #[error("a namespace is names of ASCII letters, digits and '_' with dots between them, each beginning with a letter")]
 pub struct BadNamespace;
@@ -81,7 +81,8 @@ fn of_enum(name: &str, values: &[String]) -> String {
 
 struct Writer<'a> {
     named: &'a [(String, Definition)],
-    /// Where each struct lies in its row. It is known by the struct's turn, because a type comes before those in it.
+    /// The path of each nested struct within its row, by the struct's name. It is known by the time that struct is written, because a type
+    /// is written before the types that it contains.
     paths: BTreeMap<&'a str, Vec<&'a str>>,
     /// The static members of the struct that is being written.
     statics: String,
@@ -176,7 +177,7 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// The values of an enum, and nothing for a struct.
+    /// Returns the values of the enum with this name, or `None` if the name is a struct's.
     fn values_of(&self, name: &str) -> Option<&'a [String]> {
         self.named.iter().find_map(|(other, definition)| match definition {
             Definition::Enum(values) if other == name => Some(&values[..]),
@@ -210,7 +211,7 @@ fn written(of: &Type) -> String {
     }
 }
 
-/// A text in ASCII alone: C# ends a line at more characters than JSON escapes.
+/// Formats a C# string literal in pure ASCII. JSON escaping would not be enough, because C# treats more characters as line ends.
 fn literal(text: &str) -> String {
     let escape = |unit: u16| match u8::try_from(unit).map(char::from) {
         Ok(c @ ('"' | '\\')) => format!("\\{c}"),

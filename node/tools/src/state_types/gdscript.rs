@@ -19,7 +19,8 @@ use spelling::{constants, literal, members, snake_case, type_name, warnings_off}
 const LINTS_OFF: &str =
     "# gdlint: disable=max-line-length,max-file-lines,max-public-methods,function-arguments-number\n";
 
-/// The end of the class's comment. A module's manifest lacks the inputs that cannot be packed, so they cannot be named.
+/// The end of the generated class's doc comment, which explains that some inputs get no class. It cannot list them, because a module's
+/// manifest omits the inputs that cannot be packed.
 const MISSING_INPUTS: &str = "##
 ## An input that needs a text, bytes, a collection or a tagged value, or has more than about 30 fields, has no class
 ## and no function here, because a module tells only of the inputs that can be packed. Send it as a dictionary, such as
@@ -31,7 +32,7 @@ const MISSING_INPUTS: &str = "##
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClassName(String);
 
-/// The text cannot name the class.
+/// The error for a string that is not a valid name for the generated GDScript class.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "a class is named with ASCII letters and digits, the first a capital, and does not begin with Rookery; try LobbyState"
@@ -112,7 +113,7 @@ fn of_enum(name: &str, values: &[String]) -> String {
 
 /// How GDScript holds a value.
 enum Held {
-    /// The type, and what stands in for a missing value.
+    /// A built-in type. Holds the GDScript type's name, and the default that is used for a missing value.
     Plain(&'static str, &'static str),
     /// A plain value or null.
     Variant,
@@ -121,7 +122,7 @@ enum Held {
 
 struct View {
     class: String,
-    /// The type of `raw`, and an empty one.
+    /// The GDScript type of the view's `raw` collection, and the literal for an empty one.
     raw: (&'static str, &'static str),
     is_optional: bool,
 }
@@ -137,7 +138,7 @@ impl Held {
         }
     }
 
-    /// The expression that gives this type to `item`, which may be null.
+    /// Returns the GDScript expression that converts `item`, which may be null, to this type.
     fn of(&self, item: &str) -> String {
         match self {
             Self::Plain(_, missing) => format!("{item} if {item} != null else {missing}"),
@@ -171,7 +172,7 @@ struct Writer<'a> {
     /// The class of each named type.
     names: BTreeMap<&'a str, String>,
     taken: BTreeSet<String>,
-    /// The classes of the lists, maps and sets that were met.
+    /// The generated classes for the lists, maps and sets encountered so far.
     collections: Vec<String>,
 }
 
@@ -201,7 +202,7 @@ impl<'a> Writer<'a> {
         text
     }
 
-    /// A collection gets a class of this `name`.
+    /// Returns how GDScript represents a type. For a collection, it also generates a class called `name`.
     fn held(&mut self, of: &Type, name: &str) -> Held {
         let view = |class, raw| {
             Held::View(View {
@@ -251,7 +252,8 @@ impl<'a> Writer<'a> {
         &found.expect("every named type is defined").1
     }
 
-    /// The function that makes an input. Its optional fields come last, and `taken` has the members of the outer class.
+    /// Generates the GDScript function that builds an input, with its optional fields last. `taken` holds the names of the outer class's
+    /// members.
     fn input_function(&mut self, function: &str, (tag, name): &(Value, String), taken: &BTreeSet<String>) -> String {
         let Definition::Struct(fields) = self.definition(name) else {
             unreachable!("an input is a struct")

@@ -1,4 +1,4 @@
-//! Makes identifiers of a schema's names, which C#, Rust and TypeScript all take. GDScript spells them in ASCII.
+//! Turns a schema's names into identifiers that are valid in C#, Rust and TypeScript. GDScript spells them in ASCII.
 //!
 //! Invariant: names that differ in a letter of any script get identifiers that do not depend on their order, so that a new field cannot
 //! give an identifier another meaning.
@@ -8,8 +8,9 @@ use std::collections::BTreeSet;
 use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
 
-/// The part of a name of which its identifier is made: its ASCII, if that has a letter and tells it from the `others`, and else all of it.
-/// A sign that no identifier can have, such as an emoji, stands as its number.
+/// Returns the part of a name from which its identifier is made. That is only its ASCII characters, if those include a letter and
+/// distinguish it from the `others`, and otherwise the whole name. A character that no identifier can contain, such as an emoji, is
+/// replaced by its code point.
 pub(crate) fn spelled<'a>(name: &str, others: impl IntoIterator<Item = &'a String>) -> String {
     let ascii = |name: &str| name.replace(|c: char| !c.is_ascii(), " ");
     let own = pascal_case(&ascii(name));
@@ -24,7 +25,7 @@ pub(crate) fn spelled<'a>(name: &str, others: impl IntoIterator<Item = &'a Strin
     name.nfkc().map(spell).collect()
 }
 
-/// C# takes no character above U+FFFF, and Rust not U+2E2F.
+/// Whether a character may appear in a generated identifier. C# accepts no character above U+FFFF, and Rust does not accept U+2E2F.
 fn is_in_word(c: char) -> bool {
     let is_further = matches!(
         c.general_category(),
@@ -58,7 +59,7 @@ pub(crate) fn identifier(name: &str, prefix: &str) -> String {
     }
 }
 
-/// Takes a name, with a number after it if it is taken.
+/// Reserves `name` in `taken` and returns it, with a number appended if it is already in use.
 pub(crate) fn unique(taken: &mut BTreeSet<String>, name: &str) -> String {
     let numbered = (taken.len() + 1..).map(|number| format!("{name}{number}"));
     let mut names = [name.to_owned(), format!("{name}2")].into_iter().chain(numbered);

@@ -32,7 +32,7 @@ pub(super) fn source(named: &[(String, Definition)]) -> String {
     named.iter().map(define).collect()
 }
 
-/// Returns each field's name in Rust, and the line with the attribute that gives it the schema's, if it needs one.
+/// Returns each field's Rust name, and the attribute line that renames it to the schema's name, if one is needed.
 pub(crate) fn field_names(names: &[String]) -> Vec<(String, String)> {
     member_names(names, |name| identifier(&snake_case(name), "field_"), "_")
 }

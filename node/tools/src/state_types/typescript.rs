@@ -1,4 +1,4 @@
-//! Types of synced state in TypeScript, as `sync` of `@rookery/client/state` has its values.
+//! Generates TypeScript types for synced state, matching the values that `sync` of `@rookery/client/state` provides.
 
 use rookery_state::schema::{FieldKind, KeyKind};
 use serde_json::json;

@@ -1,6 +1,7 @@
-//! The watchers of one match on this node, and their clips.
+//! Tracks the watchers of one match on this node, and sends them clips (batches of updates).
 //!
-//! Invariants: a clip is encoded once for each view and encoding. A watcher gets every clip of their view since an opening.
+//! Invariants: a clip is encoded once for each view and encoding. After an opening (a full snapshot), a watcher gets every clip of their
+//! view.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -17,31 +18,33 @@ use rookery_state::StepError;
 use crate::camera::{self, Camera};
 use crate::stage::Stage;
 
-/// The bounds of the time between two clips, which is a millisecond for each watcher. A write costs far more than the bytes in it.
+/// The minimum time between two clips (batches of updates) to watchers. The interval is 1 ms per watcher, up to `EVERY_MS_MAX`, because a
+/// socket write costs far more than the bytes in it.
 pub(super) const EVERY_MS_MIN: u64 = 25;
 const EVERY_MS_MAX: u64 = 200;
 
-/// A watcher skips clips while this much waits for their socket, and until nothing does.
+/// The number of clips (batches of updates) queued for a watcher's socket at which the watcher starts to skip clips. Skipping ends when the
+/// queue is empty.
 const WAITING_CLIPS_MAX: usize = 64;
 const WAITING_BYTES_MAX: usize = 1 << 20;
 
-/// The watchers of a silent match hear of their number at most this often.
+/// The minimum time between two updates of the audience size while the match itself sends nothing.
 const COUNTED_EVERY_MS: u64 = 5_000;
 
 pub(super) struct Crowd {
     pub(super) stage: Stage,
-    /// One for each view that has watchers.
+    /// One camera for each view (the audience's or a seat's) that has watchers.
     cameras: Vec<Camera>,
     watchers: BTreeMap<Seat, HashMap<SessionId, Watcher>>,
     waits_for: Option<&'static str>,
-    /// The size of the audience that all have heard, and when.
+    /// The audience size that was last sent to all watchers, and when it was sent.
     counted: (u32, u64),
 }
 
 struct Watcher {
     session: Arc<Session>,
     is_in_step: bool,
-    /// The view was that of their own seat when they took it.
+    /// Whether the watcher chose this view as that of their own seat.
     has_own_view: bool,
 }
 
@@ -89,7 +92,7 @@ impl Crowd {
         (self.watchers.values_mut()).for_each(|watchers| drop(watchers.remove(&session)));
     }
 
-    /// Ends the watching of those who play in the match, unless it is from their own seat.
+    /// Removes the watchers who are now players in the match, unless they are watching from their own seat.
     pub(super) fn dismiss_players(&mut self, roster: &Roster) {
         let seated = roster.players.iter();
         let seated = seated.filter_map(|member| Some((member.player.parse().ok()?, Some(member.seat))));
@@ -109,6 +112,8 @@ impl Crowd {
         }
     }
 
+    /// Applies one event's changes to the watched match's state, and queues the resulting updates for each view.
+    ///
     /// # Errors
     /// As [`Stage::apply`].
     pub(super) fn play(&mut self, beat: &Beat) -> Result<(), StepError> {
@@ -116,13 +121,13 @@ impl Crowd {
         camera::play(beat, &mut self.stage, &mut self.cameras)
     }
 
-    /// Takes the picture away until the next scene.
+    /// Clears the watched match's state until the next scene (full snapshot) arrives.
     pub(super) fn blank(&mut self) {
         self.stage = Stage::new(self.stage.link, self.stage.head.clone());
         (self.watchers.values_mut().flat_map(HashMap::values_mut)).for_each(|watcher| watcher.is_in_step = false);
     }
 
-    /// Says why the picture stands still, or that it goes on.
+    /// Tells the watchers why the stream is paused, or that it has resumed if `why` is `None`.
     pub(super) fn wait_for(&mut self, why: Option<&'static str>) {
         if std::mem::replace(&mut self.waits_for, why) != why {
             let target = self.stage.link;
@@ -138,7 +143,8 @@ impl Crowd {
         Some(ServerMessage::MatchWaiting { target, why })
     }
 
-    /// Writes to each watcher what they lack. `audience` is its size on all nodes.
+    /// Sends each watcher their pending updates, or a full snapshot if they are new or have fallen behind. `audience` is the number of
+    /// watchers on all nodes.
     pub(super) fn send(&mut self, now_ms: u64, audience: u32, metrics: &Metrics) {
         let (link, watchers, every_ms) = (self.stage.link, audience.max(self.size()), self.every_ms());
         let message = |data| {

@@ -1,7 +1,8 @@
-//! A gateway's end of the owner's stream: it asks for what is missing, and holds beats back for the delay.
+//! The gateway's end of a match owner's audience stream. It requests missing data, and holds beats (the visible changes of one event) back
+//! for the watching delay.
 //!
-//! Pure. Invariants: beats leave in order, each once, and a scene stands for any that are lost. None leaves sooner than the delay after its
-//! event.
+//! Pure logic, without IO. Invariants: beats leave in order and once each, and a scene (full snapshot) replaces any that are lost. No beat
+//! leaves sooner than the delay after its event.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,37 +13,39 @@ use rookery_protocol::NodeLife;
 use rookery_protocol::peer::audience::{Beat, Change, RENEWED_EVERY_MS, Roster, Subscription};
 use rookery_protocol::peer::{DownFrame, Item, Over};
 
-/// The owner answers each subscription. After so long without a frame it is looked for.
+/// How long without a frame before the match's owner is looked up again. A working owner answers every subscription renewal.
 const SILENT_AFTER_MS: u64 = 2 * RENEWED_EVERY_MS;
 
 const HELD_BYTES_MAX: usize = 64 << 20;
 
-/// Feeds that hold more than this together get equal shares of it.
+/// The memory budget for the delayed events of all watched matches on this node. If they hold more in total, each is limited to an equal
+/// share.
 const SHARED_BYTES: usize = 1 << 30;
 
 pub(super) struct Feed {
     pub(super) owner: NodeLife,
     pub(super) epoch: u64,
-    /// None until the owner has answered.
+    /// The match's current players. `None` until the owner has answered.
     pub(super) roster: Option<Arc<Roster>>,
-    /// The delay of the module's newest version.
+    /// The minimum watching delay, which is that of the module's newest version.
     pub(super) least_delay_ms: u64,
     last: u64,
     has_gap: bool,
-    /// Each with the time of its event by this node's clock, or a later one.
+    /// The beats (visible changes of one event) that are held back for the delay. Each has its event's time by this node's clock, which may
+    /// be overestimated.
     held: VecDeque<(i64, Arc<Beat>)>,
     pub(super) held_bytes: usize,
     pub(super) held_bytes_max: usize,
-    /// It takes no beats until a quarter of them has left.
+    /// Whether the buffer of delayed events is full. It then accepts no more until it has shrunk to three quarters of its limit.
     pub(super) is_full: bool,
     has_begun: bool,
     ask_at_ms: u64,
     heard_at_ms: u64,
-    /// The node that was asked does not have the match.
+    /// Whether the node that was asked for the stream has answered that it does not have the match.
     is_astray: bool,
 }
 
-/// What each feed may hold back, given what all of them hold.
+/// Returns how many bytes of delayed events each feed may hold, given the bytes that each of them holds now.
 pub(super) fn share_of(held_bytes: impl ExactSizeIterator<Item = usize>) -> usize {
     let feeds = held_bytes.len();
     match held_bytes.sum::<usize>() > SHARED_BYTES {
@@ -76,7 +79,7 @@ impl Feed {
         running_ms.max(self.least_delay_ms)
     }
 
-    /// The match's end, while it is held back.
+    /// Returns the match's end, if it has been received but is still held back for the watching delay.
     pub(super) fn held_end(&self) -> Option<&Over> {
         match self.held.back()?.1.changes.last()? {
             Change::Over(over) => Some(over),
@@ -121,19 +124,19 @@ impl Feed {
         self.is_astray = true;
     }
 
-    /// The match's row has its end.
+    /// Queues the match's end for the watchers, when that was read from the match's database row.
     pub(super) fn end(&mut self, now_ms: u64, over: Over) {
         self.hold(now_ms as i64, Arc::new(Beat::end(0, over)));
     }
 
-    /// Drops all beats, and begins with a scene.
+    /// Drops all delayed events, and requests the stream again, starting with a full snapshot.
     pub(super) fn restart(&mut self) {
         self.held.clear();
         (self.last, self.held_bytes, self.ask_at_ms) = (0, 0, 0);
         (self.has_gap, self.has_begun) = (true, false);
     }
 
-    /// The subscription that is due, if any.
+    /// Returns the subscription request to send to the match's owner, if one is due.
     pub(super) fn ask(&mut self, now_ms: u64, watchers: u32) -> Option<Subscription> {
         (now_ms >= self.ask_at_ms && !self.has_end()).then(|| {
             self.ask_at_ms = now_ms + RENEWED_EVERY_MS;
@@ -149,7 +152,7 @@ impl Feed {
         !self.has_end() && (self.is_astray || now_ms >= self.heard_at_ms + SILENT_AFTER_MS)
     }
 
-    /// Why the picture stands still, as `match.waiting` says it.
+    /// Returns why the watchers' stream is paused, as the reason for `match.waiting`: `owner` or `delay`. `None` if it is not paused.
     pub(super) fn waits_for(&self, now_ms: u64) -> Option<&'static str> {
         match self.held.is_empty() {
             true => self.lacks_owner(now_ms).then_some("owner"),
@@ -157,7 +160,7 @@ impl Feed {
         }
     }
 
-    /// The next beat whose delay is over.
+    /// Removes and returns the next beat (the visible changes of one event) whose watching delay has passed.
     pub(super) fn release(&mut self, now_ms: u64) -> Option<Arc<Beat>> {
         let shown_ms = now_ms as i64 - self.delay_ms() as i64;
         let (_, beat) = self.held.pop_front_if(|(happened_ms, _)| *happened_ms <= shown_ms)?;

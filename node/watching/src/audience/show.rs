@@ -1,4 +1,5 @@
-//! One watched match on this node: connects its feed to the owner and to its crowd, and admits watchers.
+//! Holds one watched match on this node (a show). It subscribes to the owner's stream, passes that on to the watchers, and admits new
+//! watchers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,15 +25,15 @@ use crate::background::busy;
 use crate::link::link_of;
 use crate::stage::{Stage, end_of};
 
-/// How long a show without watchers stays, for one who is at the gate or reloads the page.
+/// How long a match's subscription is kept without watchers, for a viewer who is waiting for the game's gate or reloading the page.
 const KEPT_FOR_MS: u64 = 10_000;
 
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 
-/// A watcher whom the gate has let pass.
+/// A new watcher whom the game's `watch` gate has admitted.
 pub(crate) struct Entrant {
     pub(crate) session: Arc<Session>,
-    /// That of the request.
+    /// The id of the client's request, for the response.
     pub(crate) id: Option<i64>,
     pub(crate) view: Option<Seat>,
     pub(crate) granted: Seats,
@@ -42,16 +43,16 @@ pub(super) struct Show {
     hub: Arc<Hub>,
     match_id: MatchId,
     module: Arc<str>,
-    /// The player for whom it was begun.
+    /// The player whose request started this node's subscription to the match.
     pub(super) opener: PlayerId,
-    /// The delay of the module's newest version, which is read with each subscription.
+    /// The watching delay of the module's newest version. It is read again with each renewal of the subscription.
     pub(super) newest_delay_ms: Arc<AtomicU64>,
-    /// The delay of the last clip.
+    /// The watching delay that applied to the last update sent to watchers.
     delay_ms: u64,
     pub(super) feed: Feed,
-    /// None until the owner has answered.
+    /// The match's watchers on this node. `None` until the owner has answered.
     pub(super) crowd: Option<Crowd>,
-    /// Requests that wait for the roster.
+    /// The replies of requests that wait for the match's roster.
     asking: Vec<Reply<Arc<Roster>>>,
     lookup: Option<oneshot::Receiver<Located>>,
     next_clip_ms: u64,
@@ -114,7 +115,8 @@ impl Show {
         }
     }
 
-    /// Decides by the roster of this moment, which may be newer than the one that the gate has seen.
+    /// Adds a watcher if they may take the requested view. It checks against the current roster, which may be newer than the one that the
+    /// game's gate saw.
     pub(super) fn admit(&mut self, entrant: Entrant) -> Result<(), Refusal> {
         let Entrant {
             session,
@@ -145,7 +147,8 @@ impl Show {
         Ok(())
     }
 
-    /// Does what is due. Returns whether the show is still needed.
+    /// Does the periodic work for a watched match: renews the subscription, and sends the watchers the updates that are due. Returns
+    /// whether the show is still needed.
     pub(super) fn wake(&mut self, now_ms: u64) -> bool {
         self.keep_subscribed(now_ms);
         let (Some(crowd), Some(roster)) = (&mut self.crowd, self.feed.roster.clone()) else {

@@ -1,4 +1,5 @@
-//! Makes clips of reels: seeks, plays on, and remembers where each clip has ended.
+//! Builds a replay's clips from replayed chapters (reels). It seeks, plays forward, and remembers where each clip ended, so that the next
+//! one can continue there.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -17,26 +18,27 @@ use crate::camera::{self, Camera};
 use crate::link::link_of;
 use crate::stage::Stage;
 
-/// A clip grows by this much match time, until it has this size or has taken this long. Others wait meanwhile.
+/// The step of match time by which a replay clip is extended, until it has `CLIP_BYTES` or has taken `CLIP_TIME` to compute. Other requests
+/// wait meanwhile.
 const STRIDE_MS: u64 = 100;
 const CLIP_BYTES: usize = 256 << 10;
 const CLIP_TIME: Duration = Duration::from_millis(50);
 
-/// After so much computing a seek goes back to no further chapter.
+/// The CPU time after which a seek stops going back to earlier chapters of the recording.
 const LOOK_BACK_TIME: Duration = Duration::from_millis(300);
 
-/// The memory of all cursors, and the least that one counts.
+/// The memory limit for all replay cursors together. Each cursor counts as at least `CURSOR_BYTES`.
 const CURSOR_BYTES_MAX: usize = 64 << 20;
 const CURSOR_BYTES: usize = 16 << 10;
 
 #[derive(Default)]
 pub(super) struct Projector {
     pub(super) reels: Reels,
-    /// The oldest first.
+    /// The positions at which earlier clips ended and from which a replay can continue, oldest first.
     cursors: Mutex<VecDeque<Cursor>>,
 }
 
-/// A recording that was played up to a place.
+/// The state of a recording that has been played up to a certain position.
 struct Playhead {
     stage: Stage,
     cameras: Vec<Camera>,
@@ -45,7 +47,7 @@ struct Playhead {
 
 struct Cursor {
     name: String,
-    /// What a request must agree with: the match, its last owner's epoch, the view and the time.
+    /// What a request must match to continue from this cursor: the match, its last owner's epoch, the view and the match time.
     key: (MatchId, Option<u64>, Seat, u64),
     playhead: Box<Playhead>,
     bytes: usize,
@@ -107,10 +109,10 @@ impl Projector {
         }
     }
 
-    /// Returns a playhead at this time whose one camera has written an opening.
+    /// Seeks to a match time. Returns a playhead with one camera, which has already encoded the view's full state.
     ///
-    /// Rows on the edge of an area of interest depend on the past. So two cameras run from the base, one with all of these rows and one with
-    /// none. Unless they come to agree, the seek begins a chapter earlier.
+    /// Whether a row on the edge of an area of interest is visible depends on the past. So two cameras run from the chapter's base
+    /// snapshot, one starting with all such rows and one with none. If they do not converge, the seek starts a chapter earlier.
     fn seek(&self, film: &Film, view: Seat, at_ms: u64) -> Result<Playhead, Refusal> {
         let (chapters, done_at) = (film.whole.chapters(), thread_cpu() + LOOK_BACK_TIME);
         let mut first = film.whole.chapter_at(at_ms);
@@ -155,7 +157,7 @@ impl Projector {
         }
     }
 
-    /// Plays all beats up to this time.
+    /// Advances the playhead through all events up to the match time `until_ms`.
     fn play(&self, film: &Film, playhead: &mut Playhead, until_ms: u64) -> Result<(), Refusal> {
         let (chapters, last) = (film.whole.chapters(), film.whole.chapter_at(until_ms));
         let end_of = |index: usize| place(chapters[index].start().incarnation, chapters[index].last());
@@ -180,7 +182,7 @@ impl Projector {
 }
 
 impl Playhead {
-    /// Plays a beat, unless it has passed that place.
+    /// Applies one event's changes (a beat), unless the playhead is already past it.
     fn play(&mut self, beat: &Beat) -> Result<(), Refusal> {
         if beat.place <= self.place {
             return Ok(());

@@ -1,7 +1,7 @@
-//! Chapters of recordings, replayed into beats as far as somebody has asked. All viewers of a match share them, whatever their view.
-//! Threads work on different chapters at once.
+//! Caches reels: chapters of recordings, replayed into beats (the visible changes of each event) as far as any viewer has asked. All
+//! viewers of a match share them, whatever their view. Threads can work on different chapters at once.
 //!
-//! Invariant: nothing but beats comes of a replayed event. Its effects, follow-ups and log lines are dropped.
+//! Invariant: a replayed event produces nothing but beats. Its effects, follow-ups and log lines are dropped.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -22,10 +22,10 @@ pub(super) const KEPT_FOR: Duration = Duration::from_secs(120);
 
 const BYTES_MAX: usize = 256 << 20;
 
-/// The most reels that keep their instance to go on from.
+/// The maximum number of cached chapters (reels) that keep their guest instance, so that replaying can continue where it stopped.
 const INSTANCES_MAX: usize = 8;
 
-/// A reel is made so much longer than was asked. Each extension has to find its first record.
+/// How much further a chapter is replayed than was requested. This saves extensions, each of which has to search for its first record.
 const AHEAD_MS: u64 = 500;
 
 /// A recording, and what is needed to play a part of it.
@@ -33,31 +33,32 @@ pub(super) struct Film {
     pub(super) match_id: MatchId,
     pub(super) whole: Arc<WholeRecording>,
     pub(super) modules: BTreeMap<Digest, Module>,
-    /// None also if the recording stops short of a result.
+    /// How the match ended. `None` if it is still running, or if the recording stops before the result.
     pub(super) over: Option<Over>,
 }
 
 pub(super) struct Reel {
-    /// The chapter's base, at the time of its first event.
+    /// The full state at the chapter's start, stamped with the time of its first event.
     pub(super) scene: Beat,
-    /// They may go beyond the chapter, if a later owner has cut it off.
+    /// The visible changes of each event replayed so far. They may go past the chapter's end, if a later owner of the match has cut the
+    /// chapter short.
     pub(super) beats: Vec<Beat>,
-    /// After the last event that was replayed.
+    /// The match's roster after the last event that was replayed.
     pub(super) roster: Roster,
-    /// The number and the time of that event.
+    /// The number and match time of the last event that was replayed.
     last: (u64, u64),
     playback: Option<Playback>,
-    /// Why it cannot be extended.
+    /// The error that keeps this chapter from being replayed further, if any.
     failure: Option<Refusal>,
     bytes: usize,
 }
 
-/// By the match, and by the epoch and the place of the chapter's base.
+/// The cache of replayed chapters (reels), keyed by the match and by the epoch and position of the chapter's base snapshot.
 #[derive(Default)]
 pub(super) struct Reels(Mutex<HashMap<(MatchId, u64, u64), Slot>>);
 
 struct Slot {
-    /// Locked while a thread extends or plays it. Nobody waits for this lock while they hold that of [`Reels`].
+    /// The replayed chapter, locked while a thread extends or plays it. Never wait for this lock while holding that of [`Reels`].
     reel: Arc<Mutex<Option<Reel>>>,
     /// The reel's size when it was last seen unlocked.
     bytes: usize,
@@ -72,7 +73,7 @@ pub(super) fn unplayable(why: impl std::fmt::Display) -> Refusal {
 }
 
 impl Reels {
-    /// Calls `play` with a reel that has all beats of the chapter up to this match time.
+    /// Replays chapter `index` at least up to the match time `until_ms`, unless that is cached, and calls `play` with the result.
     pub(super) fn with<T>(
         &self,
         film: &Film,
@@ -123,7 +124,8 @@ impl Reels {
         Arc::clone(&slot.reel)
     }
 
-    /// Drops what was used least recently, or not for long. A reel that is in use keeps its instance.
+    /// Evicts cached chapters that have been unused for too long, and the least recently used ones while over the memory limit. A chapter
+    /// that is in use keeps its guest instance.
     pub(super) fn make_room(&self) {
         let mut all = self.0.lock();
         let mut slots: Vec<&mut Slot> = all.values_mut().collect();
@@ -163,7 +165,8 @@ impl Reel {
         })
     }
 
-    /// Replays events until one is later than this time. They come from the film, since a running match's last chapter grows.
+    /// Replays further events until one is later than `until_ms`. They are read from `film`, because a running match's last chapter keeps
+    /// growing.
     fn extend(&mut self, film: &Film, chapter: &Chapter, until_ms: u64) -> Result<(), Refusal> {
         let Some(mut playback) = self.playback.take() else {
             return Ok(());

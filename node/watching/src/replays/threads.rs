@@ -1,4 +1,5 @@
-//! The threads that compute replays: the driver of `turns`. They share one projector, and start when more requests wait than threads do.
+//! Runs the threads that compute replays, in the order that `turns` decides. They share one `Projector`. A new thread starts when there are
+//! more requests than threads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,12 +27,12 @@ struct Shared {
 struct State {
     turns: Turns<Job>,
     threads: usize,
-    /// Requests that wait or are being computed.
+    /// The number of replay requests that are queued or being computed.
     requests: usize,
     is_closed: bool,
 }
 
-/// Computes a request. What it returns sends the answer, with the time that it took.
+/// A replay request to compute. It returns a closure that sends the answer, and that takes the time the computation took.
 type Job = Box<dyn FnOnce(&Projector) -> Box<dyn FnOnce(Duration)> + Send>;
 
 /// A request's place in the queue, which is given up when this is dropped.
@@ -47,7 +48,8 @@ impl Threads {
         }))
     }
 
-    /// Does work in the viewer's turn, and returns its result and its CPU time. None if the turn has not come in time.
+    /// Runs `work` on a replay thread when it is the viewer's turn, and returns its result and its CPU time. `None` if the turn did not
+    /// come `within` the given time.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         viewer: Viewer,

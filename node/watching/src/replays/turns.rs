@@ -1,10 +1,11 @@
-//! Decides whose replay is computed next. Pure.
+//! Decides whose replay request is computed next. Pure logic, without IO.
 //!
-//! A player's share cannot tell a modest viewer from a greedy one in a crowd, since there each gets far less than their share. So a viewer
-//! owes the time of their requests, and only resting between two requests pays that off. The least debt goes first. Among equals the
-//! newest goes first, as in adaptive LIFO: a viewer who comes after a burst of a hundred does not wait for all of them.
+//! Under load, player quotas cannot tell a light user from a heavy one, because each gets far less than their quota. So each viewer
+//! accumulates the compute time of their requests as a debt, which decays only while they are idle between requests. The lowest debt goes
+//! first. Among equals the newest request goes first, as in adaptive LIFO: a viewer who arrives after a burst of a hundred does not wait
+//! for all of them.
 //!
-//! Invariant: every third turn goes to the request that has waited longest, so nobody waits for ever.
+//! Invariant: every third turn goes to the request that has waited longest, so no request starves.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,13 +14,14 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::PlayerId;
 
-/// A rest of this length halves a debt. After a second even a cold seek is forgiven.
+/// The half-life of a viewer's debt of compute time while they are idle. After a second, even the cost of an uncached seek no longer
+/// counts.
 const HALVED_AFTER_MS: f32 = 250.0;
 
-/// A smaller debt counts as none.
+/// The debt of compute time below which viewers are ranked as if they had none.
 const FORGIVEN_MS: f32 = 50.0;
 
-/// No debt is left after this rest.
+/// The idle time after which a viewer's debt of compute time is dropped entirely.
 const FORGOTTEN_AFTER_MS: u64 = 5_000;
 
 const OLDEST_EVERY: u64 = 3;
@@ -27,17 +29,17 @@ const OLDEST_EVERY: u64 = 3;
 /// A player, or none for operators.
 pub(super) type Viewer = Option<PlayerId>;
 
-/// The requests that wait, and the debts of the viewers who rest.
+/// The queue of replay requests, and the debts of compute time of the viewers who are idle.
 pub(super) struct Turns<T> {
-    /// By their numbers, which rise.
+    /// The queued requests with their viewers' debts, keyed by an increasing request number.
     waiting: BTreeMap<u64, (Debt, T)>,
-    /// Each debt in milliseconds, and since when its viewer rests.
+    /// The idle viewers, each with their debt of compute time in milliseconds and the time since which they have been idle.
     resting: BTreeMap<Viewer, (f32, u64)>,
     entered: u64,
     dealt: u64,
 }
 
-/// What a viewer owed when their request came.
+/// A viewer's debt (recently used compute time) at the moment their request arrived.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Debt {
     viewer: Viewer,
@@ -65,7 +67,7 @@ impl<T> Turns<T> {
         self.entered
     }
 
-    /// Takes the request whose turn it is. [`Turns::served`] follows.
+    /// Removes and returns the request that is to run next. Call [`Turns::served`] when it is done.
     pub(super) fn next(&mut self) -> Option<(Debt, T)> {
         let rank = |(number, (debt, _)): &(&u64, &(Debt, T))| (debt.ms.max(FORGIVEN_MS) as u64, Reverse(**number));
         let (&number, _) = match (self.dealt + 1).is_multiple_of(OLDEST_EVERY) {
@@ -76,14 +78,15 @@ impl<T> Turns<T> {
         self.waiting.remove(&number)
     }
 
-    /// A request is answered after so much computing, and its viewer begins to rest.
+    /// Records that a request was answered after `took_ms` of computing. That time is added to its viewer's debt, which starts to decay
+    /// now.
     pub(super) fn served(&mut self, now_ms: u64, debt: Debt, took_ms: f32) {
         self.resting
             .retain(|_, (_, since_ms)| now_ms < *since_ms + FORGOTTEN_AFTER_MS);
         self.resting.insert(debt.viewer, (debt.ms + took_ms, now_ms));
     }
 
-    /// Takes a request back, unless it has had its turn.
+    /// Removes a request from the queue and returns it. `None` if it has already had its turn.
     pub(super) fn withdraw(&mut self, now_ms: u64, number: u64) -> Option<T> {
         let (debt, request) = self.waiting.remove(&number)?;
         self.served(now_ms, debt, 0.0);
@@ -98,7 +101,8 @@ mod tests {
 
     use super::*;
 
-    /// One thread serves a hundred viewers who seek without pause, and viewer 0, who comes after them and rests for a second.
+    /// Simulates one thread that serves a hundred viewers who seek without pause, and viewer 0, who arrives after them and pauses for a
+    /// second between requests.
     #[test]
     fn a_modest_viewer_waits_behind_one_of_a_hundred_greedy_ones_at_most_and_none_of_those_for_ever() {
         for seed in 0..20 {

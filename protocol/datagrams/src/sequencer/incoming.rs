@@ -1,6 +1,7 @@
 //! Puts the peer's frames in order.
 //!
-//! Invariant: the socket has no gap. Its frames are repeats or the next one, so only frames of datagrams ever wait.
+//! Invariant: frames on the WebSocket have no gaps. Each is either a duplicate or the next frame, so only frames from datagrams are ever
+//! buffered.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,7 +11,8 @@ use bytes::Bytes;
 
 use crate::envelope::Damaged;
 
-/// So many frames after the last delivered one can wait. Later ones are dropped, and come again.
+/// The size of the reordering window: how many frames past the last delivered one can be buffered. Later frames are dropped, and the peer
+/// resends them.
 pub(super) const WINDOW: usize = 128;
 
 #[derive(Debug, Default)]
@@ -19,7 +21,7 @@ pub(super) struct Incoming {
     received: u64,
     /// The number of the next frame on the socket. None before the first mark: frames have no numbers then, and come before all that have.
     on_socket: Option<u64>,
-    /// The frames from `received + 1` on.
+    /// The reordering buffer: the frames from number `received + 1` on, with `None` for those that have not arrived.
     held: VecDeque<Option<Bytes>>,
 }
 

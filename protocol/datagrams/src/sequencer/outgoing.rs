@@ -1,7 +1,7 @@
-//! Numbers this end's frames, keeps those that left in datagrams until they are confirmed, and chooses which a datagram carries.
+//! Numbers this end's frames, keeps those sent in datagrams until they are acknowledged, and chooses which frames each datagram carries.
 //!
-//! Invariant: before a frame takes the socket, all unconfirmed frames before it do. So the socket has no gap, and nothing that it has
-//! carried needs to be kept.
+//! Invariant: before a frame is sent over the WebSocket, all earlier unacknowledged frames are too. So the WebSocket has no gaps, and
+//! nothing sent over it needs to be kept.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,37 +14,39 @@ use super::Wires;
 use super::incoming::WINDOW;
 use crate::envelope::{self, Damaged, FRAMES_ROOM, room_for};
 
-/// More than this at once is a burst, for which TCP's pacing and congestion control are better.
+/// The maximum bytes of new frames that one flush sends in datagrams. More is a burst, for which TCP's pacing and congestion control are
+/// better.
 const FRESH_BYTES_MAX: usize = 3 * FRAMES_ROOM;
 
-/// The most that is unconfirmed. At a round trip of 150 ms it allows about 1 Mbit/s.
+/// The maximum bytes of unacknowledged frames. At a round trip of 150 ms it allows about 1 Mbit/s.
 const KEPT_BYTES_MAX: usize = 32 << 10;
 
-/// Which earlier frames go along with new ones.
+/// Which earlier frames are resent together with new ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Repeats {
-    /// Those that were new the last time, where there is room. One lost datagram then costs nothing.
+    /// Resends the frames that were new in the previous send, as far as there is room. A single lost datagram then causes no delay.
     Last,
-    /// All unconfirmed ones, in up to two further datagrams: one with the newest that are left, and one with the oldest.
+    /// Resends all unacknowledged frames, using up to two extra datagrams: one with the newest of the remaining frames, and one with the
+    /// oldest.
     All,
-    /// There are no new ones: all that were new the last time, once more.
+    /// Resends all frames that were new in the previous send. Used when there are no new frames.
     Copy,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Outgoing {
-    /// The unconfirmed frames with the times when they left, and then the fresh ones.
+    /// The unacknowledged frames with the times at which they were sent, followed by the frames that are not sent yet.
     kept: VecDeque<(Bytes, u64)>,
-    /// The room that they take.
+    /// The datagram space, in bytes, that the frames in `kept` take.
     kept_bytes: usize,
     fresh: usize,
-    /// The frames up to this number are confirmed, or on the socket.
+    /// All frames up to this number have been acknowledged, or were sent over the WebSocket.
     settled: u64,
     /// The number that the peer gives to the next frame on the socket; none until frames have numbers.
     on_socket: Option<u64>,
-    /// The first of the frames that were fresh the last time.
+    /// The number of the first frame that was new in the previous send.
     last_from: u64,
-    /// The datagrams of this flush, the last one first.
+    /// The datagrams planned for this flush, each as a range of frame numbers, in reverse order of sending.
     planned: Vec<Range<u64>>,
 }
 
@@ -55,17 +57,17 @@ impl Outgoing {
         self.fresh += 1;
     }
 
-    /// How many frames have not left yet.
+    /// How many frames have not been sent yet.
     pub(super) fn fresh(&self) -> usize {
         self.fresh
     }
 
-    /// How many frames have left in datagrams, and are not confirmed.
+    /// How many frames were sent in datagrams and are not acknowledged yet.
     pub(super) fn unconfirmed(&self) -> usize {
         self.kept.len() - self.fresh
     }
 
-    /// When the first of those left.
+    /// When the oldest unacknowledged frame was sent, if there is one.
     pub(super) fn oldest_ms(&self) -> Option<u64> {
         self.kept.front().filter(|_| self.unconfirmed() > 0).map(|kept| kept.1)
     }
@@ -83,7 +85,7 @@ impl Outgoing {
         Ok(())
     }
 
-    /// Whether the fresh frames can go in datagrams.
+    /// Whether the unsent frames are within the limits for sending in datagrams.
     pub(super) fn fits(&self) -> bool {
         let sizes = || self.kept.range(self.unconfirmed()..).map(|(frame, _)| room_for(frame));
         self.kept.len() <= WINDOW
@@ -92,7 +94,7 @@ impl Outgoing {
             && sizes().all(|size| size <= FRAMES_ROOM)
     }
 
-    /// Sends all that is kept over the socket.
+    /// Sends all unacknowledged and unsent frames over the WebSocket.
     pub(super) fn send_on_socket(&mut self, wires: &mut impl Wires) {
         if let Some(on_socket) = self.on_socket.as_mut().filter(|_| !self.kept.is_empty()) {
             if *on_socket != self.settled + 1 {
@@ -114,7 +116,7 @@ impl Outgoing {
         }
     }
 
-    /// Plans the datagrams for the fresh frames and their repeats. The frames must [fit](Self::fits).
+    /// Plans the datagrams that carry the unsent frames and the earlier frames that `repeats` selects. The frames must [fit](Self::fits).
     pub(super) fn take_fresh(&mut self, now_ms: u64, repeats: Repeats) {
         let (oldest, unconfirmed) = (self.settled + 1, self.unconfirmed());
         let (fresh_from, end) = (oldest + unconfirmed as u64, oldest + self.kept.len() as u64);

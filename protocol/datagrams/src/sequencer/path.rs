@@ -1,8 +1,8 @@
-//! Judges the way of the datagrams: whether it works, how long it takes, and whether it loses some.
+//! Monitors the datagram path: whether it works, its round-trip time, and whether it loses datagrams.
 //!
-//! Each datagram echoes the count of the last one that its sender got. A new echo is an answer: it proves both directions.
+//! Each datagram echoes the count of the last one that its sender received. A new echo is an answer, and proves that both directions work.
 //!
-//! Invariant: frames take datagrams only after an answer, and never for longer than the patience without one.
+//! Invariant: frames are sent in datagrams only after an answer, and never for longer than `patience_ms` without another.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,31 +11,32 @@ use std::collections::VecDeque;
 use super::Transport;
 use crate::envelope::Header;
 
-/// A datagram with frames is answered within this time. Usually a frame for the other direction comes first, and takes the answer along.
+/// The maximum delay before a datagram with frames is acknowledged. Usually a frame in the other direction is sent sooner, and carries the
+/// acknowledgement.
 const CONFIRM_MS: u64 = 100;
 
 /// After a missed datagram the path counts as lossy for so long.
 const LOSSY_FOR_MS: u64 = 30_000;
 
-/// For so long the loss is fresh. At 2 % that is nearly always so, and at 0.1 % seldom.
+/// How long after a missed datagram the loss counts as fresh. That is nearly always the case at 2 % loss, and seldom at 0.1 %.
 const FRESH_FOR_MS: u64 = 5_000;
 
-/// The pauses between probes double from the first to the last.
+/// The initial and maximum pause between probes of the datagram path. The pause doubles after each probe.
 const PROBE_MS: (u64, u64) = (250, 2_000);
 
-/// How long the socket is kept after a fall-back. It doubles each time, since each failure of datagrams is a freeze for the player, and begins
-/// anew when they have worked for the longest of these times.
+/// The initial and maximum time to stay on the WebSocket after datagrams have failed. The time doubles with each failure, because each is a
+/// freeze for the player. It resets once datagrams have worked for the maximum time.
 const REST_MS: (u64, u64) = (1_000, 30_000);
 
-/// A longer round trip was an answer that came late for another reason.
+/// The cap on a round-trip sample. A longer one means that the answer was late for some other reason.
 const ROUND_TRIP_MAX_MS: u64 = 1_000;
 
-/// So many of the last datagrams are timed.
+/// How many of the most recently sent datagrams are remembered for measuring the round trip.
 const TIMED_MAX: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
 enum Phase {
-    /// On the socket. An answer from `from_ms` on ends this.
+    /// Frames use the WebSocket while probes test the datagram path. An answer at `from_ms` or later ends this phase.
     Probing {
         from_ms: u64,
         probe_at_ms: u64,
@@ -51,22 +52,23 @@ enum Phase {
 pub(super) struct Path {
     phase: Phase,
     rest_ms: u64,
-    /// The count of the last datagram that was sent, and the peer's last echo.
+    /// The sequence number of the last datagram that was sent. `echoed` is the last one that the peer has echoed.
     sent: u8,
     echoed: u8,
-    /// The counts of the peer's datagram that came last, and of its newest one.
+    /// The sequence number of the peer's datagram that arrived last. `newest_heard` is that of its newest one, which differs after
+    /// reordering.
     last_heard: u8,
     newest_heard: Option<u8>,
-    /// When the peer must have an answer.
+    /// When an acknowledgement must be sent to the peer, if one is pending.
     answer_at_ms: Option<u64>,
-    /// When the first datagram since the last answer left that wants one.
+    /// When this end started waiting for an answer: the send time of the first datagram that needs one since the last answer.
     waits_since_ms: Option<u64>,
-    /// The counts and times of datagrams that want an answer.
+    /// The sequence numbers and send times of datagrams that await an answer, for measuring the round trip.
     timed: VecDeque<(u8, u64)>,
-    /// From a datagram to its answer, smoothed. It includes the time for which the peer holds answers back.
+    /// The smoothed time from sending a datagram to its answer. It includes the time for which the peer delays its answers.
     round_trip_ms: Option<u64>,
     sees_loss_until_ms: u64,
-    /// The peer's newest header.
+    /// The header of the peer's newest datagram.
     of_peer: Header,
 }
 
@@ -126,17 +128,18 @@ impl Path {
         now_ms + LOSSY_FOR_MS - FRESH_FOR_MS < self.sees_loss_until_ms
     }
 
-    /// After this time an answer is missing.
+    /// The time within which a datagram's answer is expected. After that, the answer counts as missing.
     pub(super) fn answer_within_ms(&self) -> u64 {
         self.round_trip_ms() + CONFIRM_MS + 50
     }
 
-    /// Without any answer for this time the path has failed. It leaves room for a repeat and its answer.
+    /// The time without any answer after which the datagram path counts as failed. It allows for one resend and its answer.
     fn patience_ms(&self) -> u64 {
         2 * self.round_trip_ms() + 400
     }
 
-    /// A frame that is unconfirmed for this time, although answers come, is beyond the reach of repeats.
+    /// The time after which an unacknowledged frame is resent over the WebSocket. If a frame stays unacknowledged this long although
+    /// answers arrive, resending it in datagrams will not help.
     pub(super) fn overdue_ms(&self) -> u64 {
         self.patience_ms() + self.answer_within_ms()
     }
@@ -154,7 +157,7 @@ impl Path {
         due_ms.into_iter().chain(self.answer_at_ms).min()
     }
 
-    /// Takes the header of the peer's datagram. Returns how many before it are missing.
+    /// Processes the header of a datagram from the peer. Returns how many datagrams before it are missing.
     pub(super) fn heard(&mut self, now_ms: u64, header: Header, has_frames: bool) -> u64 {
         let ahead = (self.newest_heard).map_or(1, |newest| header.count.wrapping_sub(newest));
         let is_newest = (1..=128).contains(&ahead);
@@ -191,7 +194,7 @@ impl Path {
         }
     }
 
-    /// Falls back to the socket if the patience is over, and returns whether it did.
+    /// Falls back to the WebSocket if no answer has arrived within `patience_ms`, and returns whether it did.
     pub(super) fn give_up_if_silent(&mut self, now_ms: u64) -> bool {
         let (Phase::Working { since_ms }, Some(waits_since_ms)) = (self.phase, self.waits_since_ms) else {
             return false;

@@ -1,4 +1,4 @@
-//! A client's QUIC connection to the node of an offer.
+//! Opens a client's QUIC connection to a node that has offered datagrams.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};

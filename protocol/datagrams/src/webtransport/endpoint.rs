@@ -1,4 +1,5 @@
-//! An endpoint of quinn whose packets have no more overhead than they need. A game's frames are so small that each byte of it counts.
+//! Creates a quinn endpoint whose packets have as little overhead as possible. A game's frames are so small that every byte of overhead
+//! counts.
 
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
@@ -10,10 +11,10 @@ use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, Endpoint, EndpointConfig, ServerConfig, TokioRuntime, UdpPoller};
 use quinn_proto::RandomConnectionIdGenerator;
 
-/// The bytes by which a packet names its connection on a node. A client's socket has one connection, and needs none.
+/// The length of a node's QUIC connection ids. A client uses an empty id, because its socket has only one connection.
 const ID_BYTES: usize = 4;
 
-/// Returns the endpoint of a node, or without `server` that for one connection of a client. Must be called within the runtime.
+/// Creates a node's QUIC endpoint, or, if `server` is `None`, a client's endpoint for one connection. Must be called within the runtime.
 ///
 /// # Errors
 /// The socket has no address.
@@ -23,7 +24,8 @@ pub fn endpoint(socket: Arc<dyn AsyncUdpSocket>, server: Option<ServerConfig>) -
     Endpoint::new_with_abstract_socket(config, server, Arc::new(WithoutEcn(socket)), Arc::new(TokioRuntime))
 }
 
-/// A fixed window does not answer a router's marks, so its packets must not ask for them (RFC 3168). Each acknowledgement is then shorter too.
+/// A UDP socket wrapper that turns off ECN. The fixed congestion window does not react to routers' congestion marks, so its packets must
+/// not ask for them (RFC 3168). This also makes each acknowledgement shorter.
 #[derive(Debug)]
 struct WithoutEcn(Arc<dyn AsyncUdpSocket>);
 

@@ -2,7 +2,8 @@
 //!
 //! A game sends at its own rate, far below what a path carries, and the loss of a radio link is no congestion. Cubic shrinks its window at
 //! each loss until new frames wait for it, which is the stall that datagrams are there to avoid. So the window is fixed, and the sequencer
-//! is the circuit breaker (RFC 8084): it bounds what is unconfirmed, and gives bursts, overdue frames and a silent path to TCP.
+//! is the circuit breaker (RFC 8084): it bounds what is unconfirmed, and falls back to TCP for bursts, overdue frames and an unresponsive
+//! path.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::time::Instant;
 
 use quinn::congestion::{Controller, ControllerFactory};
 
-/// Room for the sequencer's unconfirmed frames and their repeats.
+/// The size of the fixed congestion window. It has room for the sequencer's unacknowledged frames and their resends.
 const WINDOW_BYTES: u64 = 96 << 10;
 
 #[derive(Debug, Clone, Copy)]

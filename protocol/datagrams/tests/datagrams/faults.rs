@@ -1,4 +1,4 @@
-//! The format's bytes, and peers that break its rules.
+//! Tests of the wire format's exact bytes, and of peers that violate the format.
 
 use bytes::Bytes;
 use rookery_datagrams::Sequencer;

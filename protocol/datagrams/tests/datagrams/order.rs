@@ -1,11 +1,11 @@
-//! Frames of all sizes in both directions, in any weather.
+//! Tests that frames of all sizes arrive in order in both directions, under any network conditions.
 
 use bytes::Bytes;
 use rookery_datagrams::envelope::{DATAGRAM_MAX, FRAMES_ROOM};
 use rookery_datagrams::simulation::{CLIENT, Connection, NODE, Weather};
 use rookery_datagrams::{Counts, Transport};
 
-/// Plays for so many seconds, with a frame from each end about `every_ms`. Returns what each has sent.
+/// Runs the connection for `seconds`, with a frame from each end about `every_ms`. Returns what each end has sent.
 pub(super) fn play(connection: &mut Connection, seconds: u64, every_ms: u64) -> [Vec<Bytes>; 2] {
     let (mut sent, until_ms) = ([Vec::new(), Vec::new()], connection.now_ms + seconds * 1_000);
     while connection.now_ms < until_ms {

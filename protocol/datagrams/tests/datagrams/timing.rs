@@ -1,4 +1,4 @@
-//! What a game feels, in virtual time and at a round trip of 150 ms.
+//! Tests of the frame latency that a game experiences, in virtual time with a round trip of 150 ms.
 
 use bytes::Bytes;
 use rookery_datagrams::Transport;
@@ -33,7 +33,7 @@ fn send(connection: &mut Connection, from: usize, len: usize) {
     connection.send(from, Bytes::from(frame));
 }
 
-/// Both ends send 20 frames a second.
+/// Runs `ticks` ticks of 50 ms. In each, the node sends a frame of `len` bytes and the client a small one.
 fn tick(connection: &mut Connection, ticks: u64, len: usize) {
     for _ in 0..ticks {
         send(connection, NODE, len);
@@ -42,7 +42,7 @@ fn tick(connection: &mut Connection, ticks: u64, len: usize) {
     }
 }
 
-/// Loses the node's datagrams of so many ticks.
+/// Runs `ticks` ticks during which all of the node's datagrams are lost.
 fn lose(connection: &mut Connection, ticks: u64, len: usize) {
     connection.weather.blocks[NODE] = true;
     tick(connection, ticks, len);

@@ -1,4 +1,4 @@
-//! Writes what one end of a seeded run was asked and what it did, which the TypeScript client's sequencer must do too.
+//! Writes a transcript of one sequencer's calls and results in a seeded run. The TypeScript client's sequencer must reproduce it.
 
 use bytes::Bytes;
 use rookery_datagrams::Transport;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 const DAY_MS: i64 = 86_400_000;
 const WEEK_MS: i64 = 7 * DAY_MS;
 
-/// 5 January 1970.
+/// The start of the first Monday after the Unix epoch, 5 January 1970, from which weeks are counted.
 const FIRST_MONDAY_MS: i64 = 4 * DAY_MS;
 
 /// How often a board starts anew.
@@ -22,7 +22,7 @@ pub enum Period {
 }
 
 impl Period {
-    /// The word of declarations and of the column.
+    /// Returns the name of this variant as used in module declarations and in the database.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Day => "day",

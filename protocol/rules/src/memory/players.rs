@@ -1,4 +1,4 @@
-//! Gives the names that tests use for players an id each, as the rules need it.
+//! Maps the player names used in tests to player ids, which the backend's rules need.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,8 @@ pub(super) struct Players {
 }
 
 impl Players {
-    /// Rules break ties by ids, so an id sorts as its name does: by the first 12 bytes, and then by when the name first came up.
+    /// Returns the id for a player name, assigning one on first use. The rules break ties by id, so ids sort like their names: by the first
+    /// 12 bytes, then by order of first use.
     pub(super) fn id(&mut self, name: &str) -> PlayerId {
         *self.ids.entry(name.to_owned()).or_insert_with(|| {
             let bytes = name.bytes().chain([0; 12]).take(12);

@@ -1,6 +1,6 @@
-//! The clock of a mock, with its jobs and schedules. It hands out each job at its time, and the mock runs it.
+//! A mock host's clock, job queue and schedules. The queue returns each job when it is due, and the mock runs it.
 //!
-//! A mock is never down, so no due time of a schedule is missed. Retries have no jitter.
+//! A mock has no downtime, so it never misses a schedule's due time. Retries have no jitter.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +13,22 @@ use crate::schedule::{Calendar, Schedule};
 const RETRY_AFTER_MS: u64 = 5_000;
 const RETRY_FOR_MS: u64 = 86_400_000;
 
-/// A call of one of a module's `jobs`.
+/// A queued call of one of the functions in a module's `jobs`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Job {
     pub id: u64,
     pub module: String,
     pub name: String,
-    /// JSON.
+    /// The job's payload, as JSON text.
     pub data: String,
     pub due_ms: u64,
-    /// The attempts that were begun.
+    /// The number of attempts started so far.
     pub attempts: u32,
     /// Why the last attempt failed.
     pub error: Option<String>,
 }
 
-/// How an attempt has failed.
+/// How an attempt to run a job failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
     Refused,
@@ -41,18 +41,18 @@ pub enum Failure {
 struct Followed {
     schedule: Schedule,
     calendar: Calendar,
-    /// None if it does not fire by the clock.
+    /// The schedule's next due time. `None` if the clock does not trigger this schedule.
     next_ms: Option<u64>,
 }
 
-/// A clock with the jobs that wait for it.
+/// A mock host's clock, with its pending jobs and its schedules.
 #[derive(Debug, Default)]
 pub struct Queue {
     now_ms: u64,
-    /// By the time of the next attempt, and then in the order of their commits.
+    /// The pending jobs, ordered by the time of their next attempt and then by commit order.
     waiting: BTreeMap<(u64, u64), Job>,
     failed: Vec<Job>,
-    /// By module and name.
+    /// The registered schedules, by module and schedule name.
     schedules: BTreeMap<(String, String), Followed>,
     last_id: u64,
     running_due_ms: Option<u64>,
@@ -64,17 +64,17 @@ impl Queue {
         self.now_ms
     }
 
-    /// When the job was due that [`Queue::next_job`] has returned last, if it has returned one.
+    /// Returns the due time of the job from the last call of [`Queue::next_job`], if that call returned a job.
     pub(super) fn running_due_ms(&self) -> Option<u64> {
         self.running_due_ms
     }
 
-    /// Moves the clock up to this time. What has become due meanwhile waits for [`Queue::next_job`].
+    /// Advances the clock to `unix_ms`. Jobs that become due stay queued until [`Queue::next_job`] is called.
     pub fn keep_up(&mut self, unix_ms: u64) {
         self.now_ms = self.now_ms.max(unix_ms);
     }
 
-    /// Follows a schedule from now on. The error is for the author.
+    /// Registers a schedule, which fires from now on. The error message is meant for the module's author.
     pub fn follow(
         &mut self,
         module: &str,
@@ -94,7 +94,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Keeps the clock from firing a module's schedules of this job, or all its schedules.
+    /// Stops the clock from triggering a module's schedules for `job`, or all of the module's schedules if `job` is `None`.
     pub fn hold(&mut self, module: &str, job: Option<&str>) {
         for ((own, _), followed) in &mut self.schedules {
             if own == module && job.is_none_or(|job| job == followed.schedule.job) {
@@ -103,7 +103,7 @@ impl Queue {
         }
     }
 
-    /// Enqueues a schedule's job now, and holds the schedules of that job. Returns whether there is such a schedule.
+    /// Enqueues a schedule's job now, and stops the clock from triggering the schedules of that job. Returns whether the schedule exists.
     pub fn fire(&mut self, module: &str, name: &str) -> bool {
         let Some(followed) = self.schedules.get(&(module.to_owned(), name.to_owned())) else {
             return false;
@@ -114,7 +114,8 @@ impl Queue {
         true
     }
 
-    /// Moves the clock to the next job up to `until_ms` and begins an attempt of it. Without such a job it moves to `until_ms`.
+    /// Advances the clock to the next job that is due by `until_ms`, starts an attempt and returns the job. If there is none, advances the
+    /// clock to `until_ms`.
     pub fn next_job(&mut self, until_ms: u64) -> Option<Job> {
         let schedules = self.schedules.iter_mut();
         let timed = schedules.filter_map(|((module, _), followed)| Some((followed.next_ms?, module, followed)));
@@ -141,7 +142,7 @@ impl Queue {
         Some(job)
     }
 
-    /// Takes back a job whose attempt has failed: to be tried again, or for [`Queue::failed`].
+    /// Handles a job's failed attempt: queues a retry, or moves the job to [`Queue::failed`].
     pub fn retry(&mut self, mut job: Job, failure: Failure, error: String) {
         job.error = Some(error);
         let may_succeed = match failure {
@@ -155,12 +156,12 @@ impl Queue {
         }
     }
 
-    /// The jobs that wait, the next one first.
+    /// Returns the pending jobs, in the order in which they will run.
     pub fn waiting(&self) -> impl Iterator<Item = &Job> {
         self.waiting.values()
     }
 
-    /// The jobs that are not tried any more.
+    /// Returns the jobs that have failed for good.
     pub fn failed(&self) -> &[Job] {
         &self.failed
     }

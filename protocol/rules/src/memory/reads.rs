@@ -1,5 +1,5 @@
-//! Fetches the rows for the requests that change nothing, as the store's statements do. Every rank is exact, and a player's display name
-//! is the name that stands for their id.
+//! Answers read-only requests from memory, fetching the same rows as the database's queries would. Every rank is exact. A player's display
+//! name is the name that the test uses in place of their id.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::relations::{Link, Target};
 use crate::requests::{self, COUNTERS_MAX, Paging, Query, Read, Shown, View, json_of};
 
 impl Memory {
-    /// Answers a request that changes nothing with the JSON of its result, and adds to `seen` what a function's commit depends on.
+    /// Answers a read-only request with its result as JSON. Adds what it read to `seen`, the read set on which a function's commit depends.
     pub fn read(&mut self, json: &str, seen: &mut Vec<Seen>) -> Result<String, Rejection> {
         let read = Read::parse(NAMESPACE, json, &mut self.players.reader())?;
         let (counters, graph) = (&self.subjects.counters, &self.subjects.social.graph);
@@ -116,7 +116,7 @@ impl Memory {
         Ok(ranking.page(entries.collect(), has_more))
     }
 
-    /// A page of relations, in the order of their keys. A relation without a key has that of its player.
+    /// Returns a page of relations as JSON, sorted by `key`. Where `key` returns `None`, the player's name is the sort key.
     fn relation_page(
         &self,
         links: impl Iterator<Item = (PlayerId, Target, Link)>,

@@ -1,4 +1,5 @@
-//! The changes of relations that players, modules and operators ask for, and the refusals. `rules` says what they do.
+//! Defines the changes of relations that players, modules and operators can request, and the reasons for refusing them. `rules` applies the
+//! changes.
 
 use std::fmt;
 
@@ -25,7 +26,7 @@ pub struct GroupRow {
     pub max_members: u32,
 }
 
-/// One change of relations. Repeating it changes nothing, but for [`Relate::Found`], which is refused.
+/// One change of relations. All changes are idempotent, except that a repeated [`Relate::Found`] is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Relate {
     /// `player` invites `other` to be a friend, or accepts that invitation.
@@ -56,24 +57,25 @@ pub enum Relate {
         player: PlayerId,
         group: GroupRow,
     },
-    /// `player` enters an open group, accepts an invitation, or asks.
+    /// `player` joins an open group, accepts an invitation, or else requests to join.
     Join {
         player: PlayerId,
         group: GroupId,
     },
-    /// `by` invites `player`, or lets in a player who has asked.
+    /// `by` invites `player` to the group, or accepts `player`'s request to join.
     Add {
         by: PlayerId,
         player: PlayerId,
         group: GroupId,
     },
-    /// A module makes `player` a member. Without a role, a member keeps theirs.
+    /// A module adds `player` to the group. If `role` is `None`, an existing member keeps their role.
     Place {
         player: PlayerId,
         group: GroupId,
         role: Option<GroupRole>,
     },
-    /// Ends a membership, an invitation or a request to join. `by` is none for a module, and `player` for one who leaves.
+    /// Ends a membership, an invitation or a request to join. `by` is `None` when a module does it, and equals `player` when the player
+    /// leaves.
     Remove {
         by: Option<PlayerId>,
         player: PlayerId,
@@ -96,17 +98,17 @@ pub enum Relate {
     },
 }
 
-/// The most relations and notifications of one player. Invitations that the player has sent, and requests to join, count as relations.
+/// Per-player limits on relations and notifications. Invitations that the player has sent, and requests to join, count as relations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SocialLimits {
     pub friends: u32,
     pub blocks: u32,
     pub groups: u32,
-    /// Older notifications are deleted.
+    /// How many of a player's newest notifications are kept. Older ones are deleted.
     pub notifications: u32,
 }
 
-/// The defaults of the section `social`.
+/// Uses the defaults of the configuration section `social`.
 impl Default for SocialLimits {
     fn default() -> Self {
         Self {
@@ -118,7 +120,7 @@ impl Default for SocialLimits {
     }
 }
 
-/// A limit that is reached.
+/// The limit that caused a change of relations to be refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Limit {
     #[error("a player has at most {0} friends and invitations that they have sent")]
@@ -138,7 +140,7 @@ pub enum Limit {
 pub enum RelateRefusal {
     #[error(transparent)]
     Full(#[from] Limit),
-    /// There is a block between the two, or too many invitations wait. The sender must not learn which.
+    /// One player has blocked the other, or the recipient has too many pending invitations. The sender must not learn which.
     #[error("that player does not take this invitation")]
     Unwelcome,
     #[error("one of the two players has blocked the other")]
@@ -204,13 +206,14 @@ impl Target {
         }
     }
 
-    /// The player whom clients see in this relation of `player`: the other one, or the member.
+    /// Returns the player to show to clients for this relation of `player`: the other player of a friendship or block, or `player` for a
+    /// group membership.
     pub fn shown(self, player: PlayerId) -> PlayerId {
         self.other().unwrap_or(player)
     }
 }
 
-/// Writes the id, as the column `target` has it.
+/// Formats the target's id as it is stored in the database column `target`.
 impl fmt::Display for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -221,7 +224,7 @@ impl fmt::Display for Target {
 }
 
 impl Relate {
-    /// The relation that the change names.
+    /// Returns the player and target of the relation that this change is about.
     pub fn subject(&self) -> Option<(PlayerId, Target)> {
         Some(match *self {
             Self::Invite { player, other } | Self::Befriend { player, other } | Self::Unfriend { player, other } => {
@@ -281,8 +284,8 @@ impl Relate {
         self.subject()?.1.group()
     }
 
-    /// Whether the change, or a later one of the same transaction, may reach any player of the group that `owner` owns: a group whose
-    /// owner goes gets another one, or ends with all its invitations.
+    /// Whether this change, or a later one in the same transaction, may affect every player of the group that `owner` owns. That happens
+    /// when the owner goes: the group gets a new owner, or is dissolved along with all its invitations.
     pub(crate) fn may_reach_all(&self, owner: Option<PlayerId>) -> bool {
         let crowns = matches!(
             self,

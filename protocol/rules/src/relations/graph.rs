@@ -1,7 +1,7 @@
-//! Relations and groups in memory: the part of the database that a transaction has read, and what it has changed.
+//! Holds relations and groups in memory: the rows that a transaction has read, and its changes to them. The rules are in `rules`.
 //!
-//! It has no rules (`rules` has them). Invariants: a player's counts include the relations that were not read; every change can be undone;
-//! and a player is told of each change of their relations, as are a group's owner and admins of each change of its members.
+//! Invariants: a player's counts include the relations that were not loaded. Every change can be undone. A player is notified of each
+//! change to their relations, and a group's owner and admins of each change to its members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use super::tries::Tries;
 pub struct Link {
     pub state: RelationState,
     pub role: Option<GroupRole>,
-    /// The last player who invited this one, or this one if they asked to join.
+    /// The player who sent the last invitation for this relation, or the link's own player if they requested to join.
     pub inviter: Option<PlayerId>,
     /// Invitations and requests to join since the relation was last active.
     pub tries: Tries,
@@ -32,7 +32,7 @@ impl Link {
         at_ms: 0,
     };
 
-    /// Whether the link needs no row.
+    /// Whether the link holds no relation and no invitation attempts, and so needs no database row.
     pub fn is_void(&self) -> bool {
         self.state == RelationState::None && self.tries == Tries::NONE
     }
@@ -41,7 +41,7 @@ impl Link {
         matches!(self.state, RelationState::Invited | RelationState::Asked)
     }
 
-    /// Orders those who have to do with a group: 0 for a player who is no member, 3 for the owner.
+    /// Returns the player's rank in the group, from 0 for a non-member to 3 for the owner.
     pub fn rank(&self) -> u8 {
         match self.role {
             None => 0,
@@ -51,7 +51,7 @@ impl Link {
         }
     }
 
-    /// The relation as clients get it, without its names.
+    /// Converts the link to the `Relation` that clients receive, without the player's and the group's name.
     pub fn relation(&self, player: PlayerId, target: Target) -> Relation {
         Relation {
             kind: target.kind(),
@@ -71,7 +71,7 @@ impl Link {
     }
 }
 
-/// A change of the relation of `player` with `target`, which the player `to` is to be sent.
+/// A pending push that notifies the player `to` of a change in the relation between `player` and `target`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Told {
     pub to: PlayerId,
@@ -81,14 +81,14 @@ pub struct Told {
     pub role: Option<GroupRole>,
 }
 
-/// The value that a change has replaced.
+/// An entry of the undo log: the old value that a change replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Replaced {
     Link(PlayerId, Target, Link),
     Group(GroupId, Option<GroupRow>),
 }
 
-/// Relations and groups, at one time.
+/// The in-memory relations and groups that a transaction works on, as of one point in time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Graph {
     pub now_ms: u64,
@@ -97,7 +97,7 @@ pub struct Graph {
     groups: BTreeMap<GroupId, GroupRow>,
     journal: Vec<Replaced>,
     told: Vec<Told>,
-    /// The lengths of `journal` and `told` up to which nothing is undone.
+    /// The savepoint: the lengths to which an undo truncates `journal` and `told`.
     kept: (usize, usize),
 }
 
@@ -122,13 +122,13 @@ impl Graph {
         self.links.get(&(target, player)).copied().unwrap_or(Link::NONE)
     }
 
-    /// All links that are in memory.
+    /// Returns all loaded links, each of which is one player's side of a relation.
     pub fn links(&self) -> impl Iterator<Item = (PlayerId, Target, Link)> {
         let links = self.links.iter().filter(|(_, link)| !link.is_void());
         links.map(|((target, player), link)| (*player, *target, *link))
     }
 
-    /// The members of a group, and the players who are invited or have asked.
+    /// Returns a group's members, and the players who are invited or have requested to join.
     pub fn players_of(&self, group: GroupId) -> impl Iterator<Item = (PlayerId, Link)> {
         let key = |bits| (Target::Group(group), PlayerId::from_u128(bits));
         let links = self.links.range(key(0)..=key(u128::MAX));
@@ -187,7 +187,7 @@ impl Graph {
         self.journal.push(Replaced::Group(id, before));
     }
 
-    /// Keeps the changes so far from being undone.
+    /// Sets a savepoint: the changes made so far can no longer be undone.
     pub fn keep(&mut self) {
         self.kept = (self.journal.len(), self.told.len());
     }
@@ -231,7 +231,7 @@ impl Graph {
         (links, groups)
     }
 
-    /// The changes that players are to be sent, in their order.
+    /// Returns the changes to push to players, in order.
     pub fn told(&self) -> &[Told] {
         &self.told
     }

@@ -7,16 +7,16 @@ use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};
 use super::change::GroupRow;
 use crate::names::{self, BLANK, fold, is_visible, spellings};
 
-/// The most characters of a name.
+/// The maximum length of a group's name, in characters.
 const LEN_MAX: usize = 64;
 
-/// The most members of a group, unless its founder says otherwise.
+/// The default member limit of a group, used if its creator sets none.
 const MEMBERS: u32 = 100;
 
-/// The largest group. Each change of a group reads all its members.
+/// The highest member limit that a group may have. It is bounded because each change to a group reads all its members.
 const MEMBERS_MAX: u32 = 1_000;
 
-/// Why a group cannot be as it was asked for.
+/// Why the settings requested for a new group are invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadGroup {
     #[error("name: 1 to {LEN_MAX} characters, none of them a control character or invisible")]
@@ -26,7 +26,7 @@ pub enum BadGroup {
 }
 
 impl GroupRow {
-    /// A closed group. Its name keeps its case, and gets plain and single spaces.
+    /// Validates the settings and creates a closed group. The name keeps its case, and its whitespace is collapsed to single plain spaces.
     pub fn new(id: GroupId, name: &str, max_members: Option<u32>) -> Result<Self, BadGroup> {
         let name = single_spaces(&name.nfc().collect::<String>());
         let is_hidden = |c: char| {
@@ -59,14 +59,14 @@ impl GroupRow {
         })
     }
 
-    /// A name in lower case, and with one form of each letter. Names count as the same if [`fold`] makes these equal.
+    /// Returns a group name's key: lower case and Unicode-normalized. Two names count as the same if [`fold`] makes their keys equal.
     pub fn key_of(name: &str) -> String {
         let one_form: String = name.chars().filter(|c| !is_modifier(*c)).nfkc().collect();
         single_spaces(&one_form.to_lowercase().nfkc().collect::<String>())
     }
 }
 
-/// Joiners, selectors, tags and marks of direction, which scripts and emoji need and nobody sees.
+/// Whether `c` is an invisible character that writing systems and emoji need: a joiner, variation selector, tag or direction mark.
 fn is_modifier(c: char) -> bool {
     matches!(c, '\u{200c}'..='\u{200f}' | '\u{fe00}'..='\u{fe0f}' | '\u{e0020}'..='\u{e007f}')
 }

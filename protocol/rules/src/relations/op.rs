@@ -1,4 +1,5 @@
-//! Reads the operation `relate`. A module needs no invitation and no role, but limits and blocks hold for it too.
+//! Parses the commit operation `relate`, by which a module changes relations. A module needs no invitation or role, but limits and blocks
+//! still apply.
 
 use rookery_protocol::GroupId;
 use rookery_protocol::client::{GroupRole, RelationKind};
@@ -8,7 +9,7 @@ use serde::de::IgnoredAny;
 use super::change::{GroupRow, Relate, RelateRefusal};
 use crate::op::{self, ReadPlayer, Rejection};
 
-/// The id of a new group until its commit is applied.
+/// The placeholder id that a new group has until its commit is applied.
 pub(crate) const NO_ID: GroupId = GroupId::from_u128(0);
 
 #[derive(Deserialize)]

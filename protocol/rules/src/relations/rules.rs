@@ -1,8 +1,8 @@
-//! The rules of friendships, blocks and groups. A change is applied to a [`Graph`], whole or not at all.
+//! The rules of friendships, blocks and groups. Each change is applied atomically to a [`Graph`].
 //!
-//! Invariants: the two sides of a friendship or an invitation agree; no friendship and no invitation crosses a block; a group has one owner
-//! and no more members than it may; nobody passes a limit; and one player reaches another with at most [`TRIES_MAX`] invitations a day
-//! unless these are accepted.
+//! Invariants: the two sides of a friendship or an invitation agree. No friendship or invitation exists between players with a block. A
+//! group has one owner and stays within its member limit. No player exceeds a limit. One player can send another at most [`TRIES_MAX`]
+//! unaccepted invitations a day.
 
 use std::cmp::Reverse;
 
@@ -14,13 +14,14 @@ use super::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target
 use super::graph::{Graph, Link};
 use super::tries::Tries;
 
-/// The most invitations of one kind that wait for a player. A group has as many open invitations, and as many requests to join.
+/// The maximum number of pending invitations of one kind for a player. It also limits a group's pending invitations, and separately its
+/// requests to join.
 pub const INVITATIONS_MAX: u32 = 100;
 
-/// How often a player may invite another one in vain, to anything, or ask to join one group.
+/// The daily limit on unaccepted invitations of any kind from one player to another, and on a player's requests to join one group.
 pub const TRIES_MAX: u32 = 5;
 
-/// How long an invitation that has ended counts as a try.
+/// How long an invitation still counts towards `TRIES_MAX` after it has ended.
 pub const TRIES_COUNT_MS: u64 = 86_400_000;
 
 /// How long an invitation or a request to join waits for its answer.
@@ -108,7 +109,8 @@ impl Rules<'_> {
         self.end(other, Target::Friend(player));
     }
 
-    /// The blocked player is told only what a removal would tell them.
+    /// Makes `player` block `other`, which ends their friendship and invitations. The blocked player sees only what they would see after a
+    /// plain removal.
     fn block(&mut self, player: PlayerId, other: PlayerId) -> Verdict {
         if player == other {
             return Err(RelateRefusal::Oneself);
@@ -181,7 +183,8 @@ impl Rules<'_> {
         }
     }
 
-    /// A new owner makes the old one an admin. An owner who gets a lower role has a successor, or else stays the owner.
+    /// Adds `player` to the group, or changes their role. If they become the owner, the old owner becomes an admin. A demoted owner is
+    /// replaced by a successor, or stays the owner if there is none.
     fn place(&mut self, player: PlayerId, group: GroupId, role: Option<GroupRole>) -> Verdict {
         let (before, target) = (self.membership(player, group)?, Target::Group(group));
         if before.state != Active {
@@ -234,7 +237,8 @@ impl Rules<'_> {
         self.place(player, group, Some(role))
     }
 
-    /// The group goes first, so that each player is told only of their own membership.
+    /// Deletes a group and ends all its memberships. The group is deleted first, so that each player is notified only of their own
+    /// membership.
     fn dissolve(&mut self, group: GroupId) -> Verdict {
         self.graph.group(group).ok_or(RelateRefusal::NoGroup)?;
         self.graph.set_group(group, None);
@@ -244,7 +248,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// The member besides the owner who has had the highest role for longest.
+    /// Picks the group's next owner: of the other members with the highest role, the one who has had it longest.
     fn successor(&self, group: GroupId) -> Option<PlayerId> {
         let players = self.graph.players_of(group);
         let members = players.filter(|(_, link)| link.state == Active && link.role != Some(GroupRole::Owner));
@@ -259,7 +263,7 @@ impl Rules<'_> {
 
     // Invitations
 
-    /// Invites `player` to `target`. The refusals that depend on the sender come first, so that their order says nothing about a block.
+    /// Invites `player` to `target`. The checks that depend on the sender run first, so that the order of refusals does not reveal a block.
     fn send_invitation(&mut self, by: PlayerId, player: PlayerId, target: Target) -> Verdict {
         // The admins of a group share their tries.
         let counts =
@@ -296,7 +300,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Ends one side of a relation, and keeps its tries.
+    /// Ends one side of a relation, but keeps its record of invitation attempts for the rate limit.
     fn end(&mut self, player: PlayerId, target: Target) {
         let (state, role) = (RelationState::None, None);
         let before = self.graph.link(player, target);
@@ -315,7 +319,8 @@ impl Rules<'_> {
 
     // Limits
 
-    /// Checks that a player may have this relation. A player who has asked for it has its place already.
+    /// Checks that this relation fits within the player's limit. A pending request by the player already counts towards the limit, so it
+    /// passes.
     fn check_room(&self, player: PlayerId, target: Target) -> Result<(), Limit> {
         if matches!(self.graph.link(player, target).state, Active | Asked) {
             return Ok(());

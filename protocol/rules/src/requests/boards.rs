@@ -1,4 +1,5 @@
-//! The reads of leaderboards: the modules' requests `leaderboard` and `scores`, and the query that clients and operators make too.
+//! Parses and validates leaderboard reads: the modules' requests `leaderboard` and `scores`, and the page query that clients and operators
+//! also use.
 
 use rookery_protocol::PlayerId;
 use serde::Deserialize;
@@ -9,11 +10,12 @@ use crate::boards::{self, Board, Ranking};
 use crate::commit::Seen;
 use crate::op::{self, ReadPlayer, Rejection};
 
-/// The entries of a page: when no limit is given, and at most. The store's ranks are exact for pages of up to 100 around an owner.
+/// The default and the maximum number of entries in a page. The database's ranks are exact for pages of up to 100 entries around a score's
+/// owner.
 const PAGE_LEN: u32 = 10;
 pub const PAGE_LEN_MAX: u32 = 100;
 
-/// The most owners that one request names.
+/// The maximum number of score owners that one request may name.
 const OWNERS_MAX: usize = 1_000;
 
 /// A request for one page.
@@ -22,12 +24,12 @@ pub struct Query {
     pub board: String,
     pub view: View,
     pub bucket: Option<String>,
-    /// 0 is the current period, and -1 the one before.
+    /// The leaderboard period to read: 0 is the current one, and -1 the one before.
     pub period: i64,
     pub limit: Option<u32>,
 }
 
-/// The entries that a page is made of.
+/// Selects which leaderboard entries a page contains.
 #[derive(Debug, Clone)]
 pub enum View {
     Top {
@@ -89,7 +91,7 @@ impl Query {
         })
     }
 
-    /// Checks all that does not depend on the board. Returns the length of the page, and the bucket.
+    /// Validates the parts of the query that do not depend on the leaderboard's definition. Returns the page size and the bucket.
     pub fn check(&self) -> Result<(u32, &str), Rejection> {
         let limit = self.limit.unwrap_or(match self.view {
             View::Top { .. } | View::Around(_) => PAGE_LEN,
@@ -119,14 +121,15 @@ impl ScoresQuery {
         Ok(asked)
     }
 
-    /// The ranking that it asks of its board. For a job, earlier periods count from `due_ms`.
+    /// Returns the ranking (bucket and period) of `board` that the query refers to. In a job, past periods are counted back from its due
+    /// time, `due_ms`.
     pub fn ranking<'a>(&'a self, board: &'a Board, due_ms: Option<u64>) -> Result<Ranking<'a>, Rejection> {
         let period = board.period_for(self.period.unwrap_or(0), due_ms);
         let ranking = board.ranking(self.bucket.as_deref().unwrap_or_default(), period);
         ranking.map_err(Rejection::invalid)
     }
 
-    /// Answers with each owner's score, or else the board's `initial`.
+    /// Builds the JSON answer to `scores`: each owner's score, or the board's `initial` for an owner without one.
     pub fn answer(&self, ranking: &Ranking<'_>, scores: &[Option<i64>], seen: &mut Vec<Seen>) -> String {
         let read = self.owners.iter().zip(scores);
         seen.extend(read.map(|(owner, score)| Seen::Score(ranking.seen(owner, *score))));
@@ -134,7 +137,7 @@ impl ScoresQuery {
     }
 }
 
-/// Returns the refusal of a cursor that belongs to no ranking of its board.
+/// Returns the error for a cursor that does not come from any ranking of the queried leaderboard.
 pub fn bad_cursor() -> Rejection {
     Rejection::invalid("the cursor is not one that this board has given")
 }

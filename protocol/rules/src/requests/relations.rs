@@ -1,4 +1,5 @@
-//! Reads the request `relations`. A function's commit does not depend on what it reads here: `relate` checks limits and blocks itself.
+//! Parses the request `relations`. Its results are not part of the read set of a function's commit, because the operation `relate` checks
+//! limits and blocks itself.
 
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::RelationKind;
@@ -13,7 +14,7 @@ use crate::relations::RelateRefusal;
 const PAGE_LEN: u32 = 100;
 const PAGE_LEN_MAX: u32 = 1_000;
 
-/// The page of a list that is asked for.
+/// The pagination parameters of a request for a list.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Paging {
     pub limit: Option<u32>,
@@ -22,7 +23,7 @@ pub struct Paging {
 }
 
 impl Paging {
-    /// The key after which the page begins, and its length.
+    /// Returns the key after which the page begins, and the page size.
     pub fn bounds(self) -> (String, u32) {
         (
             self.cursor.unwrap_or_default(),
@@ -31,13 +32,13 @@ impl Paging {
     }
 }
 
-/// The players of a group whom a list shows.
+/// Selects which of a group's players a listing includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Shown {
     Members,
-    /// Also those who are invited or have asked.
+    /// The members, plus the players who are invited or have requested to join.
     All,
-    /// This player, if they are a member, are invited or have asked.
+    /// Only this player, if they are a member, are invited or have requested to join.
     One(PlayerId),
 }
 

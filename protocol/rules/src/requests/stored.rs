@@ -14,7 +14,7 @@ use crate::counters::{SeenCounter, check_counter};
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::values::{ValueKey, ValueRow};
 
-/// The values of one scan: when it sets no limit, and at most. It ends earlier once it has so many bytes.
+/// The default and the maximum number of values in one scan. A scan ends early once it exceeds `SCAN_BYTES_MAX`.
 const SCAN_LEN: u32 = 100;
 const SCAN_LEN_MAX: u32 = 1_000;
 const SCAN_BYTES_MAX: usize = 1 << 20;
@@ -25,7 +25,7 @@ pub const COUNTERS_MAX: u32 = 1_000;
 /// The request `scan`.
 #[derive(Debug)]
 pub struct ScanQuery {
-    /// The collection, and how the keys begin.
+    /// The collection and the key prefix to scan.
     pub prefix: ValueKey,
     /// The key after which the page begins.
     pub cursor: Option<String>,
@@ -99,7 +99,7 @@ pub(super) fn read_get(namespace: &str, json: &str, players: ReadPlayer) -> Resu
     ValueKey::read(namespace, asked.owner.as_deref(), asked.collection, asked.key, players)
 }
 
-/// Answers `get`.
+/// Builds the JSON answer to a `get` request, and records the value's version in `seen`.
 pub fn value(row: Option<ValueRow>, key: ValueKey, seen: &mut Vec<Seen>) -> String {
     let version = row.as_ref().map(|row| row.version.clone());
     seen.push(Seen::Value { key, version });
@@ -117,7 +117,7 @@ impl ScanQuery {
         })
     }
 
-    /// Answers with the values after the cursor, of which `rows` has more than the limit if more remain.
+    /// Builds one page of the scan as JSON. `rows` holds the values after the cursor, and must exceed the limit if more pages remain.
     pub fn answer(&self, rows: impl IntoIterator<Item = ValueRow>, seen: &mut Vec<Seen>) -> String {
         let (mut entries, mut cursor, mut bytes) = (Vec::<Entry>::new(), None, 0);
         for ValueRow { key, value, version } in rows {
@@ -140,7 +140,7 @@ pub(super) fn read_content(json: &str) -> Result<Read, Rejection> {
     Ok(Read::Content { collection, key })
 }
 
-/// Answers `content` with a value and its version.
+/// Builds the JSON answer to a `content` request from the item's value and version.
 pub fn content(item: Option<(Bytes, String)>) -> String {
     json_of(&item.map(|(value, version)| Entry::new(None, &value, version)))
 }
@@ -152,7 +152,7 @@ pub(super) fn read_counter(json: &str) -> Result<Read, Rejection> {
     Ok(Read::Counter { owner, name })
 }
 
-/// Answers `counter`.
+/// Builds the JSON answer to a `counter` request, and records the counter's value in `seen`.
 pub fn counter(value: i64, owner: String, name: String, seen: &mut Vec<Seen>) -> String {
     seen.push(Seen::Counter(SeenCounter { owner, name, value }));
     value.to_string()
@@ -164,7 +164,7 @@ pub(super) fn read_counters(json: &str) -> Result<Read, Rejection> {
     Ok(Read::Counters { owner })
 }
 
-/// Answers `counters`, unless the owner has more than [`COUNTERS_MAX`].
+/// Builds the JSON answer to a `counters` request. Fails if the owner has more than [`COUNTERS_MAX`] counters.
 pub fn counters(
     counters: &BTreeMap<String, i64>,
     has_more: bool,

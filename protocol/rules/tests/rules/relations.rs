@@ -1,4 +1,4 @@
-//! The rules of relations: seeded worlds of a few players with named invariants, and the cases that players meet.
+//! Tests of the rules of relations between players: seeded random changes among a few players with named invariants, and typical cases.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -68,7 +68,7 @@ impl World {
         apply(&mut self.0, &change, SocialLimits::default())
     }
 
-    /// A closed group of player 0, which the players 1 to 3 have entered one after the other.
+    /// Returns a world with a closed group that player 0 founded, and that players 1 to 3 have joined one at a time.
     fn with_group() -> (Self, GroupId) {
         let (mut world, row) = (Self(Graph::default()), group_row(0, "Rooks", false));
         let group = row.id;

@@ -1,4 +1,4 @@
-//! Draws changes among a few players, and checks the invariants of relations. The store's tests include this file too.
+//! Generates random relation changes among a few players, and checks the invariants of relations. The store's tests include this file too.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(crate) fn group_row(number: u128, name: &str, open: bool) -> GroupRow {
     GroupRow { open, ..group }
 }
 
-/// Draws a change, mostly about a group that exists.
+/// Draws a random relation change. It usually refers to a group that exists.
 pub(crate) fn draw(random: &mut StdRng, graph: &Graph) -> Relate {
     let [player, other] = [(); 2].map(|()| self::player(random.random_range(0..PLAYERS)));
     let groups: Vec<GroupId> = graph.groups().map(|group| group.id).collect();
@@ -82,7 +82,7 @@ pub(crate) fn draw(random: &mut StdRng, graph: &Graph) -> Relate {
     }
 }
 
-/// Checks all that must hold of any state.
+/// Asserts all invariants of the relations graph.
 pub(crate) fn check(graph: &Graph, limits: SocialLimits) {
     let mut taken: BTreeMap<(PlayerId, RelationKind), u32> = BTreeMap::new();
     let apart = |a, b| {

@@ -14,7 +14,7 @@ use crate::client::relation::{GroupRole, RelationKind, RelationRequest};
 use crate::client::request::Request;
 
 impl Fields<'_> {
-    /// The request of this type; none when there is no such type.
+    /// Parses the fields as a backend request of type `kind`. Returns `None` for any other type.
     pub(super) fn backend_request(&self, kind: &str, frame: &Bytes) -> Result<Option<Request>, Fault> {
         Ok(Some(match kind {
             "function.call" => Request::Function(FunctionRequest::Call {

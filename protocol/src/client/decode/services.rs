@@ -12,11 +12,11 @@ use crate::client::request::Request;
 use crate::client::storage::StorageRequest;
 use crate::client::world::WorldRequest;
 
-/// The most regions that a ticket names. It is stored with all of them.
+/// The maximum number of regions in a matchmaking request's `rtt`. All of them are stored with the ticket.
 const REGIONS_MAX: usize = 64;
 
 impl Fields<'_> {
-    /// The request of this type; none when there is no such type.
+    /// Parses the fields as a service request of type `kind`. Returns `None` for any other type.
     pub(super) fn service_request(&self, kind: &str, frame: &Bytes) -> Result<Option<Request>, Fault> {
         Ok(Some(match kind {
             "queue.join" => Request::Queue(QueueRequest::Join {
@@ -106,7 +106,7 @@ impl Fields<'_> {
         }))
     }
 
-    /// Round trips by region, in whole milliseconds. Clients' clocks give fractions.
+    /// Reads the field `rtt`: round-trip times by region. Clients may send fractions, which are rounded to whole milliseconds.
     fn round_trips(&self) -> Result<Vec<(String, u32)>, Fault> {
         let mut trips = Vec::new();
         let Some(map) = self.get(Field::Rtt) else {

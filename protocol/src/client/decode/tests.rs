@@ -17,7 +17,7 @@ fn json(text: &str) -> Result<Envelope, BadFrame> {
     decode(Encoding::Json, &Bytes::copy_from_slice(text.as_bytes()))
 }
 
-/// The MessagePack frame that says what this JSON frame says, payloads as JSON text in `bin`.
+/// Converts a JSON frame to the equivalent MessagePack frame. Payloads become JSON text in a `bin` value.
 fn in_msgpack(text: &str) -> Bytes {
     let mut tree = Tree::read(Encoding::Json, text.as_bytes()).unwrap();
     if let Tree::Map(map) = &mut tree {
@@ -34,7 +34,7 @@ fn text_of(value: &str) -> Payload {
     Payload::Json(Bytes::copy_from_slice(value.as_bytes()))
 }
 
-/// Every request that is served, in the least and in the fullest form.
+/// Sample frames with their decoded requests: every supported request, with the fewest and with all fields.
 fn requests() -> Vec<(&'static str, Envelope)> {
     let with = |id, request| Envelope { id, request };
     let pair = |key: &str, value: &str| (key.to_string(), value.to_string());
@@ -228,7 +228,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
     .collect()
 }
 
-/// Requests to the cluster's services, in the least and in the fullest form.
+/// Sample frames of requests to the cluster's services, each with the fewest and with all fields.
 fn service_requests() -> Vec<(&'static str, Envelope)> {
     let plain = |request| Envelope { id: None, request };
     let text = |text: &str| text.to_owned();
@@ -398,7 +398,7 @@ fn every_request_is_read_from_json() {
     }
 }
 
-/// The same request as a MessagePack frame has it: payload bytes where the JSON frame had a payload's text.
+/// Converts a request decoded from JSON to the form it has when decoded from MessagePack, where payloads are raw bytes.
 fn as_raw(mut envelope: Envelope) -> Envelope {
     let raw = |payload: &mut Payload| {
         if let Payload::Json(text) = payload {
@@ -846,7 +846,7 @@ proptest! {
         let _ = Payload::Json(frame.clone()).into_bytes(PayloadCodec::Binary);
     }
 
-    /// Broken copies of good frames get further in than random bytes.
+    /// Decoding a damaged copy of a valid frame never panics. Such frames reach deeper into the decoder than random bytes.
     #[test]
     fn no_damage_makes_it_panic(which in 0..15_usize, at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in any::<bool>()) {
         let (text, _) = requests()[which];
@@ -871,7 +871,7 @@ proptest! {
     }
 }
 
-/// Found by fuzzing: the tree of such an object took 6 MB for a frame of 60 KiB.
+/// An object's size is checked before it is parsed into a tree. Fuzzing found a frame of 60 KiB whose tree took 6 MB.
 #[test]
 fn an_object_is_measured_before_it_is_read() {
     let with = |len: usize| {

@@ -9,7 +9,7 @@ use crate::client::request::Request;
 use crate::client::watch::{ReplayRequest, WatchRequest};
 
 impl Fields<'_> {
-    /// The request of this type; none when there is no such type.
+    /// Parses the fields as a watch or replay request of type `kind`. Returns `None` for any other type.
     pub(super) fn watch_request(&self, kind: &str, frame: &Bytes) -> Result<Option<Request>, Fault> {
         let target = || self.text(Field::Match);
         Ok(Some(match kind {

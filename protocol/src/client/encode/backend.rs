@@ -176,7 +176,7 @@ pub(super) fn region(said: &RegionMessage, encoding: Encoding, kind: &'static st
 }
 
 impl MapWriter<'_> {
-    /// Writes an author's JSON as the payload `data`.
+    /// Writes JSON supplied by the game's author as the field `data`, if there is any.
     fn maybe_data(&mut self, data: Option<&JsonText>) {
         let Some(data) = data else { return };
         let (writer, bytes) = (self.field("data"), data.as_str().as_bytes());

@@ -30,7 +30,7 @@ fn binary_data(bytes: &'static [u8]) -> PayloadOut {
     }
 }
 
-/// Every message at least once, and every optional field with and without.
+/// Sample server messages: every message at least once, and every optional field both present and absent.
 fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     let target = MatchId::from_parts(1_700_000_000_000, 7);
     let ana = PlayerInfo {
@@ -459,7 +459,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     .collect()
 }
 
-/// What the cluster's services say.
+/// Sample messages of the cluster's services.
 fn service_messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     let target = MatchId::from_parts(1_700_000_000_000, 7);
     let (ana, bo) = (PlayerId::from_parts(1_700_000_000_001, 8), PlayerId::from_u128(9));
@@ -772,7 +772,7 @@ fn service_messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     ]
 }
 
-/// What stands in the golden file for this message: the text, or the bytes in hex.
+/// Formats a frame for the golden file: JSON as text, MessagePack as hex.
 fn shown(encoding: Encoding, frame: &[u8]) -> String {
     match encoding {
         Encoding::Json => String::from_utf8(frame.to_vec()).expect("JSON is text"),
@@ -804,7 +804,8 @@ fn every_message_has_the_bytes_that_clients_were_promised() {
     }
 }
 
-/// The payload of a frame as the module wrote it, which is the one thing that the encodings write differently.
+/// Converts the payloads in a frame back to the form in which the module wrote them. Payloads are the only part that the two encodings
+/// write differently.
 fn unwrap_payloads(tree: &mut Tree, codec: PayloadCodec) {
     match tree {
         Tree::Map(map) => {

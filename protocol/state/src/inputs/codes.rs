@@ -1,30 +1,31 @@
-//! The codes of a packed frame, and the previous values that both ends keep for them.
+//! Encodes and decodes the numbers in a packed input frame, as deltas from the previous values that both ends keep.
 
 use super::{InputSchema, NUMBER_LIMIT};
 use crate::bits::{Damaged, Reader, Writer};
 
-/// The forms of a number. Form 0 is its field's grid, and the forms up to these have so many decimal places.
+/// The tag of a number that is encoded as an `f32`. Tag 0 means a multiple of the field's grid, and tags 1 to 5 mean that many decimal
+/// places.
 const FLOAT: u64 = 6;
 const DOUBLE: u64 = 7;
 const DECIMALS: [f64; FLOAT as usize] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5];
 
-/// The difference of two numbers of steps fits a word.
+/// The limit on a number's magnitude in grid steps. It keeps the difference of two such numbers within 32 bits.
 const STEPS_LIMIT: f64 = (1 << 30) as f64;
 
-/// Evenly spaced numbers: `scale` steps in a `unit`.
+/// A grid of evenly spaced numbers for quantizing values, with `scale` steps per `unit`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Grid {
     pub(super) scale: f64,
     pub(super) unit: f64,
 }
 
-/// What the packed frames of a channel have said last.
+/// The last values sent in a channel's packed input frames. The next frame is delta-encoded against them.
 #[derive(Debug, Default)]
 pub(super) struct Previous {
     pub(super) received: u64,
     pub(super) n: u64,
     pub(super) seen_ms: u64,
-    /// By type and slot.
+    /// The last value of each field, indexed by input type and then by the field's slot.
     pub(super) values: Vec<Vec<f64>>,
 }
 
@@ -38,7 +39,7 @@ impl Previous {
 }
 
 impl Grid {
-    /// The nearest step, unless it is too far out.
+    /// Rounds `value` to the nearest grid step. Returns `None` if the step count would reach `STEPS_LIMIT`.
     pub(super) fn steps(self, value: f64) -> Option<i32> {
         let steps = (value * self.scale / self.unit + 0.5).floor();
         (steps.abs() < STEPS_LIMIT).then_some(steps as i32)
@@ -76,7 +77,7 @@ pub(super) fn read_counter(bits: &mut Reader<'_>, last: &mut u64) -> Result<u64,
         .ok_or(Damaged("a counter is too large"))
 }
 
-/// Writes a number in the first form that holds it exactly.
+/// Writes a number in the first encoding that represents it exactly: grid steps, decimal places, `f32` or `f64`.
 pub(super) fn write_value(out: &mut Writer, grid: Grid, value: f64, last: f64) {
     for form in 0..FLOAT {
         let grid = grid.of_form(form);

@@ -1,4 +1,5 @@
-//! A schema of inputs as a manifest has it, and its limits. wasm-sdk/typescript/sdk/input-schema.ts keeps within them.
+//! Parses the input schema from a module's manifest, and enforces its limits. wasm-sdk/typescript/sdk/input-schema.ts stays within these
+//! limits.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -10,7 +11,7 @@ use super::{FIELDS_MAX, Field, InputType, JSON_BYTES_MAX, Kind, NUMBER_LIMIT, Nu
 const TEXT_BYTES_MAX: usize = 16 << 10;
 const TYPES_MAX: usize = 128;
 
-/// The longest number in JSON.
+/// The maximum length of a number as JSON text, in bytes.
 const VALUE_BYTES: usize = 24;
 
 #[derive(Deserialize)]
@@ -21,7 +22,7 @@ struct DeclaredType {
     fields: Vec<DeclaredField>,
 }
 
-/// Numbers stay text, because serde_json may read one a step off.
+/// A field of an input schema, as declared in the manifest. Its numbers are kept as text, because serde_json may parse a float one ULP off.
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
 struct DeclaredField {
@@ -44,7 +45,7 @@ pub(super) enum Round {
     Float,
 }
 
-/// What the fields of a type take so far.
+/// The running totals of slots and JSON bytes that an input type's fields take.
 #[derive(Default)]
 struct Size {
     slots: usize,

@@ -1,10 +1,11 @@
-//! Whether a mod's schema takes every input that fits its base's schema. A field that the mod lacks is no reason to drop an input.
+//! Checks that a mod's input schema accepts every input that the base game's schema accepts. A field that the mod does not declare does not
+//! cause an input to be dropped.
 
 use super::{Field, InputSchema, InputType, Kind, NUMBER_LIMIT};
 use crate::fit::shown;
 
 impl InputSchema {
-    /// Returns a sentence about the first input of `base` that this schema would drop.
+    /// Returns an error message about the first input of `base` that this schema would reject, if any.
     pub(crate) fn misfit_of(&self, base: &InputSchema) -> Option<String> {
         base.types.iter().find_map(|sent| {
             let place = format!("input({})", shown(sent.tag().trim_matches('"')));
@@ -19,7 +20,7 @@ impl InputSchema {
 }
 
 impl InputType {
-    /// Its `type` as JSON.
+    /// Returns the input type's `type` tag as JSON text.
     fn tag(&self) -> &str {
         match &self.fields[0].kind {
             Kind::Enum(values) => &values[0],

@@ -1,17 +1,17 @@
-//! Reads the JSON of an input that has the shape of one of its schema's types: each field once, in any order, and no others. It is no
-//! general parser, and leaves alone what has spaces or needless escapes.
+//! Parses a JSON input that has exactly the shape of one of the schema's types: each field once, in any order, and no others. It is not a
+//! general parser, and declines JSON with whitespace or needless escapes.
 //!
-//! Invariant: what it takes is JSON, and `JSON.parse` finds the same values in it.
+//! Invariant: whatever it accepts is valid JSON, and `JSON.parse` yields the same values.
 
 use super::{FIELDS_MAX, Field, InputSchema, JSON_BYTES_MAX, Kind, NUMBER_LIMIT, Values};
 
-/// JavaScript may ignore the digits of a number from the 21st on.
+/// The maximum number of digits in a number. JavaScript may ignore digits from the 21st on.
 const DIGITS_MAX: usize = 20;
 
 pub(super) struct ReadInput {
-    /// The position of its type.
+    /// The index of the input's type in the schema.
     pub(super) position: usize,
-    /// Rounded where the schema says so.
+    /// The input's field values, rounded where the schema specifies it.
     pub(super) values: Values,
     pub(super) is_in_range: bool,
 }
@@ -30,7 +30,7 @@ pub(super) fn read(schema: &InputSchema, json: &[u8]) -> Option<ReadInput> {
     })
 }
 
-/// Each method returns what follows the part that it has read.
+/// The parsing methods. Each returns the rest of the input after the part that it consumed.
 impl ReadInput {
     fn object<'a>(&mut self, fields: &[Field], json: &'a [u8]) -> Option<&'a [u8]> {
         let (mut rest, mut count) = (json.strip_prefix(b"{")?, 0);

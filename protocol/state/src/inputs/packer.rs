@@ -1,4 +1,5 @@
-//! A client's end of the packed inputs of one channel. Each frame builds on the one before, so every frame that is made must be sent.
+//! Packs a client's inputs into binary frames for one channel. Each frame is delta-encoded against the previous one, so every frame that is
+//! made must be sent.
 
 use super::codes::{Previous, write_counter, write_value};
 use super::{Field, InputSchema, Kind, Values, json};
@@ -9,17 +10,17 @@ use crate::wire::{IS_FIRST, IS_PACKED, Input, OFFER, read_header, write_header};
 #[derive(Debug)]
 pub struct Packer {
     channel: u64,
-    /// The offer's number, until the first frame has named it.
+    /// The number of the node's schema offer. It is cleared once the first packed frame has sent it.
     offer: Option<u8>,
     schema: InputSchema,
     previous: Previous,
 }
 
 impl Packer {
-    /// Takes a node's offer; none for any other frame.
+    /// Creates a packer from the frame in which a node offers an input schema. Returns `None` for any other frame.
     ///
     /// # Errors
-    /// The bytes are no frame, or the offer has no valid schema.
+    /// The bytes are not a frame, or the offered schema is invalid.
     pub fn of_offer(frame: &[u8]) -> Result<Option<Self>, Damaged> {
         let (channel, OFFER, mut bits) = read_header(frame)? else {
             return Ok(None);
@@ -34,7 +35,8 @@ impl Packer {
         }))
     }
 
-    /// Returns the frame of an input, which also confirms so many frames. An input that has not the shape of its type gets none.
+    /// Packs an input into a frame, which also acknowledges `received` frames. Returns `None` if the input does not have the shape of its
+    /// type.
     pub fn pack(&mut self, received: u64, input: Input<'_>) -> Option<Vec<u8>> {
         let read = json::read(&self.schema, input.payload)?;
         let (mut out, previous) = (Writer::with_capacity(32), &mut self.previous);

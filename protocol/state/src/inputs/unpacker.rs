@@ -1,8 +1,8 @@
-//! A gateway's end of the packed inputs of one channel: it offers schemas, and expands frames to JSON. It must get every packed frame of
-//! the channel in order, also one whose input is then refused.
+//! Expands a client's packed input frames to JSON on the gateway, for one channel, and offers input schemas to the client. It must get
+//! every packed frame of the channel in order, even one whose input is then refused.
 //!
-//! Invariant: a frame is read by the schema that its client has packed it with, whatever the match runs by now. After a damaged frame
-//! none is read until the client begins anew.
+//! Invariant: a frame is decoded with the schema that the client packed it with, even if the match now uses another. After a corrupt frame,
+//! none is decoded until the client starts over.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use super::{Field, InputSchema, Kind};
 use crate::bits::{Damaged, Reader, Writer};
 use crate::wire::{ClientFrame, IS_FIRST, Input, OFFER, read_header, write_header};
 
-/// A client may begin with an offer until so many other schemas have followed it.
+/// How many of the most recently offered schemas are kept. A client may start packing with any of them.
 const OFFERS_MAX: usize = 8;
 
 /// Expands a client's packed inputs.
 #[derive(Debug, Default)]
 pub struct Unpacker {
-    /// With their numbers, the newest first.
+    /// The schemas offered to the client, with their numbers, newest first.
     offers: VecDeque<(u8, Arc<InputSchema>)>,
     taken: Option<(Arc<InputSchema>, Previous)>,
     json: Vec<u8>,
@@ -39,10 +39,10 @@ impl Unpacker {
         [out.finish(), schema.text.as_bytes()].concat()
     }
 
-    /// Reads a [packed frame](crate::wire::packed_channel) as the frame with JSON that it stands for.
+    /// Expands a [packed frame](crate::wire::packed_channel) to the equivalent frame with a JSON input.
     ///
     /// # Errors
-    /// It is damaged, or does not follow from an offer and the frames before it.
+    /// The frame is corrupt, or does not follow from an offered schema and the preceding frames.
     pub fn unpack(&mut self, frame: &[u8]) -> Result<ClientFrame<'_>, Damaged> {
         let mut taken = self.taken.take();
         let (channel, flags, mut bits) = read_header(frame)?;
@@ -111,7 +111,7 @@ fn expand(bits: &mut Reader<'_>, fields: &[Field], previous: &mut [f64], json: &
     Ok(())
 }
 
-/// Writes the fewest digits that read as this number again.
+/// Writes a number as JSON, with the fewest digits that parse back to the same value.
 fn write_number(json: &mut Vec<u8>, value: f64) {
     let whole = value as i64;
     let written = match (whole as f64).to_bits() == value.to_bits() {

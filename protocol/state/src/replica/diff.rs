@@ -1,7 +1,7 @@
-//! Compares the rows that were put with a replica's tables, changes these, and writes the changes as a step's tables.
+//! Diffs the rows that a guest wrote against a replica's tables, updates the tables, and encodes the changes as a step (a state update).
 //!
-//! Invariant: the step depends on the tables and the rows alone. All that a [`Differ`] remembers only makes it quicker, or avoids repeating
-//! a fault.
+//! Invariant: the step depends only on the tables and the written rows. What a [`Differ`] caches only speeds it up, or avoids reporting a
+//! fault twice.
 
 use super::put::{Fault, FaultKind, PutRows, Puts};
 use crate::bits::Writer;
@@ -10,34 +10,34 @@ use crate::schema::{Column, Schema, TableSchema};
 use crate::table::{Key, RowRef, Slot, Table};
 use crate::{BYTES_MAX, ROWS_MAX};
 
-/// Stands for the slot of a row that was left out, or is not added yet.
+/// The placeholder slot of a row that was skipped or has not been added yet.
 const NO_SLOT: Slot = Slot::MAX;
 
-/// A step counts so much in the average size of a table's steps.
+/// The weight of the newest update in the moving average of a table's update size.
 const AVERAGE_WEIGHT: f32 = 1.0 / 16.0;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Differ {
     memories: Vec<Memory>,
-    /// Counts the diffs, also those that found nothing.
+    /// The number of diffs run so far, including those that found no change.
     pass: u64,
-    /// The changes of one table, in the order in which its rows were put.
+    /// A buffer for one table's encoded row changes, in the order in which the guest wrote the rows.
     changes: Writer,
     changed: Vec<Slot>,
     spare_slots: Vec<Slot>,
     last_step_bytes: usize,
 }
 
-/// The hints and faults from the last diffs of one table.
+/// What the differ remembers about one table between diffs: look-up hints, and the faults found.
 #[derive(Debug, Clone, Default)]
 struct Memory {
-    /// The slots of the rows, in the order in which they were put.
+    /// The rows' slots, in the order in which the guest wrote the rows.
     slots: Vec<Slot>,
-    /// By slot: the last pass that had the row, and its position in `slots`.
+    /// For each slot: the number of the last diff that saw its row, and the row's index in `slots`.
     seen: Vec<(u64, u32)>,
-    /// The last pass in which the table was put whole.
+    /// The number of the last diff in which the guest wrote the whole table.
     put_in: u64,
-    /// The kinds of faults that were found, and those that were reported, as bits.
+    /// A bit set of the fault kinds found so far. `reported` has those already reported.
     found: u32,
     reported: u32,
     step_bits: f32,
@@ -49,7 +49,7 @@ impl Memory {
     }
 }
 
-/// The rows and bytes that the tables that are put may still take.
+/// How many more rows and bytes the written tables may take before the state's limits are reached.
 struct Room {
     rows: usize,
     bytes: usize,
@@ -63,28 +63,28 @@ struct NewRow<'a> {
     bytes: &'a [u8],
 }
 
-/// How the rows that were put compare with a table.
+/// The result of comparing the rows that a guest wrote with a table's existing rows.
 #[derive(Default)]
 struct Comparison<'a> {
     kept: usize,
-    /// The positions in the list of the rows that are named after the last one.
+    /// The table positions of the rows whose keys the guest listed after its last row, to mark them as deleted.
     named: Vec<usize>,
     new: Vec<NewRow<'a>>,
-    /// The bytes after the last row; empty if rows were left unread.
+    /// The guest's bytes that follow its last row. Empty if reading stopped early.
     rest: &'a [u8],
 }
 
-/// One table during a diff.
+/// The working state for diffing one table.
 struct TableDiff<'a> {
     schema: &'a TableSchema,
     table: &'a mut Table,
     memory: &'a mut Memory,
-    /// The parent table unless it is the root, and the slots of its rows as they were put.
+    /// The parent table, with its rows' slots in the order in which the guest wrote them. `None` for the root and for top-level tables.
     parent: Option<(&'a Table, &'a [Slot])>,
     changes: &'a mut Writer,
     changed: &'a mut Vec<Slot>,
     takes_renewals: bool,
-    /// Rows that were not put stay, unless they are named.
+    /// Whether the guest wrote only changed rows. The other rows then stay, unless the guest lists their keys as deleted.
     is_patch: bool,
     pass: u64,
     step: u64,
@@ -106,7 +106,7 @@ impl Differ {
         self.last_step_bytes
     }
 
-    /// Returns whether any row came, went or changed.
+    /// Applies the written rows to `tables` and encodes the changes to `out`. Returns whether any row was added, removed or changed.
     pub(super) fn diff(
         &mut self,
         schema: &Schema,
@@ -150,7 +150,7 @@ impl Differ {
         tables.iter().any(|table| table.changed == step)
     }
 
-    /// Marks the tables that are put whole, and returns what the others leave them of the limits.
+    /// Marks the tables that the guest wrote in full, and returns how much of the row and byte limits the other tables leave for them.
     fn begin(&mut self, schema: &Schema, tables: &[Table], puts: &Puts) -> Room {
         if puts.iter().any(|(table, _)| table >= tables.len()) {
             self.memories[0].note(FaultKind::UnknownTable);
@@ -195,7 +195,7 @@ fn report(schema: &TableSchema, memory: &mut Memory, faults: &mut Vec<Fault>) {
 }
 
 impl<'a> TableDiff<'a> {
-    /// A table that was not put only loses the rows whose parents are gone.
+    /// Handles a table that the guest did not write: removes only the rows whose parent row is gone.
     fn drop_orphans(&mut self, out: &mut Writer) {
         let removed = match self.parent.filter(|(parents, _)| parents.reshaped == self.step) {
             Some((parents, _)) => self.places(|slot| !parents.has(self.table.row(slot).parent)),
@@ -222,7 +222,7 @@ impl<'a> TableDiff<'a> {
         self.table.changed = self.step;
     }
 
-    /// Makes the table hold the rows that were put.
+    /// Updates the table to match the rows that the guest wrote, and encodes the changes to `out`.
     fn take(&mut self, bytes: &'a [u8], room: &mut Room, spare_slots: &mut Vec<Slot>, out: &mut Writer) {
         let mut rows = PutRows::new(self.schema, bytes);
         spare_slots.clear();
@@ -261,7 +261,8 @@ impl<'a> TableDiff<'a> {
         }
     }
 
-    /// Changes the rows that the table has already. `before` has the slots as they were put the last time.
+    /// Updates the written rows that already exist in the table, and collects the new ones. `before` has the slots in the order of the
+    /// previous write.
     fn compare(&mut self, rows: &mut PutRows<'a>, before: &[Slot], room: &mut Room) -> Comparison<'a> {
         let (mut comparison, mut guess) = (Comparison::default(), 0);
         for position in 0..rows.remaining as usize {
@@ -319,7 +320,7 @@ impl<'a> TableDiff<'a> {
         comparison
     }
 
-    /// Makes new rows of the kept ones that are named after the last row: the guest has deleted them and set them again.
+    /// Treats rows that the guest deleted and set again as new rows. The guest lists their keys after its last row.
     #[cold]
     fn renew(&mut self, table: &'a [u8], comparison: &mut Comparison<'a>) {
         let (mut keys, mut renewed) = (PutRows::new(self.schema, comparison.rest), Vec::new());
@@ -349,7 +350,7 @@ impl<'a> TableDiff<'a> {
         }
     }
 
-    /// The parent of the row that was read; none if the row is left out.
+    /// Returns the parent of the row that was just read, or `None` if the row is to be skipped.
     #[inline]
     fn parent_of(&mut self, rows: &PutRows<'_>) -> Option<RowRef> {
         if rows.has_long_key() {
@@ -426,7 +427,7 @@ impl<'a> TableDiff<'a> {
         }
     }
 
-    /// Adds rows in the order of their keys: the order in which they were put may be a secret, such as that of a shuffled deck.
+    /// Adds new rows in key order. The order in which the guest wrote them may be secret, like that of a shuffled deck.
     fn add(&mut self, mut new: Vec<NewRow<'a>>, rows: &mut PutRows<'a>, out: &mut Writer) {
         let count = new.len();
         new.sort_by(|a, b| (a.parent.id, &a.key).cmp(&(b.parent.id, &b.key)));

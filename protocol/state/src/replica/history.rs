@@ -1,7 +1,7 @@
-//! The smooth fields of a table over the last steps, for lag compensation. Only the owner has them.
+//! Keeps the recent values of a table's smooth (interpolated) fields, for lag compensation. Only the owner has this history.
 //!
-//! A replay computes the past again, so what 0.2.0 has recorded needs that version's results
-//! ([`Replica::past_by_table`]). Both kinds rest on the same samples, which are kept and dropped as that version does it.
+//! A replay recomputes past values, so recordings made by 0.2.0 need that version's results ([`Replica::past_by_table`]). Both algorithms
+//! use the same samples, which are kept and dropped as in 0.2.0.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,19 +13,20 @@ use crate::rows::{read_key, write_key};
 use crate::schema::{KeyKind, TableSchema};
 use crate::table::{Key, Table};
 
-/// The most samples of a table: two seconds at the highest tick rate, and as many syncs between ticks.
+/// The maximum number of samples in a table's history: two seconds at the highest tick rate, plus as many syncs between ticks.
 const SAMPLES_MAX: usize = 512;
 
-/// The most keys and words in the samples of all tables. 10,000 rows with three smooth fields fit for a second at 20 Hz.
+/// The maximum number of keys and 32-bit values in the histories of all tables together. It holds one second of 10,000 rows with three
+/// smooth fields at 20 Hz.
 const WORDS_MAX: usize = 1 << 20;
 
-/// The most keys of [`Replica::past_of_many`].
+/// The maximum number of keys in one call of [`Replica::past_of_many`].
 const KEYS_MAX: usize = 64;
 
-/// How long a tick counts in a match without ticks.
+/// The tick length that interpolation assumes for a match without ticks.
 const TICK_MS_WITHOUT_TICKS: f64 = 50.0;
 
-/// A sample for each step that changed the table. Copies of a match share them.
+/// A table's history for lag compensation: one sample for each update that changed the table. Clones of a match share the samples.
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     samples: VecDeque<Sample>,
@@ -92,7 +93,8 @@ impl History {
         Ok(history)
     }
 
-    /// Writes the ages: those of the first sample as numbers, and the others as what has happened to each row.
+    /// Encodes each row's age (the time since its last change) in every sample. The first sample has the ages as numbers. Later samples
+    /// only say whether the row is new, changed or unchanged.
     pub(super) fn write_ages(&self, out: &mut Writer) {
         for (number, sample) in self.samples.iter().enumerate() {
             for index in 0..sample.keys.len() {
@@ -123,7 +125,8 @@ impl History {
         Ok(())
     }
 
-    /// A row's words before and after a time, and how far a client has blended them. None if a later row has its key.
+    /// Returns a row's values before and after `at_ms`, and how far a client has interpolated between them. `None` if the row was later
+    /// replaced by another with the same key.
     fn by_row(&self, shown: usize, key: &Key, at_ms: f64, tick_ms: f64) -> Option<Way<'_>> {
         let before = self.samples.get(shown)?;
         let index = before.keys.binary_search(key).ok()?;
@@ -139,7 +142,7 @@ impl History {
         Some(way((since_ms, before.words_at(index)), change, at_ms, tick_ms))
     }
 
-    /// As [`History::by_row`], but as if each sample were a change of all rows.
+    /// Like [`History::by_row`], but treats each sample as a change of every row.
     fn by_table(&self, shown: usize, key: &Key, at_ms: f64, tick_ms: f64) -> Option<Way<'_>> {
         let before = self.samples.get(shown)?;
         let after = (self.samples.get(shown + 1)).and_then(|after| Some((after.at_ms, after.row(key)?)));
@@ -147,10 +150,10 @@ impl History {
     }
 }
 
-/// The words of a row from which and to which it is blended, and the share of the way that it has come.
+/// An interpolation in progress: a row's start values, its end values, and the fraction completed.
 type Way<'a> = (&'a [u32], &'a [u32], f64);
 
-/// The rule of docs/reference/protocol.md, for a row's last change and its next one.
+/// Computes the interpolation at `at_ms` between a row's last change and its next one, by the clients' rule in docs/reference/protocol.md.
 fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at_ms: f64, tick_ms: f64) -> Way<'a> {
     let Some((to_ms, to)) = next else {
         return (from, from, 0.0);
@@ -160,7 +163,8 @@ fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at
     (from, to, (1.0 - (to_ms as f64 - at_ms) / span_ms).max(0.0))
 }
 
-/// The ages as far as the smooth fields tell them. Snapshots of 0.2.0 have none.
+/// Infers each row's age (the time since its last change) by comparing its smooth fields with the previous sample. Snapshots of 0.2.0 store
+/// no ages.
 fn ages_by_words(before: Option<&Sample>, at_ms: u64, keys: &Arc<[Key]>, words: &[u32]) -> Vec<Age> {
     let age = |index| {
         let (before, at, width) = (before?, before?.find(keys, index)?, words.len() / keys.len());
@@ -183,13 +187,14 @@ impl Replica {
         }
     }
 
-    /// On the owner: the smooth fields of a row as clients show them for a match time, or for the oldest time that is kept. Empty if the
-    /// row did not exist then, even if an earlier one had its key. The key is a word, or a text.
+    /// On the owner: returns a row's smooth fields as clients display them at the match time `at_ms`, clamped to the oldest time kept.
+    /// Empty if the row did not exist then, even if an earlier row had the same key. `key` is a 32-bit integer or text.
     pub fn past(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
         (self.blended((table, key), at_ms, tick_hz, History::by_row)).map_or_else(Vec::new, Vec::from_iter)
     }
 
-    /// The results of [`Replica::past`] for up to 64 keys that are words, one after the other. A row that did not exist has one NaN.
+    /// Returns the concatenated results of [`Replica::past`] for up to 64 keys that are 32-bit integers. A row that did not exist yields a
+    /// single NaN.
     pub fn past_of_many(&self, table: usize, keys: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
         let mut all = Vec::with_capacity(4 * KEYS_MAX);
         for key in keys.chunks(4).take(KEYS_MAX) {
@@ -201,7 +206,8 @@ impl Replica {
         all
     }
 
-    /// The result of [`Replica::past`] on a node of 0.2.0, which knows rows by their keys and blends between the changes of their table.
+    /// Computes [`Replica::past`] as version 0.2.0 did, for replaying its recordings. It identifies rows only by key, and interpolates
+    /// between changes of the whole table.
     pub fn past_by_table(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
         (self.blended((table, key), at_ms, tick_hz, History::by_table)).map_or_else(Vec::new, Vec::from_iter)
     }

@@ -1,5 +1,5 @@
-//! The rows that a guest puts (docs/reference/state-tables.md): collected during a call, and read one by one. They are the guest's word, so reading never
-//! fails: it stops, or repairs a value.
+//! Collects the table rows that a guest writes ("puts") during a call, and parses them one by one (docs/reference/state-tables.md). The
+//! bytes are untrusted, so parsing never fails: it stops early or repairs the value.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,21 +8,22 @@ use crate::schema::{Column, FieldKind, KeyKind, TABLES_MAX, TableSchema};
 use crate::table::Key;
 use crate::{BYTES_MAX, KEY_BYTES_MAX, ROWS_MAX};
 
-/// In the count of a table's rows: they are a patch.
+/// The flag in a table's row count that marks the rows as a patch rather than the whole table.
 const PATCH: u32 = 1 << 31;
 
-/// The tables that one call has put.
+/// The synced-state tables that a guest has written during one call.
 #[derive(Debug, Clone, Default)]
 pub struct Puts {
     tables: Vec<Option<Vec<u8>>>,
     pub(super) ignores_renewals: bool,
     takes_patches: bool,
-    /// A bit for each table whose rows are a patch.
+    /// A bit set of the tables that were written as a patch rather than in full.
     patches: u128,
 }
 
 impl Puts {
-    /// Keeps the rows of a table, in place of those that the call has put before. Bytes that no state has room for are dropped.
+    /// Stores the rows that the guest wrote for a table, replacing any that it wrote earlier in the call. Bytes beyond what any state could
+    /// hold are dropped.
     pub fn put(&mut self, table: u32, mut rows: Vec<u8>) {
         let table = (table as usize).min(TABLES_MAX);
         if self.tables.len() <= table {
@@ -43,8 +44,8 @@ impl Puts {
         self.tables[table] = Some(rows);
     }
 
-    /// Lets the call put patches, and returns whether it may. It may not after an earlier call of its event has put rows, since those
-    /// would be replaced.
+    /// Allows the current guest call to write patches if possible, and returns whether it may. It may not if an earlier call for the same
+    /// event has written rows, because the patch would replace them.
     pub fn allow_patches(&mut self) -> bool {
         self.takes_patches = self.is_empty();
         self.takes_patches
@@ -58,13 +59,13 @@ impl Puts {
         self.tables.is_empty()
     }
 
-    /// The number of rows that the tables announce.
+    /// Returns the total number of rows that the written tables declare in their headers.
     pub fn rows(&self) -> u64 {
         let counts = self.iter().filter_map(|(_, rows)| rows.first_chunk().copied());
         counts.map(|count| u64::from(u32::from_le_bytes(count))).sum()
     }
 
-    /// Makes a row the same as long as its key is, as nodes of 0.2.0 do. It holds until [`Puts::clear`].
+    /// Treats a row that was deleted and set again under the same key as the same row, as 0.2.0 did. This lasts until [`Puts::clear`].
     pub fn ignore_renewals(&mut self) {
         self.ignores_renewals = true;
     }
@@ -74,7 +75,7 @@ impl Puts {
         (self.ignores_renewals, self.takes_patches, self.patches) = (false, false, 0);
     }
 
-    /// The tables that were put, in their order.
+    /// Returns the index and bytes of each table that the guest wrote, in table order.
     pub fn iter(&self) -> impl Iterator<Item = (usize, &[u8])> {
         (0..self.tables.len()).filter_map(|table| Some((table, self.get(table)?)))
     }
@@ -84,7 +85,7 @@ impl Puts {
     }
 }
 
-/// Something that was wrong with what a match has put. It is displayed as a line for the author.
+/// A problem with the synced state that a match wrote. It displays as a one-line message for the module's author.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     pub(super) table: String,
@@ -125,11 +126,11 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Reads rows one after the other, and holds the last one.
+/// A cursor over the rows that a guest wrote for a table. It holds the values of the row read last.
 pub(super) struct PutRows<'a> {
     schema: &'a TableSchema,
     rest: &'a [u8],
-    /// The rows that were announced and not read yet.
+    /// How many of the declared rows have not been read yet.
     pub(super) remaining: u32,
     pub(super) parent: u32,
     int_key: i32,
@@ -172,7 +173,7 @@ impl<'a> PutRows<'a> {
         Some(())
     }
 
-    /// Reads a parent and a key, with which a row begins.
+    /// Reads the parent index and the key at the start of a row.
     #[inline]
     pub(super) fn read_key(&mut self, bytes: &'a [u8]) -> Option<()> {
         self.rest = bytes;
@@ -219,7 +220,8 @@ impl<'a> PutRows<'a> {
         }
     }
 
-    /// Makes the row's values fit their types. Returns whether the author should know of a repair.
+    /// Coerces the current row's values into the valid ranges of their types. Returns whether it made a repair that the author should be
+    /// told about.
     #[inline]
     pub(super) fn repair(&mut self) -> bool {
         let mut is_repaired = false;
@@ -254,7 +256,7 @@ impl<'a> PutRows<'a> {
     }
 }
 
-/// The text with a question mark for each byte that is no UTF-8, so that it stays as long; none if it is valid.
+/// Replaces each invalid UTF-8 byte with `?`, which preserves the length. Returns `None` if the text is already valid.
 #[inline]
 fn repaired(text: &[u8]) -> Option<Vec<u8>> {
     (!text.is_ascii() && str::from_utf8(text).is_err()).then(|| {

@@ -1,4 +1,5 @@
-//! The smooth fields of all rows of a table after one step. A sample shares the chunks in which no row has changed with the one before.
+//! Stores a sample for lag compensation: the smooth (interpolated) fields of all of a table's rows after one update. Chunks of unchanged
+//! rows are shared with the previous sample.
 
 use std::sync::Arc;
 
@@ -10,9 +11,9 @@ const CHUNK_ROWS: usize = 128;
 #[derive(Debug, Clone)]
 pub(super) struct Sample {
     pub(super) at_ms: u64,
-    /// Sorted, and shared with the sample before unless a row came or went.
+    /// The rows' keys, sorted. They are shared with the previous sample unless a row was added or removed.
     pub(super) keys: Arc<[Key]>,
-    /// The words of a row.
+    /// The number of 32-bit values in each row.
     width: usize,
     chunks: Arc<[Chunk]>,
 }
@@ -20,7 +21,7 @@ pub(super) struct Sample {
 #[derive(Debug, Clone)]
 struct Chunk {
     rows: Arc<Rows>,
-    /// The time since the earlier sample whose ages it has; none if they are this sample's.
+    /// The time to add to the chunk's row ages, which date from an earlier sample. `None` if the ages are current for this sample.
     rested_ms: Option<u64>,
 }
 
@@ -35,10 +36,10 @@ struct Rows {
 pub(super) struct Age(pub(super) u16);
 
 impl Age {
-    /// The sample's step has added the row.
+    /// Marks a row that was added by the update that this sample records.
     pub(super) const NEW: Age = Age(u16::MAX);
     pub(super) const CHANGED: Age = Age(0);
-    /// Longer than one and a half of the longest ticks.
+    /// The cap on a row's age, in milliseconds. It exceeds 1.5 times the longest tick.
     const MAX: u16 = 2_000;
 
     pub(super) fn ms(self) -> u16 {
@@ -68,7 +69,7 @@ impl Sample {
         }
     }
 
-    /// The sample of a table after the step that last changed it.
+    /// Takes a sample of a table's smooth fields, after the update that last changed the table.
     pub(super) fn of(schema: &TableSchema, table: &Table, at_ms: u64, before: Option<&Sample>) -> Sample {
         let same = before.filter(|_| table.reshaped != table.changed);
         let few = same.zip(table.few_touched_after(table.changed.saturating_sub(1)));
@@ -103,7 +104,8 @@ impl Sample {
         Sample::new(at_ms, keys, &words, &ages)
     }
 
-    /// The next sample, in which only these rows have changed. None if this one lacks one of them.
+    /// Builds the next sample from this one, given that only the rows in `changed` differ. Returns `None` if this sample lacks one of those
+    /// rows.
     fn followed(&self, schema: &TableSchema, table: &Table, at_ms: u64, changed: &[Slot]) -> Option<Sample> {
         let (mut chunks, passed_ms) = (self.chunks.to_vec(), at_ms.saturating_sub(self.at_ms));
         for chunk in &mut chunks {
@@ -129,12 +131,12 @@ impl Sample {
         })
     }
 
-    /// The number of its keys and words.
+    /// Returns the sample's size, as the number of its keys and 32-bit values.
     pub(super) fn size(&self) -> usize {
         self.keys.len() * (1 + self.width)
     }
 
-    /// The words of all rows.
+    /// Returns the 32-bit values of all rows, in key order.
     pub(super) fn words(&self) -> impl Iterator<Item = u32> {
         self.chunks.iter().flat_map(|chunk| &chunk.rows.words).copied()
     }
@@ -147,7 +149,7 @@ impl Sample {
         &self.chunks[index / CHUNK_ROWS].rows.words[index % CHUNK_ROWS * self.width..][..self.width]
     }
 
-    /// Where this sample has the key that is at an index of other keys.
+    /// Returns this sample's index of the key `keys[index]`, where `keys` comes from another sample.
     pub(super) fn find(&self, keys: &Arc<[Key]>, index: usize) -> Option<usize> {
         match Arc::ptr_eq(&self.keys, keys) || self.keys.get(index) == Some(&keys[index]) {
             true => Some(index),
@@ -161,7 +163,7 @@ impl Sample {
         chunk.rested_ms.map_or(age, |rested_ms| age.later(rested_ms))
     }
 
-    /// The age that a row has at a later time if it does not change.
+    /// Returns the age (the time since its last change) that a row will have at `at_ms` if it does not change.
     pub(super) fn age_at(&self, index: usize, at_ms: u64) -> Age {
         self.age(index).later(at_ms.saturating_sub(self.at_ms))
     }

@@ -1,8 +1,8 @@
-//! A whole replica as bytes: for a gateway that begins to follow, and with the history as a part of its match.
+//! Serializes a whole replica: for a gateway that starts following the state, or, with its history, as part of a stored match.
 //!
-//! A version, the schema, `seq` and time, the seats as in a step, the tables as in a view, each row's last movement, and maybe the histories.
-//! It is stored in databases and recordings, so a change needs a new version. The ages of the histories come last, and snapshots of 0.2.0
-//! lack them. A snapshot for a gateway may be followed by the schema of the inputs.
+//! The format is: a version, the schema, `seq` and time, the seats as in a step, the tables as in a full view, each row's last movement,
+//! and optionally the histories. It is stored in databases and recordings, so any change needs a new version. The histories' row ages come
+//! last, and are missing in snapshots of 0.2.0. A snapshot for a gateway may be followed by the input schema.
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use crate::wire::Kind;
 const VERSION: u8 = 1;
 
 impl Replica {
-    /// The state for a gateway, which can follow the next step from it.
+    /// Serializes the state for a gateway, which can then apply the following updates.
     pub fn snapshot(&self) -> Vec<u8> {
         let mut out = self.write_rows();
         out.bit(false);
         out.into_bytes()
     }
 
-    /// A snapshot that also tells the gateway how clients may pack their inputs.
+    /// Serializes the state for a gateway, followed by the schema by which clients may pack their inputs.
     pub fn snapshot_with(&self, inputs: Option<&InputSchema>) -> Vec<u8> {
         let mut snapshot = self.snapshot();
         snapshot.extend_from_slice(inputs.map_or("", InputSchema::text).as_bytes());
@@ -75,7 +75,7 @@ impl Replica {
         out
     }
 
-    /// Whether a snapshot is of this very state.
+    /// Whether a snapshot has the same `seq` and match time as this replica, and so holds the same state.
     pub fn is_at(&self, snapshot: &[u8]) -> bool {
         let mut bits = Reader::new(snapshot);
         bits.byte() == Ok(VERSION) && bits.varint() == Ok(self.seq) && bits.varint() == Ok(self.at_ms)
@@ -89,7 +89,7 @@ impl Replica {
         Self::from_snapshot_with(snapshot).map(|(replica, _)| replica)
     }
 
-    /// Reads a snapshot, and the schema of the inputs if it has one that this version knows.
+    /// Reads a snapshot, and the input schema after it, if there is one that this version supports.
     ///
     /// # Errors
     /// The bytes are no snapshot of this version.

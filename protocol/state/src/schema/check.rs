@@ -8,7 +8,7 @@ use super::{
 const TEXT_BYTES_MAX: usize = 64 << 10;
 const FIELDS_MAX: usize = 256;
 
-/// How deeply a value may lie in the state. JSON parsers commonly stop at 128.
+/// The maximum nesting depth of a value in the state. JSON parsers commonly stop at 128.
 const DEPTH_MAX: usize = 32;
 
 const VIEWER_FIELDS: [(&str, FieldKind); 5] = [
@@ -28,7 +28,7 @@ macro_rules! require {
     };
 }
 
-/// Returns the tables, and which one has the viewers.
+/// Parses and validates a schema's JSON. Returns its tables, and the index of the viewers table if there is one.
 pub(super) fn tables_of(text: &str) -> Result<(Vec<TableSchema>, Option<usize>), String> {
     require!(text.len() <= TEXT_BYTES_MAX, "it has more than {TEXT_BYTES_MAX} bytes");
     let declared: DeclaredSchema = serde_json::from_str(text).map_err(|error| error.to_string())?;
@@ -188,7 +188,7 @@ fn ancestors(tables: &[TableSchema], index: usize) -> impl Iterator<Item = usize
     std::iter::successors(Some(index), |index| tables[*index].parent)
 }
 
-/// The fields and child tables of a row each have a place of their own in it.
+/// Checks that the paths of a table's fields and child tables do not collide.
 fn check_paths(tables: &[TableSchema], index: usize) -> Result<(), String> {
     let table = &tables[index];
     let children = table.children.iter().map(|child| &tables[*child].path);

@@ -1,4 +1,5 @@
-//! A schema as a manifest has it. Unknown keys are refused: a misspelt rule would show a secret to everyone.
+//! The JSON form of a state schema in a manifest. Unknown keys are rejected, because a misspelt visibility rule would otherwise show a
+//! secret to everyone.
 
 use serde::Deserialize;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::schema::{Near, TableSchema};
 use crate::table::{Slot, Table};
 
-/// To measure so many points is quicker than to search among them.
+/// Up to this many points, a linear scan is faster than a binary search.
 const SCANNED_MAX: usize = 16;
 
 #[derive(Debug, Clone, Copy)]
@@ -29,7 +29,7 @@ impl Point {
 
 #[derive(Debug, Default)]
 pub(super) struct Grid {
-    /// No strip is empty.
+    /// The points in each horizontal strip, by strip index. Empty strips are not stored.
     strips: BTreeMap<i64, Vec<Point>>,
     by_slot: Vec<Option<Point>>,
     height: f64,
@@ -52,7 +52,7 @@ impl Grid {
         });
     }
 
-    /// Follows the rows that came, went or changed in these slots.
+    /// Updates the grid for the rows in `slots`, which were added, removed or changed.
     pub(super) fn update(&mut self, schema: &TableSchema, near: &Near, table: &Table, slots: &[Slot]) {
         let place = |points: &[Point], point: &Point| points.partition_point(|other| other.order(point).is_lt());
         self.by_slot.resize(table.rows.len(), None);
@@ -78,7 +78,7 @@ impl Grid {
         (y / self.height).floor() as i64
     }
 
-    /// Runs of points, among which are all that are within this distance.
+    /// Returns slices of candidate points. They include every point within `reach` of the position, and possibly others.
     #[inline]
     pub(super) fn around(&self, (x, y): (f64, f64), reach: f64) -> impl Iterator<Item = &[Point]> {
         let highest = self.strip_of(y + reach);
@@ -93,7 +93,7 @@ impl Grid {
     }
 }
 
-/// The position in two fields of a row; none if one has no value.
+/// Reads a row's position from its fields `x` and `y`. Returns `None` if either has no value.
 pub(super) fn position(schema: &TableSchema, (x, y): (usize, usize), table: &Table, slot: Slot) -> Option<(f64, f64)> {
     let words = table.words(slot);
     Some((schema.fields[x].number(words)?, schema.fields[y].number(words)?))

@@ -1,5 +1,5 @@
-//! Who sees what: the rules of docs/reference/state-tables.md. Visibility is computed anew for each frame, from indexes that are brought up to date once a step and
-//! shared by all viewers, so a frame costs as much as the rows that its seat sees.
+//! Computes which rows each seat may see, by the rules of docs/reference/state-tables.md. Visibility is recomputed for each frame, from
+//! indexes that are refreshed once per update and shared by all viewers. So a frame's cost is proportional to the rows that its seat sees.
 
 use super::grid::{Grid, position};
 use crate::Seat;
@@ -8,14 +8,14 @@ use crate::replica::Replica;
 use crate::schema::{FieldKind, KeyKind, Near, Rule, Source};
 use crate::table::{Key, RowRef, Slot};
 
-/// A row that a seat sees stays until it is so many times the radius away, or so many times as far as one that `max` would leave out.
-/// Otherwise one on the edge would come and go with each step.
+/// The hysteresis factor of an area of interest. A visible row stays visible until its distance exceeds the radius, or the cut-off distance
+/// implied by `max`, by this factor. Otherwise a row on the edge would flicker with each update.
 const LEAVES_AT: f64 = 1.1;
 
-/// An index is built anew when more rows have changed, since each change may move all rows of the index.
+/// If more rows than this have changed, an index is rebuilt rather than updated, since each update may shift all of its entries.
 const UPDATES_MAX: usize = 256;
 
-/// The most groups of a viewer that count.
+/// The maximum number of visibility groups of one viewer. Further groups are ignored.
 const GROUPS_MAX: usize = 64;
 
 /// The indexes and buffers that the viewers of one replica share. It is replaced with the replica.
@@ -33,45 +33,46 @@ pub struct Sight {
 
 #[derive(Debug, Default)]
 struct TableSight {
-    /// The step for which the index was built.
+    /// The number of the state update that the index reflects.
     indexed: u64,
     grid: Grid,
-    /// The rows with their owners or groups, sorted by these.
+    /// An index of the rows by their owner or group: sorted pairs of that label and the row's slot.
     labelled: Vec<(Key, Slot)>,
-    /// By slot: the label that it has in `labelled`.
+    /// For each slot, the owner or group under which its row is listed in `labelled`.
     labels: Vec<Option<Key>>,
-    /// The last look at this table, and the rows that it found.
+    /// The number of the last `Sight::look` call for this table. `visible` has the rows that it found.
     look: u64,
     visible: Vec<Slot>,
     marks: Vec<Mark>,
-    /// The rows that the last look measured and did not take.
+    /// How many rows the last visibility query checked for distance and rejected.
     visited: usize,
 }
 
-/// The results of the last looks for the row in one slot.
+/// What the most recent visibility queries (`Sight::look`) found for the row in one slot.
 #[derive(Debug, Clone, Copy, Default)]
 struct Mark {
-    /// The last look whose client had the row, and the last that found it visible.
+    /// The number of the last visibility query whose client already had the row. `visible` is the last query that found it visible.
     held: u64,
     visible: u64,
-    /// The position in that client's list.
+    /// The row's position in the row list of the client that was last queried.
     place: u32,
 }
 
-/// A seat's position, reach and rights, by the table of viewers.
+/// A seat's point of view: its position, view radius and permissions, read from the viewers table.
 #[derive(Default)]
 pub(super) struct Eye {
-    /// The seat itself, or the one that it follows.
+    /// The seat whose view this is: the viewer's own, or the seat that it follows.
     seat: Option<Key>,
     position: Option<(f64, f64)>,
     radius: Option<f64>,
     sees_all: bool,
-    /// The id of its row among the viewers.
+    /// The id of the seat's row in the viewers table.
     viewer: Option<u64>,
 }
 
 impl Eye {
-    /// An eye that owns nothing. No number would do as its seat, since a game may use any for rows without an owner.
+    /// Returns a point of view without a seat, which owns no rows. No seat number would work for this, since a game may use any number to
+    /// mark rows without an owner.
     pub(super) fn of_nobody() -> Eye {
         Eye::default()
     }
@@ -84,7 +85,7 @@ impl Eye {
         }
     }
 
-    /// Returns the eye of a seat that follows nobody, and whom it follows.
+    /// Reads a seat's own point of view from the viewers table, and the seat that it follows, if any.
     fn read(replica: &Replica, seat: i32) -> (Eye, Option<i32>) {
         let seat = Key::Int(seat);
         let row = (replica.schema.viewers).and_then(|table| Some((table, replica.tables[table].find(0, &seat)?)));
@@ -111,12 +112,14 @@ impl Eye {
 }
 
 impl Sight {
-    /// How much work the frames since the last call were: one for each row that was looked at, and for each word that was written.
+    /// Returns and resets the work done for frames since the last call: one unit for each row examined, and one for each 32-bit word
+    /// written.
     pub fn take_work(&mut self) -> usize {
         std::mem::take(&mut self.work)
     }
 
-    /// Finds the rows of a table that an eye sees. `held` are those that its client has. A parent that is not public was looked at before.
+    /// Finds the rows of a table that are visible from `eye`. `held` has the rows that the client already has. If the parent table is not
+    /// public, it must have been queried first.
     pub(super) fn look(&mut self, replica: &Replica, eye: &Eye, index: usize, held: &[RowRef]) {
         let (schema, table) = (&replica.schema.tables()[index], &replica.tables[index]);
         self.tables.resize_with(replica.tables.len(), TableSight::default);
@@ -168,14 +171,15 @@ impl Sight {
         });
     }
 
-    /// Whether a row that the client has is visible. It then gets this position in the client's list.
+    /// Returns whether a row that the client has is still visible, and records `place` as its position in the client's row list.
     #[inline]
     pub(super) fn keep(&mut self, table: usize, slot: Slot, place: usize) -> bool {
         self.tables[table].marks[slot as usize].place = place as u32;
         self.tables[table].sees(slot)
     }
 
-    /// Finds the visible rows that the client lacks, gives them the positions after the `place` rows that it keeps, and returns their number.
+    /// Finds the visible rows that the client does not have, and returns their number. They get the positions after the `place` rows that
+    /// the client keeps.
     pub(super) fn take_new(&mut self, replica: &Replica, index: usize, place: usize) -> usize {
         let (schema, table, own) = (
             &replica.schema.tables()[index],
@@ -210,7 +214,7 @@ impl Sight {
         &self.new_rows
     }
 
-    /// The position of a visible row in the list of the client that was last looked for.
+    /// Returns a visible row's position in the row list of the client that was last queried.
     pub(super) fn place(&self, table: usize, slot: Slot) -> u32 {
         self.tables[table].marks[slot as usize].place
     }
@@ -222,7 +226,7 @@ impl TableSight {
         self.marks[slot as usize].visible == self.look
     }
 
-    /// The slots in which the index is out of date; none if it must be built anew. It counts as up to date afterwards.
+    /// Returns the slots for which the index is out of date, or `None` if it must be rebuilt. The index is marked as up to date.
     fn take_stale<'a>(&mut self, replica: &'a Replica, index: usize) -> Option<&'a [Slot]> {
         let indexed = std::mem::replace(&mut self.indexed, replica.step);
         (replica.tables[index].few_touched_after(indexed)).filter(|slots| indexed > 0 && slots.len() <= UPDATES_MAX)
@@ -317,7 +321,7 @@ impl TableSight {
     }
 }
 
-/// The owner or group of a row: a word for numbers and enums, or a text.
+/// Returns a row's owner or group: an integer for numbers and enums, or text.
 fn label_of_row(replica: &Replica, mut index: usize, mut slot: Slot, source: Source) -> Option<Key> {
     let schemas = replica.schema.tables();
     while index != source.table {
@@ -338,7 +342,7 @@ fn label_of_row(replica: &Replica, mut index: usize, mut slot: Slot, source: Sou
     })
 }
 
-/// The label of the rows that belong to a viewer's group; none if no row can.
+/// Converts the name of a viewer's group to the label that the group's rows have. Returns `None` if no row can be in that group.
 fn label_of_group(replica: &Replica, source: Source, group: &[u8]) -> Option<Key> {
     let (schema, group) = (&replica.schema.tables()[source.table], str::from_utf8(group).ok()?);
     match source.field.map(|field| &schema.fields[field].kind) {

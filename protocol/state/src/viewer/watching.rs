@@ -1,4 +1,4 @@
-//! A viewer for clients without a seat: many share its frames, and they come at any time.
+//! Extends `Viewer` for clients that watch without a seat. Many of them share one viewer's frames, and they can join at any time.
 
 use std::collections::HashMap;
 
@@ -10,19 +10,22 @@ use crate::schema::{Rule, Schema};
 use crate::wire::{self, Kind};
 
 impl Schema {
-    /// Whether what a seat sees can depend on what it has seen before: rows stay for a while on the edge of an area of interest.
+    /// Whether any table has an area of interest. What a seat sees can then depend on what it saw before, because rows at the area's edge
+    /// stay visible for a while.
     pub fn has_areas(&self) -> bool {
         self.tables().iter().any(|table| matches!(table.rule, Rule::Near(_)))
     }
 }
 
 impl Viewer {
-    /// As [`Viewer::frame`], but it shows no inputs, and what `seat` sees. Without one it has only what everyone sees.
+    /// Like [`Viewer::frame`], but builds the frame for what `seat` sees, and acknowledges no inputs. With no `seat`, the frame has only
+    /// what everyone sees.
     pub fn frame_of<'a>(&mut self, seat: Option<Seat>, replica: &Replica, sight: &'a mut Sight) -> Option<&'a [u8]> {
         (self.step != replica.step).then(|| self.write(seat, replica, sight, 0))?
     }
 
-    /// A view for another client, after which it can follow this viewer's frames. The viewer must have had the replica's last step.
+    /// Builds a full view for an additional client, which can then follow this viewer's frames. The viewer must be up to date with the
+    /// replica.
     pub fn restate<'a>(&mut self, replica: &Replica, sight: &'a mut Sight) -> &'a [u8] {
         self.pause(replica);
         // The new client knows no movements, so the next frame has the others forget theirs.
@@ -50,8 +53,8 @@ impl Viewer {
         out.finish()
     }
 
-    /// A viewer that has every row which a client of this seat could have now. A new viewer has only those that it must have. Once the two
-    /// [have the same rows](Viewer::has_rows_of), so has that client.
+    /// Creates a viewer with the most rows that a client of this seat could have now, given that rows linger at the edge of an area of
+    /// interest. A new viewer has the fewest. Once the two [have the same rows](Viewer::has_rows_of), any such client has those rows too.
     pub fn widest(seat: Option<Seat>, replica: &Replica, sight: &mut Sight) -> Viewer {
         let lists = replica.tables.iter().map(|table| List {
             rows: table.order.iter().map(|slot| table.row_ref(*slot)).collect(),
@@ -67,7 +70,7 @@ impl Viewer {
         viewer
     }
 
-    /// Whether two viewers of one replica see the same.
+    /// Whether two viewers of one replica currently have the same rows.
     pub fn has_rows_of(&self, other: &Viewer, replica: &Replica) -> bool {
         let slots = |list: &List| {
             let mut slots: Vec<_> = list.rows.iter().map(|row| row.slot).collect();

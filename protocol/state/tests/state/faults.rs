@@ -1,4 +1,5 @@
-//! Whatever a guest puts, the state stays valid, gateways can follow it, and the author is told once.
+//! Tests that synced state stays valid whatever rows a guest writes, that gateways can follow it, and that the module's author is warned
+//! once.
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ impl Pair {
         }
     }
 
-    /// Returns the state and the lines for the author.
+    /// Commits these encoded rows. Returns the gateway's view of the state, and the warnings for the module's author.
     fn put(&mut self, tables: &[(u32, Vec<u8>)]) -> (Value, String) {
         let (mut puts, mut faults) = (Puts::default(), Vec::new());
         tables.iter().for_each(|(table, rows)| puts.put(*table, rows.clone()));

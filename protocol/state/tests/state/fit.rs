@@ -1,4 +1,4 @@
-//! Which mods the page of their base can play.
+//! Tests which mods are compatible with the web page of their base game.
 
 use rookery_state::fit::misfit;
 
@@ -21,7 +21,7 @@ fn extra(state: &str, inputs: &str) -> Vec<(String, String)> {
     given.map(|(key, text)| (key.into(), text.into())).collect()
 }
 
-/// The verdict on a mod that is the base with these replacements.
+/// Applies these text replacements to the base game's schemas to make a mod. Returns why the mod is incompatible, or `None`.
 #[track_caller]
 fn edited(edits: &[(&str, &str)]) -> Option<String> {
     let (mut state, mut inputs) = (STATE.to_owned(), INPUTS.to_owned());

@@ -1,5 +1,5 @@
-//! The frames of one client through a simulation, with its state after each. Decoders in other languages are tested on this file, so a
-//! difference is a change of the protocol. `ROOKERY_WRITE_GOLDEN=1` writes it.
+//! Checks a golden file with the frames that one client gets in a simulation, and its state after each. Decoders in other languages are
+//! tested on that file, so a difference is a change of the protocol. `ROOKERY_WRITE_GOLDEN=1` writes it.
 
 use rookery_state::Replica;
 use rookery_state::wire::{ClientFrame, Frame, Input};
@@ -73,7 +73,7 @@ fn a_clients_frames_have_the_bytes_of_the_reference() {
     }
 }
 
-/// Snapshots are stored in databases and recordings.
+/// A snapshot in format version 1 must stay readable, because snapshots are stored in databases and recordings.
 #[test]
 fn a_stored_snapshot_of_version_1_opens() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/snapshot-1.json");

@@ -1,4 +1,5 @@
-//! Offers of schemas, and their way to a gateway. node/runtime/src/matches/machine/scripts/inputs.rs follows the values from the clients to a match.
+//! Tests of offering input schemas to clients, and of how the schemas reach a gateway. node/runtime/src/matches/machine/scripts/inputs.rs
+//! follows the values from the clients to a match.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ fn offer(gateway: &mut Unpacker, name: &str) -> Packer {
     Packer::of_offer(&frame).unwrap().unwrap()
 }
 
-/// Whether the gateway takes the input. If so, it has exactly what was sent.
+/// Packs an input at the client and unpacks it at the gateway. Returns whether the gateway accepts it, and if so asserts that it is
+/// unchanged.
 fn arrives(client: &mut Packer, gateway: &mut Unpacker, name: &str, value: &str) -> bool {
     let json = format!(r#"{{"type":"go","{name}":{value}}}"#);
     let (n, seen_ms, payload) = (9, Some(1 << 40), json.as_bytes());

@@ -1,4 +1,4 @@
-//! The history of smooth fields, for lag compensation.
+//! Tests of the history of smooth fields, which lag compensation uses.
 
 use std::f64::consts::TAU;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ const SCHEMA: &str = r#"{"tables": [{"key": "none"}, {"parent": 0, "path": ["car
     {"path": ["x"], "type": "fixed", "scale": 2, "smooth": true, "jump": 100}, {"path": ["hp"], "type": "int"},
     {"path": ["angle"], "type": "angle", "bits": 4, "smooth": true}]}]}"#;
 
-/// Syncs cars of a seat, an x and sixteenths of a turn.
+/// Commits a state with these cars at `at_ms`. Each is given as its seat, its x, and its angle in sixteenths of a turn.
 fn sync(replica: &mut Replica, at_ms: u64, cars: &[(i64, i64, i64)]) {
     let rows = cars.iter().flat_map(|(seat, x, angle)| [*seat, x * 2, 100, *angle]);
     let mut puts = Puts::default();
@@ -23,7 +23,8 @@ fn sync(replica: &mut Replica, at_ms: u64, cars: &[(i64, i64, i64)]) {
     replica.commit(&puts, std::iter::empty(), (at_ms + 1, at_ms), &mut Vec::new());
 }
 
-/// Car 7 comes at 700, moves, rests from 750 to 950, and jumps. Car 8 is there from 750 until 1,000.
+/// Returns a replica with a history of two cars. Car 7 appears at 700 ms, moves, is still from 750 to 950, and then jumps. Car 8 exists
+/// from 750 until 1,000.
 pub(crate) fn moved() -> Replica {
     let mut replica = Replica::new(Arc::new(Schema::parse(SCHEMA).unwrap()));
     sync(&mut replica, 0, &[]);

@@ -1,4 +1,5 @@
-//! Large tables of which little changes. Patches, indexes that follow the changes and samples that share rows all equal the long way.
+//! Tests the fast paths for large tables with few changes: patches, incrementally updated indexes, and samples that share rows. Each must
+//! give the same result as the full computation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,12 +11,12 @@ use super::world::{Dice, word};
 
 const ROWS: usize = 300;
 
-/// One row in each chunk of a sample. A table of only these is too small for any short way.
+/// Row keys, one in each chunk of a sample. A table with only these rows is too small for any fast path.
 const FEW: [i64; 3] = [1, 150, 299];
 
 type Rows = BTreeMap<i64, [i64; 3]>;
 
-/// Two tables for the same rows.
+/// Returns a replica with two tables for the same rows: one visible by distance, and one visible to each row's owner.
 fn replica() -> Replica {
     let rest = r#""parent": 0, "key": "seat", "fields": [{"path": ["x"], "type": "int", "smooth": true},
         {"path": ["y"], "type": "int", "smooth": true}, {"path": ["by"], "type": "int"}]"#;
@@ -42,7 +43,7 @@ fn puts(rows: &Rows, is_put: impl Fn(&i64) -> bool, deleted: &[i64], flag: i64) 
     puts
 }
 
-/// Returns the keys that were set, and those that were deleted.
+/// Makes `count` random changes to `rows`. Returns the keys that were set, and those that were deleted.
 fn change(rows: &mut Rows, count: usize, dice: &mut Dice) -> (BTreeSet<i64>, Vec<i64>) {
     let (mut set, mut deleted) = (BTreeSet::new(), Vec::new());
     for _ in 0..count {

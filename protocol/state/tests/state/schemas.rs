@@ -1,4 +1,4 @@
-//! Schemas that are refused, each with its reason.
+//! Tests that invalid state schemas are refused, each with the right reason.
 
 use rookery_state::Schema;
 

@@ -1,5 +1,6 @@
-//! An owner, two gateways and six clients, while rows come and go, steps are lost, clients stall and resume, the owner is replaced by a copy,
-//! and the schema changes. After every frame a client has exactly what the world says that it may see.
+//! Simulates synced state with an owner, two gateways and six clients. Rows come and go, steps are lost, clients stall and resume, the
+//! owner is replaced by its backup, and the schema changes. After every frame, a client must have exactly the rows that the test's model
+//! lets it see.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,9 +36,9 @@ pub(crate) struct Client {
     viewer: Option<Viewer>,
     stalled_for: usize,
     pub(crate) mirror: Option<Mirror>,
-    /// The rows that it should have, but for those that were removed or replaced since.
+    /// The rows that the client is expected to have, except those that have since been removed or replaced.
     had: BTreeSet<RowId>,
-    /// The rows as the reported changes alone give them.
+    /// The client's rows, rebuilt only from the changes that were reported to it.
     reported: BTreeMap<(Arc<str>, Vec<Key>), Value>,
     /// The frames of the last step.
     pub(crate) frames: Vec<Vec<u8>>,
@@ -206,7 +207,7 @@ impl Simulation {
     }
 }
 
-/// The replica as another node gets it within a match's encoded part.
+/// Serializes and deserializes a replica, as happens when a match's state is sent to another node.
 pub(crate) fn encoded_and_decoded(replica: &Replica) -> Replica {
     let bytes: Vec<u8> = serde_json::from_value(serde_json::to_value(replica).unwrap()).unwrap();
     Replica::deserialize(BytesDeserializer::<Error>::new(&bytes)).unwrap()
@@ -229,8 +230,8 @@ fn after_every_frame_a_client_has_exactly_what_its_seat_may_see() {
     assert!(kinds.iter().all(|count| *count > 100), "{kinds:?}");
 }
 
-/// A twin of the match has only the rows that one seat may see, put in another order. If that seat's frames are the same bit for bit, they
-/// say nothing of what is hidden: no value, no earlier position, no order, and no count.
+/// Runs a twin of the match that has only the rows that one seat may see, written in another order. That seat's frames must be identical in
+/// both, so they leak nothing hidden: no value, earlier position, order or count.
 #[test]
 fn no_bit_of_a_frame_depends_on_anything_that_is_hidden() {
     for seed in seeds() {

@@ -1,4 +1,4 @@
-//! Clients without a seat that share one viewer, and come at any time.
+//! Tests of watchers: clients without a seat that share one viewer and can join at any time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use rookery_state::{Mirror, Replica, Sight, Viewer};
 use super::simulation::seeds;
 use super::world::{Dice, World};
 
-/// A seat of which no world knows.
+/// A seat number that no test world uses.
 const STRANGER: u32 = 9_999;
 
 fn read(mirror: &mut Mirror, frame: &[u8]) {

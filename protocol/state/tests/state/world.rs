@@ -1,4 +1,5 @@
-//! A game that uses every kind of table, field and rule, and changes at random. It says by its own code what a seat may see.
+//! A model game that uses every kind of table, field and visibility rule, and changes at random. It computes independently what each seat
+//! may see.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::f64::consts::TAU;
@@ -40,7 +41,7 @@ impl Dice {
     }
 }
 
-/// The later version has another field in the root.
+/// Returns the model game's schema. With `is_later` it is an upgraded version, which has one more field in the root.
 pub(crate) fn schema(is_later: bool) -> Arc<Schema> {
     let field = |path: &str, kind: &str| json!({"path": path.split_terminator('.').collect::<Vec<_>>(), "type": kind});
     let with = |mut field: Value, more: Value| {
@@ -77,13 +78,13 @@ pub(crate) fn schema(is_later: bool) -> Arc<Schema> {
     Arc::new(Schema::parse(&json!({"tables": tables}).to_string()).unwrap())
 }
 
-/// A row's table, and the keys of its ancestors and its own.
+/// Identifies a row: the index of its table, and the keys of its ancestors followed by its own key.
 pub(crate) type RowId = (usize, Vec<Key>);
 
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) schema: Arc<Schema>,
-    /// The values of the fields, as clients should get them.
+    /// Each row's field values, as clients should get them.
     pub(crate) rows: BTreeMap<RowId, Vec<Value>>,
 }
 
@@ -183,7 +184,7 @@ impl World {
         self.rows.insert(id, values);
     }
 
-    /// A row's own fields, as a mirror gives them.
+    /// Returns a row's own fields as JSON, in the form that a client's mirror gives.
     pub(crate) fn fields(&self, id: &RowId) -> Value {
         let mut row = json!({});
         for (field, value) in self.schema.tables()[id.0].fields.iter().zip(&self.rows[id]) {
@@ -192,7 +193,7 @@ impl World {
         row
     }
 
-    /// All tables, each in the order of its keys or in a random one.
+    /// Encodes all tables as a guest would write them. Rows are in key order, or in random order if `shuffle` is given.
     pub(crate) fn puts(&self, mut shuffle: Option<&mut Dice>) -> Puts {
         let (mut puts, mut positions) = (Puts::default(), BTreeMap::new());
         for (table, schema) in self.schema.tables().iter().enumerate() {
@@ -227,7 +228,7 @@ impl World {
         puts
     }
 
-    /// The seat whose eyes a seat has.
+    /// Returns the seat whose point of view `seat` uses: its own, or that of the seat it follows.
     fn eyes_of(&self, seat: u32) -> Key {
         let own = Key::Int(seat as i32);
         match self.rows.get(&(VIEWERS, vec![own.clone()])).map(Vec::as_slice) {
@@ -282,7 +283,7 @@ impl World {
         visible
     }
 
-    /// The world without anything that is hidden from a seat.
+    /// Returns a copy of the world with only the `visible` rows, which is what one seat may see.
     pub(crate) fn censored(&self, visible: &BTreeSet<RowId>) -> World {
         let mut world = self.clone();
         world.rows.retain(|id, _| id.0 >= VIEWERS || visible.contains(id));

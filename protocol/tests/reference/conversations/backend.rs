@@ -1,4 +1,4 @@
-//! The examples of a game's backend.
+//! The protocol reference's example conversations for a game's backend.
 
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::{

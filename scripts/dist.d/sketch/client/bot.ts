@@ -3,7 +3,7 @@ import { name } from "rookery/game";
 
 const TYPES = ["stroke", "stroke", "preview", "cursor", "measure", "measure"];
 
-/** Draws in bursts, with numbered inputs and without, and chats. */
+/** Plays the drawing game as a bot: sends bursts of numbered and unnumbered inputs, and chats. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick(name);
   const chat = await game.channel(`match:${match.id}`);

@@ -1,4 +1,4 @@
-// The template `arena` on Colyseus: its bots, a `StateView` for each player, and a history of places for lag compensation.
+// The template `arena` on Colyseus: its bots, a `StateView` for each player, and a history of positions for lag compensation.
 
 import type { Client } from "@colyseus/core";
 import { type Schema, StateView, schema, t } from "@colyseus/schema";
@@ -13,11 +13,14 @@ import { floatOf, SCALES } from "./wire.ts";
 type Input = Controls & { behindMs: number };
 
 const { x: PLACE, angle: ANGLE } = SCALES.ships;
-/** The ticks of history: half a second. */
+/** How many ticks of position history are kept for lag compensation: half a second. */
 const KEPT = 16;
 /** The tag of a field that only the ship's pilot gets. */
 const OWN = 1;
-/** As in Rookery, a row comes into sight at the radius and leaves at 1.1 times it. */
+/**
+ * The squared distances at which a row becomes visible and invisible. As in Rookery, it appears at the sight radius and disappears at 1.1
+ * times that.
+ */
 const [ENTERS, LEAVES] = [SIGHT ** 2, (1.1 * SIGHT) ** 2];
 
 const ShipRow = schema(
@@ -72,11 +75,11 @@ export class ArenaRoom extends TemplateRoom<Input> {
     ({ x, y, angle, length, by, hit }: Shot) => new ShotRow({ x, y, angle: Math.round(angle * ANGLE), length, by, hit }),
   );
   ticks = 0;
-  /** Each seat's ship, with the tick of its launch and a ring of its places. */
+  /** Each seat's ship, with the tick of its launch and a ring buffer of its past positions. */
   trails: { ship: Ship; since: number; places: Float32Array }[] = [];
-  /** How far the screen of the player who makes a step is behind. It is 0 for the bots. */
+  /** The display lag of the player whose input is being applied, for lag compensation. It is 0 for the bots. */
   behindMs = 0;
-  /** Where the players' ships are. */
+  /** The position of each player's ship, as pairs of x and y. Visibility is measured from there. */
   eyes = new Float64Array(2 * SEATS);
 
   onCreate(): void {
@@ -135,7 +138,10 @@ export class ArenaRoom extends TemplateRoom<Input> {
     this.show(this.shots.follow(shots));
   }
 
-  /** A player sees a third of the arena, so a grid would save little. */
+  /**
+   * Adds rows to and removes them from each player's view, by distance. It checks all pairs: a player sees a third of the arena, so a grid
+   * would save little.
+   */
   private show(pairs: Pair<Point, Schema>[]): void {
     const { eyes, seats } = this;
     for (const { plain, row, viewers } of pairs) {

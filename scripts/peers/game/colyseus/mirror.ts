@@ -21,7 +21,10 @@ export class Mirror<Plain, Row> {
     private readonly create: (plain: Plain) => Row,
   ) {}
 
-  /** A map keeps its order and adds at its end, so one pass finds what has gone and come. */
+  /**
+   * Adds and removes schema rows to match `plains`, and returns the pairs. A `Map` keeps insertion order, so one pass finds all removals
+   * and additions.
+   */
   follow(plains: Map<number, Plain>): Pair<Plain, Row>[] {
     const { pairs, rows } = this;
     let at = 0;

@@ -1,5 +1,5 @@
-// Rookery's rule `near` for Colyseus, which leaves it to the game: an entity comes into sight at the radius and leaves at 1.1 times it.
-// A grid in typed arrays is sorted once a tick, and nothing is allocated for a viewer.
+// Implements Rookery's visibility rule `near` for Colyseus, which has none built in. An entity becomes visible at the radius and invisible
+// at 1.1 times it. A grid in typed arrays is sorted once a tick, and nothing is allocated for a viewer.
 
 import { type Entity, RADIUS, SIDE } from "../../../../tests/guests/swarm/rules.ts";
 
@@ -9,7 +9,7 @@ const cell = (place: number): number => Math.max(0, Math.min(COLUMNS - 1, Math.f
 
 export class Grid {
   entities: Entity[];
-  /** The entities' positions in their list, cell after cell. */
+  /** The entities' indexes, sorted by grid cell. */
   order: Uint32Array;
   /** Where each cell begins in `order`. */
   starts = new Uint32Array(COLUMNS * COLUMNS + 1);
@@ -30,7 +30,7 @@ export class Grid {
   }
 }
 
-/** The entities that one of them sees. */
+/** Tracks which entities one entity can see, and reports those that enter and leave its sight. */
 export class Sight {
   grid: Grid;
   eye: Entity;

@@ -15,9 +15,9 @@ interface Seat<Controls> {
   number: number;
   client: Client;
   waiting: { mark: number; controls: Controls }[];
-  /** The steps that it may still make. Time earns them, so sending more inputs makes nobody faster. */
+  /** How many steps this seat may still make. It refills with time, so sending more inputs makes nobody faster. */
   credit: number;
-  /** The mark of its last step. Only the players who time their inputs send any but 0. */
+  /** The marker byte of this seat's last input, used to measure latency. Players that do not time their inputs send 0. */
   mark: number;
 }
 
@@ -37,7 +37,7 @@ export abstract class TemplateRoom<Controls> extends Room {
     },
   };
 
-  /** Returns an input's controls, unless they do not fit. */
+  /** Decodes an input's controls. Returns `undefined` if they are invalid. */
   abstract read(input: Uint8Array): Controls | undefined;
   /** Copies the match's state into the room's. */
   abstract copy(): void;

@@ -1,11 +1,15 @@
-// What the templates' rooms on Colyseus and their players agree on. An input is a mark, a button, and then floats of 32 bits.
+// The wire format shared by the templates' Colyseus rooms and their players. An input is a marker byte, a button byte, and then 32-bit
+// floats.
 
 const TAU = 2 * Math.PI;
 
-/** How far a player's screen is behind, for lag compensation. */
+/** How far a player's display lags behind the server, for lag compensation. */
 export const BEHIND_MS = 70;
 
-/** The fields that players read, each with its words for one unit. They are those of the templates' schemas. */
+/**
+ * The fixed-point scale (integer steps per unit) of each field that players read, by table. The scales are those of the templates'
+ * schemas.
+ */
 export const SCALES = {
   racers: { x: 16, y: 16, vx: 256, vy: 256, angle: 4096 / TAU, passed: 1 },
   ships: { x: 16, y: 16, vx: 16, vy: 16, angle: 1024 / TAU, reload: 1, hp: 1, isShielded: 1 },

@@ -1,4 +1,4 @@
-// tally.c by Emscripten, as a module and as CommonJS, with and without optimisation.
+// Test cases for tally.c built with Emscripten: as an ES module and as CommonJS, with and without optimisation.
 
 import { join } from "node:path";
 import { emcc, here } from "../tools.mjs";

@@ -1,4 +1,4 @@
-// Jolt and Recast, which begin with 128 and 64 MiB of memory. Their limits are those that `rookery build` advises.
+// Test cases for Jolt and Recast, which start with 128 and 64 MiB of memory. They run with the limits that `rookery build` advises.
 
 import { npmInstall } from "../tools.mjs";
 

@@ -1,4 +1,4 @@
-// Rapier, whose glue swallows the exceptions of a collision's callback.
+// The test case for Rapier, whose JavaScript glue code swallows exceptions thrown by a collision callback.
 
 import { npmInstall } from "../tools.mjs";
 

@@ -1,4 +1,4 @@
-// sql.js, with a function of JavaScript and an error that the script catches.
+// The test case for sql.js, with an SQL function written in JavaScript and an error that the script catches.
 
 import { npmInstall } from "../tools.mjs";
 

@@ -1,4 +1,4 @@
-// The crate by wasm-bindgen, for each of its usual targets.
+// Test cases for the Rust test crate built with wasm-bindgen, one for each of its usual targets.
 
 import { wasmBindgen } from "../tools.mjs";
 

@@ -1,6 +1,6 @@
-//! A `stored` match that counts its ticks, five a second, and tells everybody each count: `{"count", "lives", "at"}`, where `lives`
-//! is how often it went on from a saved state and `at` is the time of day. Two that run at once are told apart by what they say at
-//! the same `seq`, one that starts anew by its count. The newest count is published under `count` too.
+//! A `stored` match that counts its ticks, five a second, and tells everybody each count: `{"count", "lives", "at"}`, where `lives` is how
+//! often it was restored from a saved state and `at` is the time of day. Tests detect two instances running at once by different outputs at
+//! the same `seq`, and a restart from scratch by the count. The newest count is published under `count` too.
 //!
 //! `"finish"` ends it, `{"refuse": "why"}` in the parameters keeps it from starting, and other inputs come back to their sender.
 

@@ -1,21 +1,26 @@
-//! A match that writes to others and sends players there, with the number of items that each carries in the `ctx`; it says what it is
-//! told to in chat, and keeps for each player what they give it.
+//! A test match for mail, transfers, chat and players' storage. A transferred player carries a number of items in the `ctx`.
 //!
-//! Parameters: `{"refuse": 3}` refuses every third player who arrives with items; `{"claim": "name"}` claims a name. Messages:
-//! `{"take": 2}` picks up items; `{"go": target}` is a transfer, of whoever sits in the seat `who` if that is named too;
-//! `{"tell": target, "text": …}` is mail; `{"finish": true}` ends it;
-//! `{"door": false}` closes it; `{"say": [channel, text]}` is chat; `{"keep": key, "value": 5, "version": "…"}` writes a value of the
-//! player's (any without a version, an absent one with an empty one), `{"recall": key}` reads one, and both are answered by
-//! `{"kept": request, "values": [[key, version, value]]}`. What is heard is said aloud: `{"mail": text, "from": …}`, `{"answer": request, "error": …}`,
-//! `{"here": items}` to who has sat down, `{"ask": …}` is answered with `{"held": items}`. Spectators hear who comes and goes, and how
-//! many borders they have crossed: `{"in": player, "hops": n}` and `{"out": player, "hops": n}`.
+//! Parameters: `{"refuse": 3}` refuses every third player who arrives with items; `{"claim": "name"}` claims a name.
+//!
+//! Messages:
+//! - `{"take": 2}` picks up items. `{"ask": …}` is answered with `{"held": items}`.
+//! - `{"go": target}` transfers the sender, or the player in the seat `who` if that is given.
+//! - `{"tell": target, "text": …}` sends mail, and `{"say": [channel, text]}` posts to chat.
+//! - `{"finish": true}` ends the match, and `{"door": false}` closes it to new players.
+//! - `{"keep": key, "value": 5, "version": "…"}` writes a value of the player. Without a version it overwrites any value; with an empty
+//!   version the value must not exist. `{"recall": key}` reads one. Both are answered by `{"kept": request, "values": [[key, version,
+//!   value]]}`.
+//!
+//! The match reports mail as `{"mail": text, "from": …}`, and failed requests as `{"answer": request, "error": …}`. A player who takes a
+//! seat gets `{"here": items}`. Spectators are told who comes and goes, and after how many transfers: `{"in": player, "hops": n}` and
+//! `{"out": player, "hops": n}`.
 
 use std::collections::BTreeMap;
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// Requests from this one on are of storage, whose success is answered.
+/// The first request number of storage requests. Only for these does the match also report a successful answer.
 const OF_STORAGE: u32 = 1_000_000;
 
 const COLLECTION: &str = "keepsakes";
@@ -47,7 +52,7 @@ struct Params {
 struct Luggage {
     items: u32,
     hops: u32,
-    /// The match that they left.
+    /// The match from which the player was transferred.
     from: String,
 }
 

@@ -1,7 +1,7 @@
-//! A match that misbehaves on request, to show that a node bears it. A JSON object says what to do and in which call:
-//! `{"do": "loop", "in": "tick"}`. In the parameters it is armed from the start, in a message from then on (`"in": "message"`, or
-//! no `in`, means at once); `{"do": "calm"}` disarms everything. Other messages come back to their sender, so that a test sees whether
-//! the match still lives.
+//! A match that misbehaves on request, to test that a node withstands it. A JSON object names the misbehaviour and the call:
+//! `{"do": "loop", "in": "tick"}`. In the parameters it applies from the start, and in a message from then on (`"in": "message"`, or
+//! no `in`, means immediately). `{"do": "calm"}` cancels all misbehaviour. Other messages are echoed, so that a test sees whether
+//! the match is still alive.
 
 use std::hint::black_box;
 
@@ -19,7 +19,7 @@ struct Order {
     deed: Deed,
     #[serde(rename = "in", default)]
     call: Call,
-    /// How long `slow` is: rounds of a multiplication.
+    /// How many multiplications the misbehaviour `slow` performs.
     #[serde(default = "default_rounds")]
     rounds: u32,
 }
@@ -33,11 +33,11 @@ fn default_rounds() -> u32 {
 enum Deed {
     /// Never returns.
     Loop,
-    /// Takes memory until there is none; of each piece it touches little, so that memory runs out before time.
+    /// Allocates until memory runs out. It touches little of each allocation, so that memory runs out before the CPU budget.
     Grow,
-    /// Recurses with all its state in the engine's stack.
+    /// Recurses until the engine's stack overflows, using no guest memory.
     Recurse,
-    /// Recurses with its state in the guest's own memory.
+    /// Recurses with large frames, until the stack in the guest's own memory overflows.
     Overflow,
     /// Calls the host without end.
     Flood,
@@ -49,11 +49,11 @@ enum Deed {
     Trap,
     /// Sends what is not JSON.
     BadJson,
-    /// Refuses, where a call can refuse.
+    /// Returns a refusal, in calls that can refuse.
     Refuse,
     /// Computes for a while, and returns.
     Slow,
-    /// Disarms.
+    /// Cancels all pending misbehaviour.
     Calm,
 }
 
@@ -142,7 +142,7 @@ impl Match for Hostile {
 }
 
 impl Hostile {
-    /// Keeps an order, and sees to it that calls which come only when asked for do come.
+    /// Stores an order to misbehave. If its call happens only on request (a timer, mail or an answer), this triggers that call.
     fn arm(&mut self, ctx: &mut Context, order: Order) {
         self.armed.push(order);
         match order.call {
@@ -153,7 +153,7 @@ impl Hostile {
         }
     }
 
-    /// Does what is armed for this call.
+    /// Performs the misbehaviour that was ordered for this call.
     fn act(&self, ctx: &mut Context, call: Call) -> Result<(), Refusal> {
         self.armed
             .iter()
@@ -205,7 +205,7 @@ fn perform(ctx: &mut Context, deed: Deed, rounds: u32) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Each call needs the result of the next one, so that none can be turned into a loop.
+/// Recurses until the stack overflows. Each call uses the result of the next, so the compiler cannot turn it into a loop.
 fn recurse(depth: u64) -> u64 {
     if depth == 0 {
         0
@@ -214,7 +214,7 @@ fn recurse(depth: u64) -> u64 {
     }
 }
 
-/// The array has an address, and so a place in the guest's memory.
+/// Recurses until the stack in guest memory overflows. The array's address is taken, which forces it into that memory.
 fn overflow(depth: u64) -> u64 {
     let frame = black_box([depth; 64]);
     if depth == 0 {

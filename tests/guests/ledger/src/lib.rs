@@ -1,13 +1,13 @@
-//! A match whose every step can be counted: players add numbers to a sum, ticks add to another, and everyone hears both. It is
+//! A match whose every step can be counted: players add numbers to a sum, ticks add to another, and both are sent to everyone. It is
 //! `stored`, so that tests see what comes back after its nodes are gone, and what does not.
 //!
-//! Messages: `{"add": 5}`; `{"wait": 200}` rings in as many milliseconds; `{"put": "key"}` writes a durable value and tells the
-//! answer; `{"stubborn": true}` makes it refuse to go on from what it saves then; `{"finish": true}`.
+//! Messages: `{"add": 5}`; `{"wait": 200}` sets a timer of that many milliseconds; `{"put": "key"}` writes a durable value and reports the
+//! answer; `{"stubborn": true}` makes it refuse to load any state that it saves from then on; `{"finish": true}`.
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
-/// The timer of `wait`.
+/// The id of the timer that the message `wait` sets.
 const BELL: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
@@ -16,9 +16,9 @@ struct Ledger {
     adds: u32,
     ticks: u64,
     stubborn: bool,
-    /// Why it went on elsewhere, each time.
+    /// The reason for each time that the match was resumed elsewhere.
     resumed: Vec<String>,
-    /// Seats that left, with the word for why.
+    /// The seats that have left, each with the reason.
     left: Vec<(Seat, LeaveReason)>,
 }
 

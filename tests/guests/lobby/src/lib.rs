@@ -1,5 +1,5 @@
-//! A match that many may find: `{"room": NAME}` in the parameters becomes its label, and it does nothing else but hold a hundred
-//! players until nobody is there.
+//! A minimal match for tests of finding matches. `{"room": NAME}` in the parameters becomes its label. It holds up to a hundred
+//! players, and does nothing else until all have left.
 
 use rookery_sdk::prelude::*;
 use serde::Deserialize;

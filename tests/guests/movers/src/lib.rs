@@ -1,10 +1,10 @@
-//! The game of `scripts/bench scripts`, as `match.ts` beside it: a tick moves a hundred entities, and a message is read and sent back.
+//! The game of `scripts/bench scripts` in Rust, like `match.ts`: a tick moves a hundred entities, and a message is read and echoed.
 
 use rookery_sdk::prelude::*;
 
 const SIDE: f64 = 1_000.0;
 
-/// Place and speed along each axis.
+/// Each entity's position and velocity along each axis.
 struct Movers(Vec<[(f64, f64); 2]>);
 
 impl Match for Movers {

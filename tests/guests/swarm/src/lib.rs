@@ -1,4 +1,4 @@
-//! The zone and the other seeded worlds of `scripts/bench game`, as `rules.ts` beside it, which explains the parameters.
+//! The zone and the other seeded worlds of `scripts/bench game` in Rust. `rules.ts` is the same in TypeScript, and explains the parameters.
 //!
 //! A match uses one of the two tables.
 
@@ -147,7 +147,7 @@ impl Entity {
     }
 }
 
-/// A generator that gives the same numbers in every language.
+/// A pseudo-random number generator that gives the same numbers in every language.
 struct Mulberry32(u32);
 
 impl Mulberry32 {

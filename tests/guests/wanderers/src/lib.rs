@@ -1,4 +1,4 @@
-//! The reference game of `scripts/bench game`, as `rules.ts` beside it: ten players steer among fifty wanderers, and all see all.
+//! The reference game of `scripts/bench game` in Rust (`rules.ts` in TypeScript). Ten players steer among fifty wanderers, all visible.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use rookery_sdk::prelude::*;
 
 const SIDE: f64 = 1_000.0;
 const WANDERERS: u32 = 50;
-/// The key of a player's body is this plus the seat.
+/// The offset of players' keys: the key of a player's body is this plus the seat.
 const PLAYER_KEYS: u32 = 100;
 
 #[derive(Synced, Default)]

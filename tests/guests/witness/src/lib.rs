@@ -23,13 +23,14 @@ use std::hint::black_box;
 
 use rookery_sdk::prelude::*;
 
-/// Tests make several modules of one component by overwriting the last four bytes: the first letter of the durability, and a version.
+/// A marker in the compiled component. Tests derive several modules by overwriting its last four bytes: the first letter of the durability,
+/// and a version.
 static IDENTITY: [u8; 21] = *b"witness-identity:m000";
 
-/// A request's number is that of its input times this, plus its place in the input.
+/// The most requests that one input can make. A request's number is its input's number times this, plus its index in the input.
 const REQUESTS_PER_INPUT: u32 = 4;
 
-/// So many outputs have a row in the synced state.
+/// How many of the latest outputs have a row in the synced state.
 const RECENT: u32 = 5;
 
 #[derive(Default, Synced)]
@@ -48,11 +49,11 @@ struct Witness {
     era: u64,
     outputs: u64,
     last_input: u32,
-    /// No input was applied in this era yet.
+    /// Whether no input has been applied since the match started or was last restored.
     is_fresh: bool,
-    /// Requests without an answer.
+    /// The numbers of the requests that have not been answered yet.
     open: Vec<u32>,
-    /// These three are the items of JSON lists.
+    /// The gaps found in the inputs, as the items of a JSON list. `failures` and `mail` have the same form.
     gaps: String,
     failures: String,
     mail: String,

@@ -1,6 +1,6 @@
-//! A node that is nothing but its mesh, for tests: real process, real sockets, and no server. It does what it is told on standard
-//! input and says on standard output what it sees, in the words of `order.rs`; it ends when standard input does. It logs to standard
-//! error (`RUST_LOG`).
+//! A test binary that runs only the gossip mesh: a real process with real sockets, but no server. It reads commands from standard input and
+//! writes what it sees to standard output, in the format of `order.rs`. It exits when standard input closes, and logs to standard error
+//! (`RUST_LOG`).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead, Write};
@@ -25,16 +25,16 @@ use tokio_util::sync::CancellationToken;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// How often the nodes of watched groups are looked at. The handle has no other way to hear of their changes.
+/// How often the members of watched groups are polled. The cluster handle has no notification for their changes.
 const LOOK_AT_GROUPS_EVERY: Duration = Duration::from_millis(2);
 
-/// Between two turns of `Order::Churn`.
+/// The interval between two batches of joins and leaves for `Order::Churn`.
 const CHURN_EVERY: Duration = Duration::from_millis(5);
 
-/// Orders that wait; whoever writes them waits when there are more.
+/// The most commands that can be queued. Beyond this, reading standard input blocks.
 const ORDERS_LEN_MAX: usize = 1_024;
 
-/// How long a sender waits for room when it has missed the word that there is some.
+/// How long a sender waits for queue space before it retries, in case it missed the notification.
 const ROOM_TIMEOUT: Duration = Duration::from_millis(20);
 
 fn main() -> ExitCode {
@@ -145,7 +145,7 @@ async fn start(setup: &Setup, inbox: Arc<Inbox>) -> Result<Cluster, String> {
     started.map_err(|error| error.to_string())
 }
 
-/// Reads orders in a thread of its own, for as long as there are any.
+/// Reads commands from standard input on a separate thread, until the input closes.
 fn orders() -> mpsc::Receiver<Numbered> {
     let (send, orders) = mpsc::channel(ORDERS_LEN_MAX);
     std::thread::spawn(move || {
@@ -184,7 +184,7 @@ fn print(said: &Said) {
     let _ = out.write_all(&line).and_then(|()| out.flush());
 }
 
-/// Says each transition of a member.
+/// Prints an event for each change of a member's state.
 async fn say_members(mut changes: Changes) {
     while let Some(change) = changes.next().await {
         let state = match change.kind {
@@ -206,7 +206,7 @@ async fn say_members(mut changes: Changes) {
     }
 }
 
-/// Says each change of the nodes of watched groups.
+/// Prints an event whenever the nodes of a watched group change.
 async fn say_groups(node: Arc<Node>) {
     let mut watched = node.watched.subscribe();
     let mut shown: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -395,7 +395,7 @@ impl Node {
         }
     }
 
-    /// One sender for each channel, so that a channel that is full does not hold up another one.
+    /// Carries out `Order::Bulk`. Each channel has its own sending task, so that a full channel does not block the others.
     async fn bulk(&self, to: &str, channels: &[u8], load: Load) -> Answer {
         let Ok(to) = to.parse::<rookery_gossip::NodeId>() else {
             return refused(&"that is no name of a node");
@@ -485,7 +485,7 @@ impl Node {
     }
 }
 
-/// How much is sent, and for how long.
+/// The amount and duration of bulk traffic to send.
 #[derive(Clone, Copy)]
 struct Load {
     bytes: usize,
@@ -525,7 +525,7 @@ async fn send_bulk(
     Ok(sent)
 }
 
-/// A message that carries its number.
+/// Builds a message of `bytes` bytes (at least 8) that begins with `number`.
 fn numbered(number: u64, bytes: usize) -> Bytes {
     let mut message = vec![0; bytes.max(8)];
     message[..8].copy_from_slice(&number.to_le_bytes());
@@ -540,7 +540,7 @@ fn refused(error: &dyn std::fmt::Display) -> Answer {
     Answer::Refused { why: error.to_string() }
 }
 
-/// A number of `/proc/self/status`.
+/// Reads a numeric field from the text of `/proc/self/status`. Returns 0 if it is missing.
 fn field(status: &str, name: &str) -> u64 {
     let line = status.lines().find_map(|line| line.strip_prefix(name));
     line.and_then(|line| line.split_whitespace().next()?.parse().ok())
@@ -581,13 +581,13 @@ fn figures(stats: &Stats) -> BTreeMap<String, u64> {
         .collect()
 }
 
-/// Counts what comes and answers requests with the generation.
+/// Counts incoming messages, and answers each request with this node's generation.
 #[derive(Default)]
 struct Inbox {
     name: String,
     generation: u64,
     received: Mutex<BTreeMap<String, Tally>>,
-    /// Rings when some channel has room again.
+    /// Notified when a full channel has queue space again.
     room: Notify,
 }
 

@@ -1,9 +1,8 @@
-//! A network of the kernel's own: each node in a network namespace with an interface and an address, all of them on a switch in a
-//! further namespace. Nothing of it is to be seen from outside, and dropping it takes everything away again.
+//! A test network of Linux network namespaces. Each node has a namespace with an interface and an address, and all are connected to a
+//! switch in another namespace. Nothing is visible from outside, and dropping the network removes everything.
 //!
-//! `partition` moves the cables to several switches, `isolate` takes the node's own interface down, and `cut_one_way` makes the sender
-//! send into a hole, so the two ends see what they would see on machines of their own. It needs root (CAP_NET_ADMIN and
-//! CAP_SYS_ADMIN) and `ip`.
+//! `partition` moves the nodes' links to separate switches, `isolate` takes the node's interface down, and `cut_one_way` black-holes the
+//! sender's packets. So both ends see what they would see on separate machines. It needs root (CAP_NET_ADMIN and CAP_SYS_ADMIN) and `ip`.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -13,10 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Network, side_of};
 
-/// The port of every node's mesh: each has an address of its own.
+/// The mesh port of every node. They can all use the same one, since each has its own address.
 const PORT: u16 = 7_701;
 
-/// Namespaces of tests are named by this, their process, and a number.
+/// The prefix of the names of test namespaces. It is followed by the process id and a number.
 const PREFIX: &str = "rookery-test-";
 
 /// Namespaces for the nodes of one cluster. Dropping it deletes them; processes in it should have ended by then.
@@ -27,12 +26,12 @@ pub struct Namespaces {
     broken: Mutex<Broken>,
 }
 
-/// What has to be repaired.
+/// The network faults currently in place, which healing must undo.
 #[derive(Debug, Default)]
 struct Broken {
     holes: BTreeSet<(usize, usize)>,
     down: BTreeSet<usize>,
-    /// Nodes whose cable is not in the first switch.
+    /// The nodes that a partition has moved from the first switch to another.
     moved: BTreeSet<usize>,
 }
 
@@ -113,13 +112,13 @@ impl Namespaces {
         done.expect("what could be made can be changed");
     }
 
-    /// The interface of a node goes down, as by `ip link set eth0 down` on it: its own sends fail.
+    /// Takes a node's interface down with `ip link set eth0 down`, so that its own sends fail.
     pub fn link_down(&self, node: usize) {
         self.broken().down.insert(node);
         self.at_node(node, &["link", "set", "eth0", "down"]);
     }
 
-    /// Takes back `link_down`.
+    /// Brings a node's interface up again, undoing `link_down`.
     pub fn link_up(&self, node: usize) {
         self.broken().down.remove(&node);
         self.at_node(node, &["link", "set", "eth0", "up"]);
@@ -215,7 +214,7 @@ fn ip(words: &[&str]) -> Result<(), String> {
     ))
 }
 
-/// Deletes what test processes that were killed left behind.
+/// Deletes the namespaces that killed test processes have left behind.
 fn delete_orphans() {
     let Ok(names) = std::fs::read_dir("/run/netns") else {
         return;

@@ -1,6 +1,5 @@
-//! Links between nodes that a test can cut and slow down: each node is told the address of a relay of every other node, and the relay
-//! drops, delays, reorders or doubles what nodes say to each other. Sockets stay open and nobody is told, as with a cable that is
-//! pulled.
+//! UDP relays between nodes, which a test can cut and slow down. Each node reaches every other through that node's relay, which can drop,
+//! delay, reorder or duplicate datagrams. Sockets stay open and nodes are not notified, as with a pulled cable.
 
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::net::SocketAddr;
@@ -21,28 +20,28 @@ use crate::free_ports;
 /// The largest datagram.
 const DATAGRAM_MAX: usize = 65_535;
 
-/// Datagrams that are late at one time; more than these are lost, as in a router whose queue is full.
+/// The most datagrams that can be held for delayed delivery. Further ones are dropped, as in a router with a full queue.
 const LATE_LEN_MAX: usize = 65_536;
 
-/// What happens to datagrams on their way. Each direction between two nodes draws from a generator of its own, so its nth datagram
-/// has the same fate in every run of the same seed.
+/// The loss, delay, duplication and reordering that relays apply to datagrams. Each direction between two nodes has its own random
+/// generator, so its nth datagram is treated the same in every run of a seed.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Weather {
-    /// The share that is lost, from 0 to 1.
+    /// The fraction of datagrams that are lost, from 0 to 1.
     pub loss: f64,
-    /// The share that comes twice.
+    /// The fraction of datagrams that are delivered twice.
     pub duplicate: f64,
-    /// How long each is on its way.
+    /// The base delay of each datagram.
     pub delay: Duration,
-    /// By how much longer at most; drawn for each, so that later ones overtake.
+    /// The most extra delay of a datagram. It is drawn for each one, so later datagrams can overtake earlier ones.
     pub jitter: Duration,
-    /// The share that is held back until those after it have passed, for `held`.
+    /// The fraction of datagrams that are held back for `held`, so that later ones overtake them.
     pub reorder: f64,
     pub held: Duration,
 }
 
 impl Weather {
-    /// When each copy of a datagram arrives, counted from when it was sent; none when it is lost.
+    /// Draws the delay of each delivered copy of a datagram. The result is empty if the datagram is lost.
     fn fate(&self, random: &mut StdRng) -> Vec<Duration> {
         // All are drawn, so that the fate of one datagram does not shift those of the next.
         let (lost, doubled, held) = (random.random::<f64>(), random.random::<f64>(), random.random::<f64>());
@@ -57,7 +56,7 @@ impl Weather {
     }
 }
 
-/// What is between the nodes, and how much was dropped.
+/// The state shared by all relays: the cuts, the network conditions, and the count of dropped datagrams.
 #[derive(Debug)]
 struct Sky {
     cuts: Mutex<BTreeSet<(usize, usize)>>,
@@ -67,12 +66,12 @@ struct Sky {
     stand_ins: Mutex<Vec<StandIn>>,
 }
 
-/// A socket that other nodes take for a node: its relay, or its way to one of them.
+/// A socket that other nodes see as a given node's address: that node's relay, or the socket that forwards its datagrams to one peer.
 #[derive(Debug)]
 struct StandIn {
     node: usize,
     socket: Arc<UdpSocket>,
-    /// The address that a way is connected to.
+    /// For a forwarding socket, the address that it is connected to. `None` for a relay.
     towards: Option<SocketAddr>,
 }
 
@@ -80,7 +79,7 @@ struct StandIn {
 struct Ways {
     seed: u64,
     everywhere: Weather,
-    /// Where it differs from everywhere.
+    /// The network conditions of the one-way paths that differ from the default, by sender and receiver.
     weather: BTreeMap<(usize, usize), Weather>,
     random: BTreeMap<(usize, usize), StdRng>,
 }
@@ -98,7 +97,8 @@ impl Sky {
         self.stand_ins.lock().expect("no thread panics holding it")
     }
 
-    /// Brings a datagram to its end, or does not. A sender that is none of the nodes has fair weather.
+    /// Delivers, delays or drops a datagram, as the cuts and network conditions require. A sender that is not one of the nodes gets no
+    /// faults.
     async fn carry(
         &self,
         from: Option<usize>,
@@ -161,7 +161,7 @@ async fn put(on: &UdpSocket, at: Option<SocketAddr>, datagram: &[u8]) {
     };
 }
 
-/// A datagram that is on its way.
+/// A datagram that is held for delayed delivery.
 #[derive(Debug)]
 struct Late {
     due: Instant,
@@ -171,7 +171,7 @@ struct Late {
     way: (usize, usize),
 }
 
-/// Delivers what is late when it is due.
+/// Delivers each delayed datagram when it is due.
 async fn deliver(sky: std::sync::Weak<Sky>, mut late: mpsc::Receiver<Late>) {
     let mut waiting: BTreeMap<u64, Late> = BTreeMap::new();
     let mut order: BinaryHeap<std::cmp::Reverse<(Instant, u64)>> = BinaryHeap::new();
@@ -214,19 +214,19 @@ async fn deliver(sky: std::sync::Weak<Sky>, mut late: mpsc::Receiver<Late>) {
 /// The relays of a cluster's nodes. They run until this is dropped.
 #[derive(Debug)]
 pub struct Relays {
-    /// Where each node listens, and where it says that it does.
+    /// For each node: the address on which it listens, and the relay address that it advertises.
     nodes: Vec<(SocketAddr, SocketAddr)>,
     sky: Arc<Sky>,
     _tasks: JoinSet<()>,
 }
 
 impl Relays {
-    /// Starts relays with fair weather.
+    /// Starts a relay for each of `nodes` nodes, without any faults.
     pub async fn start(nodes: usize) -> Self {
         Self::seeded(nodes, 1).await
     }
 
-    /// Starts relays whose weather, once there is any, comes from this seed.
+    /// Starts relays without faults. Random faults that are set later derive from `seed`.
     pub async fn seeded(nodes: usize, seed: u64) -> Self {
         let ports = free_ports(nodes);
         let listens: Vec<SocketAddr> = ports
@@ -266,14 +266,14 @@ impl Relays {
         }
     }
 
-    /// Sets what happens to datagrams between all nodes.
+    /// Sets the loss, delay and other conditions between all nodes, replacing those of single directions.
     pub fn weather(&self, weather: Weather) {
         let mut ways = self.sky.ways();
         ways.everywhere = weather;
         ways.weather.clear();
     }
 
-    /// Sets what happens to datagrams in one direction between two nodes.
+    /// Sets the loss, delay and other conditions for datagrams from `from` to `to`.
     pub fn weather_one_way(&self, from: usize, to: usize, weather: Weather) {
         self.sky.ways().weather.insert((from, to), weather);
     }
@@ -339,7 +339,7 @@ impl Network for Relays {
     }
 }
 
-/// Binds a free port by its number. A socket that was given its port by the kernel loses it when it is disconnected.
+/// Binds a free loopback port by its explicit number. A socket whose port the kernel assigned would lose it on being disconnected.
 async fn bind_for_good() -> UdpSocket {
     loop {
         let free = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
@@ -349,7 +349,7 @@ async fn bind_for_good() -> UdpSocket {
     }
 }
 
-/// Carries what comes for one node: each source has a socket of its own towards it, on which the answers come back.
+/// Runs one node's relay. Each sender gets its own forwarding socket to the node, on which the node's answers come back.
 async fn run(relay: Arc<UdpSocket>, node: usize, listens: Vec<SocketAddr>, sky: Arc<Sky>) {
     let mut ways: BTreeMap<SocketAddr, Arc<UdpSocket>> = BTreeMap::new();
     let mut answering = JoinSet::new();

@@ -1,4 +1,4 @@
-//! Groups that come and go in hundreds: what five real nodes pay for it, that nothing is lost on the way, and that nothing stays behind.
+//! Tests hundreds of groups being joined and left on five real nodes: what that costs, that no change is lost, and that nothing leaks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,18 +9,19 @@ use tokio::time::sleep;
 
 const NODES: usize = 5;
 
-/// One of so many groups stays.
+/// One group in this many is joined and never left.
 const STAY_ONE_OF: u64 = 20;
 
-/// Joined a second by each node, and left a second later.
+/// How many groups each node joins per second. It leaves them a second later.
 fn joins_per_s() -> u64 {
     scaled(20, 100)
 }
 
-/// With groups that were left within the last quarter of an hour, a node may be in 800.
+/// How long the nodes keep joining groups. A node may be in at most 800, counting those that it left in the last quarter of an hour.
 const LASTS: Duration = Duration::from_secs(6);
 
-/// How long it may take until what is over is stated no longer: groups are stated for ten seconds after the last member left.
+/// The time within which groups that were left must disappear from gossip. A group stays advertised for ten seconds after its last member
+/// has left.
 const FORGOTTEN_WITHIN: Duration = Duration::from_secs(30);
 
 async fn stats(cluster: &MeshCluster, name: &str) -> Vec<u64> {
@@ -133,7 +134,7 @@ async fn churn(cluster: &MeshCluster) -> BTreeMap<String, String> {
     staying
 }
 
-/// Every node names exactly the owner of each group that stays, and nobody of those that passed.
+/// Waits until every node lists exactly the joining node for each group that stays, and no node for the groups that were left.
 async fn all_agree(cluster: &MeshCluster, staying: &BTreeMap<String, String>, joins: u64) {
     let passed: Vec<String> = (0..joins)
         .filter(|number| number % STAY_ONE_OF == 7)

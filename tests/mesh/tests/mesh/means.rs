@@ -1,11 +1,11 @@
-//! The means of breaking a network do what their words say, between real processes.
+//! Tests that the harness's network faults work as described, between real processes.
 
 use std::time::Duration;
 
 use rookery_mesh_tests::faults::{Namespaces, Network, Relays};
 use rookery_mesh_tests::{MeshCluster, PATIENCE, Pace, eventually};
 
-/// The states in which a node shows the others, in their order.
+/// Returns the state of each member as `node` sees it, ordered by name.
 async fn sees(cluster: &MeshCluster, node: usize) -> Vec<String> {
     let members = cluster.node(node).report().await.members;
     members.values().map(|seen| seen.state.clone()).collect()

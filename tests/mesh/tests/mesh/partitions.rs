@@ -1,4 +1,4 @@
-//! A cluster that falls into two parts is two clusters, and one again within seconds of the link's return, with nothing left over.
+//! Tests that a partitioned cluster acts as two clusters, merges within seconds of healing, and leaks nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,25 +13,26 @@ use tokio::time::{Instant, sleep};
 const NODES: usize = 5;
 const SIDES: [&[usize]; 2] = [&[0, 1, 2], &[3, 4]];
 
-/// After the link's return.
+/// The time within which the cluster must be whole again after a partition heals.
 const HEALED_WITHIN: Duration = Duration::from_secs(5);
 const AGREED_WITHIN: Duration = Duration::from_secs(10);
 
-/// More groups than a node states without a warning.
+/// How many groups each node joins. It is more than a node can advertise without a warning.
 const GROUPS_EACH: usize = 230;
 
-/// How much more memory a node may hold after all partitions than before the first. What it really keeps are some maps; the
-/// allocator keeps pages of the busiest moment.
+/// How much more resident memory a node may use after all partitions than before the first. The node itself keeps only some maps, but the
+/// allocator retains pages from the peak.
 const RSS_MORE_MAX: u64 = 16 << 20;
 
-/// How many tasks more a node may have. Two crossing connections live side by side for a second.
+/// How many more tasks a node may have after the partitions than before. When two nodes dial each other, both connections exist for a
+/// second.
 const TASKS_MORE_MAX: u64 = 4;
 
-/// How long it may take until nothing is left over: dials under way end after 2 s, replaced connections after 1 s, and gossip forgets
-/// former states after 10 s.
+/// The time within which a partition's leftovers must be gone. Dials in progress end after 2 s, replaced connections after 1 s, and gossip
+/// forgets old states after 10 s.
 const TIDY_WITHIN: Duration = Duration::from_secs(30);
 
-/// Cuts the cluster in two and heals it, that many times, each time for so long.
+/// Splits the cluster in two and heals it, `times` times. Each partition has the duration `lasts`.
 async fn falls_apart_and_heals(network: &impl Network, profile: Pace, times: usize, lasts: Duration) {
     let cluster = MeshCluster::start_on(network, profile).await;
     let mut members_of: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -120,7 +121,7 @@ fn is_shown(event: &EventKind, node: &MeshProcess, as_state: &str) -> bool {
     matches!(event, EventKind::Member { node: of, state: Some(state), .. } if of == node.name() && state == as_state)
 }
 
-/// Waits until every node says the same of every group.
+/// Waits until every node lists the members in `members_of` for every group.
 async fn agree(cluster: &MeshCluster, members_of: &BTreeMap<String, Vec<String>>, within: Duration) {
     for node in cluster.nodes() {
         let since = Instant::now();
@@ -169,7 +170,7 @@ async fn reports(cluster: &MeshCluster) -> Vec<Report> {
     reports
 }
 
-/// What a partition could leave behind is as it was.
+/// Checks that each node's connections and other resources have returned to their levels from before the partitions.
 async fn nothing_is_left(cluster: &MeshCluster, before: &[Report]) {
     for (node, before) in cluster.nodes().iter().zip(before) {
         let exactly = ["control_connections", "data_connections", "gossip_lives"];

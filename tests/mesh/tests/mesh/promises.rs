@@ -1,5 +1,5 @@
-//! What membership and groups promise, on ten real processes: how soon a registration is seen, how soon a death, and that a pause is
-//! not taken for one.
+//! Tests the timing guarantees of membership and groups on ten real processes: how soon a group join and a death are seen, and that a pause
+//! is not mistaken for a death.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use rookery_features::scaled;
 use rookery_mesh_tests::{EventKind, Figures, MeshCluster, MeshProcess, Order, PATIENCE, Pace, now_us};
 use tokio::time::sleep;
 
-/// What a profile promises.
+/// The timing guarantees of one mesh profile.
 struct Promise {
     profile: Pace,
-    /// Rounds of registrations in every run; 30 make three hundred.
+    /// The number of rounds of group joins in a short test run. Each round has one join per node, so 30 rounds make 300.
     rounds: usize,
     registration: Duration,
     death: Duration,
     pause: Duration,
-    /// How long after a pause a verdict that rests on it would come at the latest.
+    /// The latest time after a pause at which it could still cause a false death verdict.
     verdict: Duration,
 }
 
@@ -96,7 +96,7 @@ async fn registrations_are_seen(cluster: &MeshCluster, promise: &Promise, rounds
     );
 }
 
-/// Runs futures of one task side by side.
+/// Runs futures concurrently in the current task, and returns their results in order.
 async fn all<T>(futures: impl IntoIterator<Item = impl Future<Output = T>>) -> Vec<T> {
     let mut futures: Vec<_> = futures.into_iter().map(Box::pin).map(Some).collect();
     let mut done: Vec<Option<T>> = futures.iter().map(|_| None).collect();
@@ -154,7 +154,8 @@ fn says_dead(event: &EventKind, name: &str) -> bool {
     matches!(event, EventKind::Member { node, state: Some(state), .. } if node == name && state == "dead")
 }
 
-/// Stops nodes for as long as a pause may last, two at a time but not in step; nobody may be called dead, by a woken one neither.
+/// Pauses nodes for the longest tolerated time, two at once with a random offset. No node may be declared dead, not even by a node that has
+/// just resumed.
 async fn pauses_kill_nobody(cluster: &mut MeshCluster, promise: &Promise, stops: usize, random: &mut StdRng) {
     let began_us = now_us();
     let phases: Vec<u64> = (0..stops).map(|_| random.random_range(0..1_000)).collect();

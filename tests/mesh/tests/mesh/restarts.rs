@@ -1,4 +1,4 @@
-//! A node that is killed and started again at its address is there again at once, however often.
+//! Tests that a node that is killed and restarted at the same address rejoins immediately, however often that happens.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use tokio::time::{Instant, sleep};
 
 const NODES: usize = 5;
 
-/// How soon a new life is to be known and to answer, for every other node.
+/// The time within which every other node must know a restarted node and get answers from it.
 const AGAIN_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long the others may take to forget former lives: gossip takes up to 2.5 s to call them dead and remembers them for 5 s, on a
-/// machine that has time for it.
+/// The time within which other nodes must forget a node's old generations. On an idle machine, gossip takes up to 2.5 s to declare them
+/// dead and remembers them for 5 s.
 const FORGOTTEN_WITHIN: Duration = Duration::from_secs(30);
 
 fn gossip_bytes(report: &Report) -> u64 {

@@ -1,5 +1,5 @@
-//! What must not hold gossip up: seeds that swallow everything, and bulk traffic. The figures mean something on a quiet machine only, so
-//! all of it is `measured`. CI runs the bulk for 5 s, `ROOKERY_SCALE=full` for 20 s, as `scripts/bench mesh` does.
+//! Tests that unresponsive seeds and bulk traffic do not delay gossip. The figures are meaningful only on a quiet machine, so all these
+//! tests are `measured`. CI runs the bulk traffic for 5 s; `ROOKERY_SCALE=full` runs it for 20 s, as `scripts/bench mesh` does.
 
 mod measured {
     use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ mod measured {
         Answer, MeshCluster, MeshProcess, MeshSpec, Order, PATIENCE, Pace, Report, Try, free_ports,
     };
 
-    /// What gossip and probes may be late by at p99 while bulk traffic runs.
+    /// The most that gossip and probes may be delayed at p99 while bulk traffic runs.
     const LATE_MAX: Duration = Duration::from_millis(20);
 
     const CHANNELS: [u8; 4] = [0, 1, 2, 3];
@@ -136,7 +136,8 @@ mod measured {
         copies: u64,
     }
 
-    /// Three nodes ask each other every 10 ms over their control connections; n0 and n1 flood each other meanwhile, if they are to.
+    /// Measures round trips while three nodes send each other a request every 10 ms over their control connections. With `flood`, n0 and n1
+    /// also send each other bulk traffic.
     async fn measure(cluster: &MeshCluster, lasts: Duration, flood: bool) -> Figures {
         let (n0, n1, n2) = (cluster.node(0), cluster.node(1), cluster.node(2));
         let sums = async || {

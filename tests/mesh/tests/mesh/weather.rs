@@ -1,4 +1,4 @@
-//! Loss, delay and reordering are not taken for deaths, and neither is a link that works one way only.
+//! Tests that packet loss, delay, reordering and one-way links are not mistaken for node deaths.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The nodes of these tests do what they are told and say what they see.
+//! Tests the harness itself: a mesh node process carries out its commands and reports what it sees.
 
 use std::time::Duration;
 

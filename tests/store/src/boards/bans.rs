@@ -1,4 +1,4 @@
-//! A banned player holds no rank, and has their scores again when the ban is over.
+//! Tests that a banned player has no rank on leaderboards, and gets their scores back when the ban ends.
 
 use super::*;
 
@@ -16,7 +16,7 @@ fn ban() -> (PlayerId, SanctionKind) {
     (CHEAT.parse().unwrap(), SanctionKind::Ban)
 }
 
-/// A board `laps` on which the cheat leads before Ana and Ben.
+/// Creates the leaderboard `laps`, on which a cheater ranks ahead of Ana and Ben.
 async fn race(place: &Place) -> (Store, Board) {
     let store = place.open().await;
     run(
@@ -40,7 +40,8 @@ async fn impose(store: &Store, kind: SanctionKind, until_ms: Option<u64>) {
     store.impose((ban().0, kind), &sanction, 1).await.unwrap().unwrap();
 }
 
-/// Ben's rank and the board's count. Neither read sees the cheat's row, so neither would put it aside.
+/// Returns Ben's rank and the number of scores on the board. Neither read touches the cheater's row, so neither removes it from the ranking
+/// as a side effect.
 async fn counted(store: &Store, board: &Board) -> (u64, u64) {
     let ranking = board.ranking("", 0).unwrap();
     let around = store.scores_around(&ranking, "ben", 1).await.unwrap();
@@ -121,7 +122,7 @@ async fn scores_return_when_a_step_of_the_clock_has_ended_their_ban_twice(place:
     assert_eq!(store.board_work().await.unwrap().bans_due_in, None);
 }
 
-/// An earlier version imposes and lifts bans as this one does, but settles none.
+/// Simulates an earlier version, which imposes and lifts bans like this one but does not update the banned player's scores.
 async fn bans_and_scores_of_an_earlier_version_are_settled(place: &Place) {
     let (store, laps) = race(place).await;
     impose(&store, SanctionKind::Ban, None).await;

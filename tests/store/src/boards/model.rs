@@ -1,4 +1,4 @@
-//! Seeded commits, removals and steps of the clock, on the store and on a model that sorts a list for every answer.
+//! Runs seeded random commits, removals and clock steps against both the store and a naive model, which sorts a list for every answer.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,17 @@ suite! {
     boards_answer_as_a_naive_model_does,
 }
 
-/// Some are the beginnings of others, and some sort differently by a language's rules than by their bytes.
+/// The score owners used in the test. Some names are prefixes of others, and some sort differently by locale than by bytes.
 const OWNERS: [&str; 9] = ["a", "a b", "ab", "B", "b", "é", "7", "\"'\\", "__proto__"];
 const BUCKETS: [&str; 3] = ["", "1", "10"];
 
-/// Returns the seed of `ROOKERY_SEED`, or else the first `count`.
+/// Returns the seed in `ROOKERY_SEED` if it is set, or else the seeds `0..count`.
 pub(super) fn seeds(count: u64) -> Vec<u64> {
     let chosen = std::env::var("ROOKERY_SEED").ok();
     chosen.map_or_else(|| (0..count).collect(), |seed| vec![seed.parse().unwrap()])
 }
 
-/// A rank, an owner, a score, a time, and data.
+/// A leaderboard entry: rank, owner, score, time and data.
 type Line = (u64, String, i64, u64, Option<String>);
 
 /// A score, its time and its data.
@@ -31,12 +31,12 @@ type Held = (i64, i64, Option<String>);
 
 struct Model {
     definition: Definition,
-    /// By the number of the period, bucket and owner.
+    /// The model's scores, keyed by period number, bucket and owner.
     held: BTreeMap<(i64, &'static str, &'static str), Held>,
 }
 
 impl Model {
-    /// Numbers periods by the calendar.
+    /// Returns the number of the calendar period (day, week or month) that contains `at_ms`.
     fn period(&self, at_ms: i64) -> i64 {
         let date = jiff::tz::Offset::UTC.to_datetime(jiff::Timestamp::from_millisecond(at_ms).unwrap());
         match self.definition.period {

@@ -1,4 +1,5 @@
-//! Ranks on a board with enough scores to have marks, against a sorted list, however far the folding has come.
+//! Checks ranks against a sorted list, on a board large enough to use marks (cached counts of score ranges), however many pending changes
+//! have been folded into the marks.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,8 @@ impl World {
         }
     }
 
-    /// Compares the pages around some owners. Beyond the exact ranks, only `is_folded` asks for the true ones.
+    /// Compares the pages around some owners with a sorted list. Ranks beyond `RANK_EXACT_MAX` are estimates, and must be exact only if
+    /// `is_folded`.
     async fn compare(&mut self, is_folded: bool) {
         let mut sorted: Vec<_> = self.held.iter().collect();
         sorted.sort_by_key(|(owner, (score, at_ms))| (-score, at_ms, *owner));

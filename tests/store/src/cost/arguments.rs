@@ -1,7 +1,9 @@
-//! Makes arguments for a statement from its text: what each is compared with says its type, and which values may make it costly.
+//! Generates arguments for an SQL statement from its text. What a parameter is compared with determines its type, and which values may make
+//! the statement costly.
 //!
-//! The first case asks for much: keys are the common value, ranges are wide, and the clock is past all times. Then one argument at a time
-//! is changed: to a value that no row has, to the middle and the end of a range, to null where that is allowed. A limit is always small.
+//! The first case is a broad query: keys have the most common value, ranges are wide, and the clock is past all stored times. Then one
+//! argument at a time is changed: to a value that no row has, to the middle and the end of a range, and to null where that is allowed. A
+//! limit is always small.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,32 +25,32 @@ pub(super) struct Case {
 
 #[derive(Clone, PartialEq)]
 pub(super) struct Argument {
-    /// None if the text does not say.
+    /// The argument's SQL type. `None` if it cannot be inferred from the statement's text.
     pub(super) kind: Option<Kind>,
-    /// A blob is in hex.
+    /// The argument's value as text, with blobs in hex. `None` is SQL null.
     pub(super) value: Option<String>,
 }
 
-/// Something that gets a value.
+/// A position in a statement that needs a generated value: a parameter, part of a list, or the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Slot {
     Parameter(usize),
-    /// `v ->> n` in a list of rows.
+    /// Field `n` (`v ->> n`) of each row in a JSON list argument.
     Element(usize),
-    /// The item of a list of texts.
+    /// The item in a list argument that holds strings.
     Item,
     Clock,
 }
 
-/// What a statement does with a slot. Of several uses the last in this order counts.
+/// How a statement uses a `Slot`. If it uses a slot in several ways, the variant declared last wins.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Role {
     #[default]
     Stored,
     Key,
-    /// Is added or subtracted, as an age or a lease.
+    /// The value is added or subtracted, like an age or a lease duration.
     Amount,
-    /// Is compared with a number.
+    /// The value is compared with a number.
     Flag,
     From,
     Until,
@@ -67,7 +69,7 @@ struct Usage {
 
 type Values = BTreeMap<Slot, Option<String>>;
 
-/// Returns the cases of a statement. `given` has arguments that are not to be guessed.
+/// Returns the sets of arguments to run a statement with. `given` holds the arguments that are specified by hand instead of inferred.
 pub(super) fn cases(statement: &Statement, tables: &[Table], given: &BTreeMap<usize, String>) -> Vec<Case> {
     let mut usages = BTreeMap::new();
     for dialect in [Dialect::Postgres, Dialect::Sqlite] {
@@ -122,7 +124,7 @@ pub(super) fn cases(statement: &Statement, tables: &[Table], given: &BTreeMap<us
 }
 
 impl Usage {
-    /// The values to try, the one that asks for most first.
+    /// Returns the values to try for this slot, starting with the one that makes the broadest query.
     fn values(&self) -> Vec<String> {
         let numbers: &[i64] = match self.role {
             Role::Stored | Role::Key if !self.words.is_empty() => return self.words.clone(),
@@ -173,7 +175,7 @@ fn case(usages: &BTreeMap<Slot, Usage>, values: &Values, given: &BTreeMap<usize,
     }
 }
 
-/// Adds what one place in the text says about a slot.
+/// Updates a slot's `usage` with what can be inferred from its occurrence at `words[at]`.
 fn note(usage: &mut Usage, words: &[String], at: usize, columns: &[&Column]) {
     const WRAPPERS: &[&str] = &["(", "select", "coalesce", "decode", "unhex", "upper", "lower", "cast"];
     let word = |at: usize| words.get(at).map_or("", String::as_str);
@@ -226,7 +228,7 @@ fn note(usage: &mut Usage, words: &[String], at: usize, columns: &[&Column]) {
     }
 }
 
-/// The role of what stands to the right of an operator.
+/// Returns the role of the right operand of a comparison operator.
 fn comparison(operator: &str) -> Option<Role> {
     match operator {
         "=" | "<>" | "in" => Some(Role::Key),
@@ -241,7 +243,7 @@ fn is_assigned(words: &[String], at: usize) -> bool {
     (2..words.len()).contains(&at) && words[at] == "=" && ["set", ","].contains(&&*words[at - 2])
 }
 
-/// Where the brackets around a word open, and how many commas lie between there and the word.
+/// Returns the index of the parenthesis that encloses `words[at]`, and the number of commas between the two.
 fn list_around(words: &[String], at: usize) -> (usize, usize) {
     let (mut depth, mut commas) = (0, 0);
     for before in (0..at).rev() {
@@ -278,7 +280,7 @@ fn slot(word: &str) -> Option<Slot> {
     number("$").map(Slot::Parameter).or(number("->>").map(Slot::Element))
 }
 
-/// Splits a statement. A column loses its table, `v ->> 1` is the word `->>1`, and a cast is one word.
+/// Splits a statement into tokens. Table prefixes are dropped from columns, `v ->> 1` becomes `->>1`, and a cast is one token.
 fn words(text: &str) -> Vec<String> {
     let (text, mut words) = (text.to_lowercase(), Vec::<String>::new());
     let mut rest = text.trim_start();

@@ -1,4 +1,5 @@
-//! Reads the list that says why a table is small, a column has no large share, or a statement costs more than it returns.
+//! Parses `tests/store/cost.txt`, which explains why a table is small, why no value of a column has many rows, or why a statement may read
+//! more than it returns.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ struct Entry {
 enum Kind {
     Small,
     Few,
-    /// The statement is costly on this database, or on both.
+    /// The statement may be costly on the given database, or on both if `None`.
     Costly(Option<Dialect>),
     Argument(usize, String),
 }
@@ -57,7 +58,7 @@ impl Exceptions {
             .any(|entry| entry.kind == *kind && entry.subject == subject)
     }
 
-    /// The line that allows a statement its cost.
+    /// Returns the line of the exceptions file that allows this statement to be costly, if there is one.
     pub(super) fn allowing(&self, statement: &Statement, dialect: Dialect) -> Option<usize> {
         let allows = |entry: &&Entry| matches!(entry.kind, Kind::Costly(on) if on.is_none_or(|on| on == dialect));
         let mut entries = self.0.iter().filter(allows);
@@ -66,7 +67,7 @@ impl Exceptions {
             .map(|entry| entry.line)
     }
 
-    /// The arguments that are given for a statement, by their numbers.
+    /// Returns the arguments that the exceptions file specifies for a statement, by parameter number.
     pub(super) fn arguments(&self, statement: &Statement) -> BTreeMap<usize, String> {
         let given = |entry: &Entry| match &entry.kind {
             Kind::Argument(number, value) if statement.is_called(&entry.subject) => Some((*number, value.clone())),

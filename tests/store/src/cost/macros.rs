@@ -1,7 +1,7 @@
 //! Expands `concat!` and the store's own `macro_rules!`, so that statements can be read from the source whole.
 //!
-//! It knows what such macros need: several rules, and repetitions that are not nested. A macro that makes text and that it cannot expand
-//! fails the test.
+//! It supports only what these macros need: multiple rules, and repetitions that are not nested. The test fails on a macro that produces
+//! text and cannot be expanded.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use proc_macro2::{Group, Literal, TokenStream, TokenTree};
 
 pub(super) type Tokens = Vec<TokenTree>;
 
-/// For each `$name` of a rule what it has matched, once for each repetition.
+/// The tokens that each `$name` of a macro rule has matched, with one entry per repetition.
 type Bindings = BTreeMap<String, Vec<Tokens>>;
 
 /// The macros of a crate.
 #[derive(Default)]
 pub(super) struct Macros {
     definitions: Vec<Definition>,
-    /// The words of each `use`, with its file.
+    /// Each `use` statement, as its file and its tokens.
     imports: Vec<(String, Vec<String>)>,
 }
 
@@ -30,12 +30,12 @@ struct Definition {
 struct Repetition {
     inner: Tokens,
     separator: Option<TokenTree>,
-    /// In tokens.
+    /// The length of the repetition, in tokens.
     len: usize,
 }
 
 impl Macros {
-    /// Takes the definitions out of a file, and returns the rest.
+    /// Records a file's macro definitions, and returns its remaining tokens.
     pub(super) fn collect(&mut self, file: &str, tokens: &[TokenTree]) -> Tokens {
         let (mut kept, mut rest) = (Vec::new(), tokens);
         while let [first, more @ ..] = rest {
@@ -61,7 +61,7 @@ impl Macros {
         kept
     }
 
-    /// Replaces the calls of macros in a file.
+    /// Expands the macro calls in a file's tokens.
     pub(super) fn expand(&self, file: &str, tokens: &[TokenTree]) -> Tokens {
         let (mut expanded, mut rest) = (Vec::new(), tokens);
         while let [first, more @ ..] = rest {
@@ -111,7 +111,7 @@ impl Macros {
         None
     }
 
-    /// Finds the macro that a file means: its own, or that of the module which it imports the name from.
+    /// Resolves a macro name in a file: to the file's own definition, or to the one in the module that the name is imported from.
     fn find(&self, file: &str, name: &str) -> Option<&Definition> {
         let imports = self.imports.iter().filter(|(importer, _)| importer == file);
         let path = imports
@@ -173,7 +173,7 @@ fn take<'a>(mut pattern: &[TokenTree], mut input: &'a [TokenTree], bindings: &mu
     Some(input)
 }
 
-/// Writes a rule's body. Within a repetition `turn` counts its turns.
+/// Expands a macro rule's body with `bindings`. Inside a repetition, `turn` is the index of the current iteration.
 fn substitute(mut body: &[TokenTree], bindings: &Bindings, turn: Option<usize>) -> Tokens {
     let mut written = Vec::new();
     while let [first, more @ ..] = body {
@@ -197,7 +197,7 @@ fn substitute(mut body: &[TokenTree], bindings: &Bindings, turn: Option<usize>) 
     written
 }
 
-/// How often the names in a repetition have matched.
+/// Returns how many times the variables in a repetition have matched.
 fn turns(tokens: &[TokenTree], bindings: &Bindings) -> usize {
     let turns_at = |at: usize| match &tokens[at] {
         TokenTree::Group(group) => turns(&inside(group), bindings),
@@ -225,7 +225,7 @@ fn repetition(tokens: &[TokenTree]) -> Option<Repetition> {
     })
 }
 
-/// Whether a token is this word or sign.
+/// Whether a token is the identifier or punctuation `wanted`.
 pub(super) fn is(token: &TokenTree, wanted: &str) -> bool {
     !matches!(token, TokenTree::Group(_)) && token.to_string() == wanted
 }

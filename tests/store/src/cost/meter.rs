@@ -1,7 +1,7 @@
 //! Runs a statement, counts the rows that it reads, and rolls it back.
 //!
 //! PostgreSQL counts the rows of its plan's scans, with the generic plan that a prepared statement keeps. SQLite counts the steps of its
-//! machine, which include those of triggers and cascades. As on a node, it has no statistics.
+//! virtual machine, which include those of triggers and cascades. As on a node, it has no statistics.
 //!
 //! Everything happens in one transaction, so that neither a vacuum nor another test changes a plan. On PostgreSQL that needs a database of
 //! its own, or the other tests' indexes would wait for it.
@@ -18,18 +18,21 @@ use super::arguments::{Argument, Case};
 use super::tables::{Kind, PART, Table};
 use crate::{Place, Store, StoreOptions};
 
-/// The steps that count as a row. SQLite needs 3 to 6 to pass over a row, and 20 to 100 to return or change one.
+/// How many steps of SQLite's virtual machine count as one row read. SQLite needs 3 to 6 to skip a row, and 20 to 100 to return or change
+/// one.
 const STEPS_PER_ROW: i32 = 8;
 
-/// The test's values do not mean what the constraints ask for.
+/// Prepares a SQLite connection for measuring. Check constraints are ignored, because the generated values do not satisfy them.
 const SQLITE: &str = "
     pragma foreign_keys = on; pragma ignore_check_constraints = on; pragma cache_size = -200000; pragma temp_store = memory;
     begin; pragma defer_foreign_keys = on;
     create table hand (now_ms integer); insert into hand values (0);
     drop view clock; create view clock as select (select now_ms from hand) as now_ms";
 
-/// The clock stays volatile for the planner. It expects 100 items in a list, and for that reads a table of thousands whole, but not one of
-/// a million. So the functions that open a list are shadowed by ones that are expected to return one item.
+/// Prepares a PostgreSQL connection for measuring. The fake clock stays volatile for the planner.
+///
+/// The planner expects 100 items in a list. For that many it scans a table of thousands of rows whole, though it would not scan one of a
+/// million. So the functions that unnest a list are shadowed by ones that are declared to return one item.
 const POSTGRES: &str = "
     begin; set search_path = public, pg_catalog; set plan_cache_mode = force_generic_plan; set jit = off;
     set enable_seqscan = off; set max_parallel_workers_per_gather = 0;
@@ -63,7 +66,7 @@ pub(super) struct Reading {
 }
 
 pub(super) enum Failure {
-    /// Of a key or of `not null`.
+    /// The statement violated a key or a `not null` constraint.
     Violation(String),
     Other(String),
 }
@@ -79,13 +82,13 @@ pub(super) enum Meter {
         place: (String, String),
         /// The first column of each index.
         first_columns: BTreeMap<String, String>,
-        /// The statement that is prepared.
+        /// The statement that is currently prepared on the connection.
         prepared: String,
     },
 }
 
 impl Meter {
-    /// Opens an empty database of this place's kind, with all migrations.
+    /// Opens an empty, fully migrated database of the same kind (SQLite or PostgreSQL) as `place`.
     pub(super) async fn open(place: &Place) -> Self {
         if place.url.starts_with("sqlite") {
             place.open().await.close().await;
@@ -152,7 +155,7 @@ impl Meter {
             .is_empty()
     }
 
-    /// The columns of a table that take no number, though SQLite's do.
+    /// Returns a table's boolean columns on PostgreSQL. Unlike SQLite's, they do not accept a number.
     pub(super) async fn booleans(&mut self, table: &str) -> Vec<String> {
         let sql = format!(
             "select attname from pg_attribute where attrelid = '{table}'::regclass and atttypid = 'boolean'::regtype"
@@ -163,8 +166,8 @@ impl Meter {
         }
     }
 
-    /// PostgreSQL's sample has 30,000 rows, which are all, so its statistics are the same each time. It is told that five rows share a
-    /// value: if it expected one, it would take any index for as good as a unique one.
+    /// Updates PostgreSQL's statistics for a table. Its sample of 30,000 rows covers the whole table, so the statistics are the same each
+    /// time. The planner is told that five rows share each value: if it expected one, it would rate any index as highly as a unique one.
     pub(super) async fn analyze(&mut self, table: &Table) {
         if self.dialect() == Dialect::Sqlite {
             return;
@@ -298,7 +301,7 @@ fn count(node: &Value, first_columns: &BTreeMap<String, String>, reading: &mut R
     }
 }
 
-/// A plan gives rows as the mean of a node's loops.
+/// Returns a plan node's total for the row count `name`. PostgreSQL reports the mean per loop, so it is multiplied by the loops.
 fn rows_of(node: &Value, name: &str) -> u64 {
     (node[name].as_f64().unwrap_or(0.0) * node["Actual Loops"].as_f64().unwrap_or(0.0)) as u64
 }

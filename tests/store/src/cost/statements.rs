@@ -1,4 +1,5 @@
-//! Finds the statements in the store's source, whether or not anything runs them: each `Sql`, and each other text that begins like one.
+//! Finds the SQL statements in the store's source code, whether or not anything runs them: each `Sql`, and every other string that begins
+//! like a statement.
 
 use std::fmt;
 use std::path::Path;
@@ -10,15 +11,15 @@ use super::meter::Dialect;
 
 const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node/store/src");
 
-/// The ways to run a text that is not in the source.
+/// Code patterns that could run SQL which this test cannot find in the source. The store must not contain them.
 const HIDING: &[&str] = &[".leak()", "Box::leak", "include_str!", ".connection()"];
 
 pub(super) struct Statement {
-    /// The file, and the constant or function in it.
+    /// The statement's file, and the constant or function that contains it.
     pub(super) name: String,
     sqlite: String,
     postgres: String,
-    /// Whether its constant has other statements too.
+    /// Whether the constant that holds this statement also holds others.
     has_siblings: bool,
 }
 
@@ -35,7 +36,7 @@ impl Statement {
         words.any(|word| ["insert", "update", "delete"].contains(&word))
     }
 
-    /// What the list of exceptions calls it.
+    /// Returns the name that identifies this statement in the exceptions file.
     pub(super) fn entry(&self) -> String {
         match self.has_siblings {
             true => format!("{}: {}", self.name, one_line(&self.sqlite)),
@@ -43,7 +44,8 @@ impl Statement {
         }
     }
 
-    /// Whether an entry of that list means it. The text after the name may be any part of its text for SQLite.
+    /// Whether an entry of the exceptions file refers to this statement. The text after the entry's name may be any part of the statement's
+    /// SQLite text.
     pub(super) fn is_called(&self, entry: &str) -> bool {
         let (name, part) = entry.split_once(": ").unwrap_or((entry, ""));
         self.name == name && self.has_siblings != part.is_empty() && one_line(&self.sqlite).contains(part)
@@ -109,7 +111,7 @@ pub(super) fn of_files(files: &[(String, String)]) -> Vec<Statement> {
     found
 }
 
-/// Searches tokens that stand in an item of a file.
+/// Adds the statements in `tokens` to `found`. `file` and `item` say where the tokens come from.
 fn search(mut tokens: &[TokenTree], (file, item): (&str, &str), found: &mut Vec<Statement>) {
     let mut item = item.to_owned();
     while let [first, more @ ..] = tokens {

@@ -1,10 +1,12 @@
-//! Fills every table of the catalogue, with no knowledge of what it is for.
+//! Fills every table in the database's catalogue with generated rows, without knowing what the table is for.
 //!
-//! Each value is a number of eight digits, written as its column's type, so that any two columns can be joined. A table has a part for each
-//! column of its widest key. In that part the column counts up, and most others have the one value [`COMMON`]: these are the large
-//! collection, the large group, the long channel, the player with many relations. In one more part no two rows share a value.
+//! Each value is an eight-digit number, written as its column's type, so that any two columns can be joined. A table has one part (a block
+//! of rows) for each column of its widest key. In that part the column counts up, and most other columns have the single value [`COMMON`].
+//! This imitates a large collection, a large group, a long channel or a player with many relations. In one additional part, no two rows
+//! share a value.
 //!
-//! Times always count up. Nulls, and the words that a `check` allows, come in long runs, which a filter without an index has to cross.
+//! Times always count up. Nulls, and the strings that a `check` allows, come in long runs, which a filter without an index has to scan
+//! through.
 
 use rookery_store::copy::TABLES;
 
@@ -12,15 +14,15 @@ use super::exceptions::Exceptions;
 use super::meter::{Dialect, Meter};
 use crate::{Place, Sql, Statements, Store, args};
 
-/// The rows of one part.
+/// The number of rows in one part (block of generated rows) of a table.
 pub(super) const PART: i64 = 3_000;
 
-/// The rows of a table that is listed as small.
+/// The number of rows generated for a table that the exceptions file lists as small.
 const SMALL: i64 = 6;
 
 const FIRST: i64 = 20_000_000;
 
-/// A value below all, one that thousands of rows have, one that a single row has, and one above all.
+/// A value below all generated values. Thousands of rows have `COMMON`, a single row has `RARE`, and `HIGH` is above all values.
 pub(super) const LOW: i64 = 10_000_000;
 pub(super) const COMMON: i64 = FIRST + PART / 2;
 pub(super) const RARE: i64 = COMMON + PART;
@@ -113,7 +115,7 @@ impl Table {
         Self { name, columns, keys }
     }
 
-    /// The statement that inserts these rows `n` of a part. Part 1 is that of the rare values.
+    /// Returns the statement that inserts the rows numbered `rows` of one part of the table. Part 1 holds the rare values.
     fn insert(
         &self,
         dialect: Dialect,
@@ -161,7 +163,8 @@ impl Table {
         self.keys.iter().any(|key| *key == [column])
     }
 
-    /// Whether a column is the one that keeps a key unique in a part. A column of words cannot.
+    /// Whether this column counts up in this part of the table, to keep a key unique. A column that a `check` limits to a list of strings
+    /// never does.
     fn counts_in(&self, part: i64, name: &str) -> bool {
         let can_count = |name: &&String| {
             self.columns
@@ -181,7 +184,7 @@ impl Table {
 }
 
 impl Column {
-    /// The expression of its value in the row `n`.
+    /// Returns the SQL expression for this column's value in generated row `n`.
     fn value(&self, dialect: Dialect, number: &str, part: i64) -> String {
         let mut choices: Vec<String> = self.words.iter().map(|word| format!("'{word}'")).collect();
         if choices.is_empty() {

@@ -1,5 +1,5 @@
-//! The run's own way into the database, which no fault touches. Triggers keep every version of a row, so the checker knows who held a match
-//! at the moment of its loss, and sees a write that was applied twice.
+//! Gives the chaos test its own database connection, which no injected fault affects. Triggers keep every version of a row, so the checker
+//! knows who held a match when it was lost, and sees a write that was applied twice.
 
 use sqlx::PgPool;
 use sqlx::postgres::PgPoolOptions;
@@ -28,7 +28,7 @@ impl Audit {
         serde_json::from_str(&stored).expect("the view fits the record")
     }
 
-    /// The running matches of the modules whose names fit this pattern of `like`.
+    /// Returns the running matches whose module name matches the SQL `like` pattern `module`.
     pub(super) async fn running(&self, module: &str) -> Vec<Placement> {
         let query = "select id, owner, backup from matches where status = 'running' and module like $1 order by id";
         let rows = sqlx::query_as(query).bind(module).fetch_all(&self.0).await;

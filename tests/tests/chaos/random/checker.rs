@@ -1,10 +1,11 @@
-//! Judges the record of a run. It knows which faults may cost which match, and nothing of how the server works.
+//! Checks the record of a chaos run against the server's guarantees. It knows which faults excuse the loss of which match, and nothing of
+//! how the server works.
 //!
 //! | part | promise |
 //! |---|---|
 //! | `blame` | when a node counts as failed |
 //! | `losses` | a match is lost or reset only when its owner and its backup have both failed |
-//! | `players` | inputs are applied, and outputs heard, once and in order; players are told the end that the row has |
+//! | `players` | inputs are applied, and outputs received, once and in order; players are told the end that the row has |
 //! | `states` | a client's copy of the synced state is whole, current, and free of others' secrets |
 //! | `effects` | writes, chat lines, mail and claims happen once and in order |
 //! | `settled` | after the faults the nodes are ready, and agree with the rows |
@@ -36,7 +37,7 @@ pub(super) enum Kind {
     Input,
     Output,
     Effect,
-    /// A row disagrees with the nodes or with what players were told.
+    /// A match's database row disagrees with the nodes, or with what players were told.
     Row,
     Waits,
     /// A process ended by itself.
@@ -46,10 +47,10 @@ pub(super) enum Kind {
 #[derive(Debug, Clone)]
 pub(super) struct Violation {
     pub(super) kind: Kind,
-    /// The match, if it is about one.
+    /// The id of the match that the violation concerns, if any.
     pub(super) id: Option<String>,
     pub(super) what: String,
-    /// Whether a later record may be free of it.
+    /// Whether the violation may be temporary, and absent from a later record of the run.
     pub(super) may_pass: bool,
 }
 
@@ -91,12 +92,12 @@ struct Verdict<'a> {
 }
 
 impl Verdict<'_> {
-    /// Notes what cannot be undone.
+    /// Records a permanent violation.
     fn broken(&mut self, kind: Kind, what: String) {
         self.push(kind, what, false);
     }
 
-    /// Notes what is wrong only if it stays so.
+    /// Records a violation that counts only if it persists.
     fn not_yet(&mut self, kind: Kind, what: String) {
         self.push(kind, what, true);
     }
@@ -114,9 +115,9 @@ impl Verdict<'_> {
 /// All that is known of one match.
 struct History<'a> {
     id: &'a str,
-    /// Never empty.
+    /// Every version of the match's database row, oldest first. Never empty.
     rows: &'a [Row],
-    /// None if the answer to its creation was lost.
+    /// What the match's players saw. `None` if the response to its creation was lost.
     table: Option<&'a Table>,
 }
 
@@ -142,7 +143,7 @@ impl History<'_> {
         self.table?.inputs.get((number as usize).checked_sub(1)?)
     }
 
-    /// The outputs that either player has heard, and the outcome.
+    /// Returns the outputs that either player has received, and the match's outcome.
     fn outputs(&self) -> impl Iterator<Item = &Output> {
         let heard = self.table.into_iter().flat_map(|table| table.heard.iter().flatten());
         let outputs = heard.filter_map(|(_, heard)| match heard {

@@ -1,5 +1,5 @@
-//! Runs the cluster and carries out a plan on it. Faults overlap, so none undoes itself: at each step the nodes, the relays and the lines to
-//! the store are set to what all active faults demand together.
+//! Runs the cluster and injects a plan's faults into it. Faults overlap, so a fault does not undo itself when it ends. Instead, each step
+//! sets the nodes, the relays and the database connections to the combined effect of all active faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -22,10 +22,10 @@ use super::tables::ZONES;
 
 const STEP: Duration = Duration::from_millis(25);
 
-/// A starved node runs for one step in so many.
+/// A CPU-starved node runs during only one in this many steps of the director.
 const STARVED_STEPS: u64 = 8;
 
-/// When a step comes this late, the machine has stood still, and the nodes with it.
+/// A step that comes this late means that the test machine has stalled, and the nodes with it.
 const STALL_MS: Ms = 1_000;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -95,7 +95,7 @@ impl Director {
         }
     }
 
-    /// Where the nodes listen, without those that stay dead.
+    /// Returns the addresses of all nodes, except those that were killed permanently.
     pub(super) fn places(&self) -> Vec<Place> {
         self.nodes
             .iter()
@@ -104,7 +104,7 @@ impl Director {
             .collect()
     }
 
-    /// Returns when the plan's time is over and every fault has ended.
+    /// Injects the plan's faults. Returns when the plan's time is over and every fault has ended.
     pub(super) async fn perform(&mut self, plan: &Plan, began: Ms, errands: &Errands) {
         let (ask, mut asked) = mpsc::channel(1);
         let mut running = JoinSet::new();
@@ -192,7 +192,7 @@ impl Director {
         }
     }
 
-    /// Runs `rookery node forget` for the nodes that stay dead. It is refused as long as they count as alive.
+    /// Runs `rookery node forget` for the permanently killed nodes. The cluster refuses that while it still considers them alive.
     pub(super) async fn forget_the_dead(&mut self) {
         let Some(living) = self.nodes.iter().find(|node| node.is_ready()) else {
             return;
@@ -207,7 +207,7 @@ impl Director {
         }
     }
 
-    /// Asks every node that should live how things stand.
+    /// Fetches the view of the cluster from every node that should be alive.
     pub(super) async fn views(&self) -> BTreeMap<usize, Result<View, String>> {
         let living = self.nodes.iter().enumerate().filter(|(_, node)| !node.is_gone());
         let asking = living.map(async |(index, node)| {
@@ -217,7 +217,7 @@ impl Director {
         join_all(asking).await.into_iter().collect()
     }
 
-    /// The faults and the lives so far.
+    /// Returns a record of the faults and the node processes so far.
     pub(super) fn record(&self) -> Record {
         let mut spans = self.over.clone();
         spans.sort_by_key(|span| span.from);
@@ -229,7 +229,7 @@ impl Director {
     }
 }
 
-/// Waits for the next step. Returns the stall if that took far too long.
+/// Sleeps until the next step. Returns a `Fault::Stall` span if the sleep took far too long.
 async fn pause() -> Option<Span> {
     let from = now_ms();
     tokio::time::sleep(STEP).await;

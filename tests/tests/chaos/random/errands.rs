@@ -1,5 +1,5 @@
-//! The faults that take requests to the cluster: upgrades, moves, and the preparation of a slow rebuild. They meet the other faults, so any
-//! request may fail. That is no finding; a match that it harms is one.
+//! Carries out the faults that need requests to the cluster: upgrades, moves, and the preparation of a slow rebuild. They overlap with
+//! other faults, so any request may fail. A failed request is not a violation, but harm to a match is.
 
 use std::time::Duration;
 
@@ -20,19 +20,20 @@ use super::tables::{DURABILITIES, Dealer, Tables};
 
 const MOVED_AT_ONCE: usize = 5;
 
-/// The matches of a slow rebuild, and the memory of each.
+/// How many large matches a slow rebuild creates. `LARGE_KIB` is the memory of each.
 const LARGE_MATCHES: usize = 5;
 const LARGE_KIB: u64 = 1_024;
 
-/// Millions of steps of the guest, at about 5 ns each. An owner replaces a journal by a snapshot when its replay would take 30 ms for each
-/// MiB. The short work stays below that. The long one is in the journal only until the next snapshot has arrived.
+/// The CPU work of a short input, in millions of guest steps of about 5 ns each. An owner replaces a journal with a snapshot when its
+/// replay would take 30 ms per MiB, and `SHORT_WORK` stays below that. An input with `LONG_WORK` is in the journal only until the next
+/// snapshot has arrived.
 const SHORT_WORK: u64 = 5;
 const LONG_WORK: u64 = 300;
 
-/// A starved node needs about this long to replay the long work.
+/// How long the backup is CPU-starved. It needs about this long to replay an input with `LONG_WORK`.
 const STARVED_MS: Ms = 13_000;
 
-/// Faults that begin at once, and how long each lasts.
+/// Faults that the director is asked to start immediately, each with its duration.
 pub(super) type Asked = Vec<(Fault, Ms)>;
 
 #[derive(Clone)]
@@ -53,7 +54,7 @@ impl Errands {
         }
     }
 
-    /// Does what this fault needs besides the director's work.
+    /// Makes the requests to the cluster that this fault needs, in addition to what the director does.
     pub(super) async fn run(self, span: Span, director: mpsc::Sender<Asked>) {
         let mut random = StdRng::seed_from_u64(self.seed << 32 ^ span.from);
         match span.fault {
@@ -114,7 +115,7 @@ impl Errands {
         Some(dealer)
     }
 
-    /// Gives the long work to a large match that has a backup. Returns the faults that make its take-over slow.
+    /// Sends a `LONG_WORK` input to a large match that has a backup. Returns the faults that make its takeover slow.
     async fn overload(&self, large: &[Dealer], random: &mut StdRng) -> Option<Asked> {
         let index = |wanted: &str| (0..self.places.len()).find(|node| name(*node) == wanted);
         let running = self.audit.running("%").await;

@@ -1,4 +1,4 @@
-//! One node of a run through all of its lives: it is brought into the state that the faults demand, and restarted as a supervisor would.
+//! Supervises one node of a chaos run across restarts. Puts the node into the state that the faults demand, and restarts it when it exits.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use super::record::{End, Life, Ms, now_ms};
 /// The pause before a process that ended by itself is started again.
 const RESTART_AFTER_MS: Ms = 500;
 
-/// Where a node listens in each of its lives.
+/// A node's listen addresses, which stay the same across restarts.
 #[derive(Debug, Clone)]
 pub(super) struct Place {
     pub(super) client: SocketAddr,
@@ -80,7 +80,7 @@ impl Node {
         }
     }
 
-    /// Notes what the process has done by itself, and starts, stops or continues it.
+    /// Records what the process has done by itself, such as exiting. Then starts, freezes or resumes it as the faults require.
     pub(super) fn tend(&mut self, is_held_down: bool, is_stopped: bool) {
         self.observe();
         let has_rested = |(at, _): &(Ms, End)| now_ms() > at + RESTART_AFTER_MS;

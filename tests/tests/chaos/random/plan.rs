@@ -1,7 +1,7 @@
-//! The schedule of a seed: which faults begin when, and how long they last.
+//! Generates the fault schedule for a seed: which faults begin when, and how long they last.
 //!
-//! Faults come in waves of one to three, with pauses in which the cluster may or may not have recovered. Without pauses every match would
-//! soon lack its backup, and every loss would be excused.
+//! Faults come in waves of one to three, with pauses in which the cluster may or may not recover. Without pauses every match would soon
+//! lack its backup, and every loss would be excused.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -15,10 +15,10 @@ use rookery_test_proxy::Trouble;
 
 use super::record::Ms;
 
-/// The last wave begins so long before the end, and no fault outlasts the end.
+/// How long before the end of the run the last wave of faults begins. No fault outlasts the run.
 const LAST_WAVE_MS: Ms = 6_000;
 
-/// A slow rebuild needs so long, and the nodes that stay dead up to 45 s. Shorter runs have neither.
+/// How long a slow rebuild needs. Permanently killed nodes need up to 45 s. Runs shorter than `LONG_RUN_MS` have neither fault.
 const SLOW_REBUILD_MS: Ms = 25_000;
 const LONG_RUN_MS: Ms = 40_000;
 
@@ -29,7 +29,7 @@ pub(super) struct Plan {
     /// The value of `cluster.profile`.
     pub(super) profile: &'static str,
     pub(super) lasts: Ms,
-    /// In the order of their beginnings, which count from the start of the faults.
+    /// The planned faults, sorted by start time. Times are relative to the start of fault injection.
     pub(super) spans: Vec<Span>,
 }
 
@@ -42,15 +42,15 @@ pub(super) struct Span {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// `kill -9`. The node returns when the span is over.
+    /// Kills the node with `kill -9`. It restarts when the fault's span is over.
     Kill(usize, Return),
-    /// SIGTERM. The node returns when it has exited and the span is over.
+    /// Sends the node SIGTERM. It restarts once it has exited and the fault's span is over.
     Drain(usize, Return),
-    /// SIGSTOP.
+    /// Freezes the node with SIGSTOP.
     Stop(usize),
     /// The node runs for an eighth of the time, as in a container with a small share of a processor.
     Starve(usize),
-    /// Datagrams are dropped in these directions. The text names the shape.
+    /// A network partition: datagrams are dropped for these (from, to) pairs of nodes. The string describes the partition's shape.
     Cut(String, BTreeSet<(usize, usize)>),
     Store(Vec<usize>, Trouble),
     /// The node gets large matches with long journals, and is killed while a backup is starved.
@@ -59,14 +59,14 @@ pub(super) enum Fault {
     Upgrade,
     /// An operator moves some matches.
     Moves,
-    /// The machine stood still. It is observed, never planned.
+    /// The test machine stalled. This fault is only observed, never planned.
     Stall,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Return {
     Warm,
-    /// On an empty data directory.
+    /// The node restarts with an empty data directory.
     Cold,
     Never,
 }
@@ -199,7 +199,8 @@ fn cut(nodes: &[usize], random: &mut StdRng) -> (Fault, Vec<usize>) {
     (links(side, others, ways), side.to_vec())
 }
 
-/// The sign of a cut, and whether it drops what leaves its first side and what comes to it.
+/// The directions of a partition: its symbol in reports, whether it drops traffic from its first side, and whether it drops traffic to that
+/// side.
 type Ways = (&'static str, bool, bool);
 
 const BOTH_WAYS: Ways = ("<-/->", true, true);

@@ -1,4 +1,4 @@
-//! Everything that is known of a run, as plain data: what was done to the nodes, what players heard, and what the database holds.
+//! Everything that is known of a run, as plain data: what was done to the nodes, what players received, and what the database holds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
@@ -22,7 +22,7 @@ pub(super) fn time_of_day(at: Ms) -> String {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Record {
-    /// When the faults began, when the last one ended, and when this record was made.
+    /// When the faults began. `healed` is when the last one ended, and `now` is when this record was made.
     pub(super) began: Ms,
     pub(super) healed: Ms,
     pub(super) now: Ms,
@@ -31,7 +31,7 @@ pub(super) struct Record {
     pub(super) lives: Vec<Life>,
     pub(super) tables: Vec<Table>,
     pub(super) stored: Stored,
-    /// What each living node says now.
+    /// Each live node's current view of the cluster, by node index.
     pub(super) views: BTreeMap<usize, Result<View, String>>,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Life {
     pub(super) node: usize,
     pub(super) started: Ms,
     pub(super) ready: Option<Ms>,
-    /// When it got SIGTERM.
+    /// When the process got SIGTERM.
     pub(super) drained: Option<Ms>,
     pub(super) end: Option<(Ms, End)>,
 }
@@ -56,17 +56,17 @@ pub(super) struct Life {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum End {
     Killed,
-    /// It exited with 0 after SIGTERM.
+    /// The process exited with status 0 after SIGTERM.
     Left,
-    /// It ended in any other way, with this status.
+    /// The process ended unexpectedly, with this status.
     Crashed(String),
 }
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct View {
-    /// The number of members that it calls ready.
+    /// The number of members that the node considers ready.
     pub(super) ready: usize,
-    /// The number of matches that it runs.
+    /// The number of matches that the node runs.
     pub(super) owns: usize,
     /// The matches of the cluster, as their owners describe them.
     pub(super) matches: Vec<Listed>,
@@ -87,10 +87,10 @@ pub(super) struct Table {
     pub(super) id: String,
     /// The numbers of the two players' clients, which name their logs.
     pub(super) clients: [usize; 2],
-    /// Input `n` is at `n - 1`.
+    /// The inputs that were sent. Input `n` is at index `n - 1`.
     pub(super) inputs: Vec<Input>,
     pub(super) heard: [Vec<(Ms, Heard)>; 2],
-    /// The copies of the synced state that each player has had, with their seat. Half of the clients do not ask for it.
+    /// The synced states that each player has seen, each with the player's seat. Half of the clients do not ask for synced state.
     pub(super) states: [Vec<(u32, State)>; 2],
 }
 
@@ -106,9 +106,9 @@ pub(super) struct State {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Input {
     pub(super) sent: Ms,
-    /// The words of tests/guests/witness.
+    /// The commands in this input, such as `write` or `finish`. tests/guests/witness defines them.
     pub(super) orders: Vec<String>,
-    /// The error with which the client gave it up.
+    /// The error with which the client failed this input, if it did.
     pub(super) refused: Option<String>,
 }
 
@@ -134,7 +134,7 @@ pub(super) enum Heard {
     Ended(Option<Output>),
     Lost,
     Failed(String),
-    /// The player lost the seat in another way, or was refused one.
+    /// The player was refused a seat, or lost it for a reason that no other variant covers.
     Dismissed(String),
 }
 
@@ -147,11 +147,11 @@ pub(super) struct Output {
     pub(super) unanswered: u64,
     pub(super) gaps: Vec<Gap>,
     pub(super) failures: Vec<Failure>,
-    /// The letters that the match has received, with their senders. Only a report has them.
+    /// The mail that the match has received, each with its sender. Present only in the answer to a `report` or `finish` command.
     pub(super) mail: Option<Vec<(String, Stamp)>>,
 }
 
-/// An input that did not follow the one before.
+/// A gap in the numbers of the inputs that the match has received.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(super) struct Gap {
     pub(super) after: u64,
@@ -166,7 +166,7 @@ pub(super) struct Failure {
     pub(super) why: String,
 }
 
-/// Names an effect: the era of its match, and the input that ordered it.
+/// Identifies an effect by its match's era (the time of the start or last restore) and the number of the input that requested it.
 pub(super) type Stamp = (Ms, u64);
 
 /// What the database holds, and has held.
@@ -174,11 +174,11 @@ pub(super) type Stamp = (Ms, u64);
 pub(super) struct Stored {
     /// Every version of the row of each match, oldest first.
     pub(super) rows: BTreeMap<String, Vec<Row>>,
-    /// When each life of a node, by its generation, committed a renewal of its row.
+    /// For each node process, the times at which it committed a lease renewal.
     pub(super) renewals: Vec<(Holder, Vec<Ms>)>,
-    /// Every write of a numbered value, by match and in their order.
+    /// For each match, every write of a value whose key is an input's number, in order.
     pub(super) writes: BTreeMap<String, Vec<Write>>,
-    /// The value `last` of each match.
+    /// Each match's stored value `last`, which every write of that match overwrites.
     pub(super) last: BTreeMap<String, Stamp>,
     /// The chat lines of each match, in their order.
     pub(super) lines: BTreeMap<String, Vec<Stamp>>,
@@ -234,7 +234,7 @@ pub(super) enum Status {
     Lost,
 }
 
-/// A life of a node as rows name it. Its generation is the time at which it registered.
+/// One run of a node process, as database rows identify it. Its generation is the time at which it registered.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(super) struct Holder {
     pub(super) name: String,

@@ -1,4 +1,4 @@
-//! Writes a run for a reader: its result in one line, its schedule, and the history of a match.
+//! Formats a chaos run for people to read: its result in one line, its schedule, and the history of a match.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,11 +6,11 @@ use super::checker::Violation;
 use super::plan::{Plan, name};
 use super::record::{Heard, Holder, Ms, Record, Status, time_of_day};
 
-/// A failure prints so many violations, and the histories of so many matches. The file has all.
+/// The most violations that a failed run prints. `HISTORIES_MAX` limits the match histories likewise. The report file has all of them.
 const VIOLATIONS_MAX: usize = 20;
 const HISTORIES_MAX: usize = 3;
 
-/// A pause between two outputs that a history shows.
+/// A match's printed history shows the pauses between two outputs that exceed this.
 const PAUSE_MS: Ms = 2_000;
 
 /// The line that `scripts/chaos` prints for a seed.
@@ -75,7 +75,7 @@ fn tell<'a>(plan: &Plan, record: &Record, violations: &[Violation], ids: impl It
     text
 }
 
-/// Each line has the time of day, and the time since the faults began.
+/// Formats events in time order. Each line has the time of day and the time since the faults began.
 fn timeline(record: &Record, mut events: Vec<(Ms, String)>) -> String {
     events.sort_by_key(|(at, _)| *at);
     let line = |(at, event): (Ms, String)| format!("  {} {:>9}  {event}\n", time_of_day(at), record.time(at));

@@ -1,5 +1,5 @@
-//! The players of a run, on the real client. Each match has two: one sends orders for tests/guests/witness, and both note all that they hear.
-//! They judge nothing.
+//! The players of a run, on the real client. Each match has two: one sends commands to tests/guests/witness, and both record everything
+//! that they receive. They check nothing themselves.
 //!
 //! Some matches last for the whole run and receive the mail. Others finish after a few seconds, with a last write. A match that is over is
 //! replaced by a new one of its kind.
@@ -24,21 +24,22 @@ use super::record::{Heard, Input, Ms, State, Table, now_ms, time_of_day};
 
 pub(super) const DURABILITIES: [&str; 3] = ["memory", "replicated", "stored"];
 
-/// The zones and their modules. Each is a world of its own, since a player may sit in both.
+/// The zones and their modules. Each zone is in a world of its own, since a player may be in both at once.
 pub(super) const ZONES: [(&str, &str); 2] = [("beach", "witness-stored"), ("cave", "witness-memory")];
 
 const PLAYERS: usize = 8;
 
-/// Matches that finish soon, at any one time.
+/// How many short-lived matches run at any one time.
 const BRIEF_MATCHES: usize = 4;
 
-/// Inputs of a match that may be unacknowledged. With these rates no outbox fills, so no request is answered `busy`.
+/// The most inputs of a match that may be unacknowledged. At these rates no outbox fills, so no request is answered `busy`.
 const OPEN_INPUTS_MAX: usize = 12;
 const BUSY_MS: std::ops::Range<Ms> = 100..500;
 const QUIET_MS: std::ops::Range<Ms> = 6_000..25_000;
 const BRIEF_LIFE_MS: std::ops::Range<Ms> = 1_000..9_000;
 
-/// Nodes compile at a low priority, which takes a minute on a machine that runs too many seeds at once.
+/// The timeout for seating the players. Nodes compile at a low priority, which takes a minute on a machine that runs too many seeds at
+/// once.
 const SEATED_WITHIN: Duration = Duration::from_secs(180);
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -49,9 +50,9 @@ pub(super) struct Tables(Arc<Shared>);
 struct Shared {
     players: Vec<Rookery>,
     tables: Mutex<Vec<Arc<Mutex<Table>>>>,
-    /// The matches that receive mail.
+    /// The ids of the long-lived matches, which receive the mail.
     lasting: Mutex<Vec<String>>,
-    /// The faults are over: no new matches, and only reports are ordered.
+    /// Cancelled when the faults are over. From then on no matches are created, and players ask only for reports.
     healed: CancellationToken,
 }
 
@@ -68,7 +69,7 @@ pub(super) struct Dealer {
     pub(super) id: String,
     seat: Match,
     table: Arc<Mutex<Table>>,
-    /// It is held from numbering an input until the client has it.
+    /// A lock that keeps inputs in order. It is held from numbering an input until the input is handed to the client.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -119,7 +120,7 @@ impl Tables {
         self.0.healed.cancel();
     }
 
-    /// Sends the clients without a connection to these nodes, as a load balancer would. All nodes that a client knows may be dead for good.
+    /// Points disconnected clients to these nodes, as a load balancer would. All nodes that a client knows may be permanently dead.
     pub(super) async fn guide(&self, places: &[Place]) {
         for (player, place) in self.0.players.iter().zip(places.iter().cycle()) {
             if player.status().link == LinkState::Retrying {
@@ -291,7 +292,8 @@ fn frame_log(path: &Path) -> Tap {
     })
 }
 
-/// Seats a player, however long that takes, and notes what they hear from then on. Returns none if the match is over.
+/// Joins a player to the match, retrying as long as needed, and records what they receive from then on. Returns `None` if the match is
+/// over.
 async fn join(player: &Rookery, table: &Arc<Mutex<Table>>, chair: usize) -> Option<Match> {
     let id = table.lock().unwrap().id.clone();
     let (table, watched) = (Arc::clone(table), Arc::clone(table));
@@ -319,7 +321,7 @@ async fn join(player: &Rookery, table: &Arc<Mutex<Table>>, chair: usize) -> Opti
     Some(seat)
 }
 
-/// Notes a player's copies of the synced state, if their client has asked for it.
+/// Records each synced state that a player sees, if their client has asked for synced state.
 async fn watch_state(seat: Match, table: Arc<Mutex<Table>>, chair: usize) {
     let Ok(world) = seat.sync::<State>().await else { return };
     loop {
@@ -331,7 +333,7 @@ async fn watch_state(seat: Match, table: Arc<Mutex<Table>>, chair: usize) {
     }
 }
 
-/// What the refusal of a join says of the match; none if the player should try again.
+/// Converts a join error into the final event to record for the player. Returns `None` if the join should be retried.
 fn final_refusal(error: &Error) -> Option<Heard> {
     let Code::Server(code) = error.code else { return None };
     let detail = |name| error.details.get(name).and_then(|detail| detail.as_str());

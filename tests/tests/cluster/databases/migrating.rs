@@ -17,7 +17,7 @@ fn spawn(name: &str, dir: &Path, url: &str) -> (NodeProcess, Ops) {
     (spec.spawn(), Ops::new(operators))
 }
 
-/// Waits until a node says that it is alive, and why it is not ready.
+/// Waits until the node's `/readyz` gives a reason with all of `words`. Checks that the node is alive but not ready.
 async fn says(node: &mut NodeProcess, ops: &Ops, words: &[&str]) {
     let status = until(&format!("{} says {words:?}", node.name()), async || {
         assert_eq!(node.try_exited(), None);

@@ -16,7 +16,8 @@ use tokio::time::{sleep, timeout};
 
 use super::*;
 
-/// It counts inputs that come in their order, and answers each with a message, of which every tenth is too large for a datagram.
+/// A match script that counts the inputs that arrive in order, and answers each with a message. Every tenth message is too large for a
+/// datagram.
 const SCRIPT: &str = r#"import { t } from "rookery";
 const State = t.struct({ ticks: t.int(), counted: t.int(), wrong: t.int() });
 export default class {
@@ -36,7 +37,8 @@ struct State {
     wrong: u64,
 }
 
-/// The percentage of UDP packets that the relays lose. Of the others as many come twice, the second time late.
+/// The percentage of UDP packets that the relays drop. The same percentage of the remaining packets is duplicated, and the duplicate is
+/// delayed.
 type Loss = Arc<AtomicU32>;
 
 async fn pass(loss: &Loss, socket: &Arc<UdpSocket>, packet: &[u8], to: SocketAddr) {
@@ -114,7 +116,8 @@ impl Player {
         }
     }
 
-    /// Plays until the session uses this transport, and for so many inputs more. Each counts once, and each answer comes once and in order.
+    /// Sends inputs until the session uses `transport`, and then `inputs` more. Checks that each is applied once, and that each answer
+    /// arrives once and in order.
     async fn play(&mut self, transport: Transport, inputs: u64) {
         let (heard, mut left) = (self.sent, inputs);
         while left > 0 {

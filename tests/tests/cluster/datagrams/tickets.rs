@@ -1,4 +1,4 @@
-//! Clients that speak WebTransport themselves: with wrong tickets, with none, and with too many datagrams.
+//! Tests raw WebTransport clients that have a wrong ticket, have none, or send too many datagrams.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ async fn connect(offer: &Value) -> Result<Connection, HandshakeError> {
     dial(&url(offer), &hashes, || unreachable!("there are hashes")).await
 }
 
-/// Shows a ticket to the node of an offer.
+/// Opens a WebTransport session to the node that made `offer`, and presents `ticket`.
 async fn show(offer: &Value, ticket: &Value) -> Result<Session, HandshakeError> {
     Session::open(connect(offer).await.unwrap(), url(offer), ticket.as_str().unwrap()).await
 }
@@ -114,7 +114,8 @@ async fn strangers_are_few_and_soon_gone_and_keep_no_player_out() {
     assert!(metric(&cluster, 0, &connections("turned_away")).await >= 83.0);
 }
 
-/// Firefox 153 opens such a connection before each session. Here they are more than the places of strangers at one address.
+/// Firefox 153 opens an unused, speculative connection before each session. This test opens more of them than the limit on unauthenticated
+/// connections from one address.
 #[tokio::test(flavor = "multi_thread")]
 async fn speculative_connections_keep_no_player_out_and_do_not_count_as_wrong_tickets() {
     const PLAYERS: u8 = 20;
@@ -129,7 +130,8 @@ async fn speculative_connections_keep_no_player_out_and_do_not_count_as_wrong_ti
     assert_eq!(metric(&cluster, 0, &connections("no_ticket")).await, 0.0);
 }
 
-/// A session whose frames the test numbers itself. It never answers, so the node's frames stay on the socket.
+/// A datagram session whose frames the test numbers itself. It never answers the node's datagrams, so the node keeps sending its frames on
+/// the WebSocket.
 struct Raw {
     socket: Socket,
     session: Session,
@@ -154,7 +156,7 @@ impl Raw {
         self.session.datagrams().send(&datagram);
     }
 
-    /// Has the socket carry a ping too, and returns the answer to the next ping that is answered.
+    /// Sends the ping `number` over the WebSocket, and returns the next pong, which may answer another ping.
     async fn ping_on_socket(&mut self, number: u64) -> Value {
         self.socket.send_message(envelope::mark(number).into()).await.unwrap();
         let frame = json!({"type": "session.ping", "id": number}).to_string();

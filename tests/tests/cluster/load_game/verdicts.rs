@@ -1,4 +1,4 @@
-//! A load test holds only when its bots had seats, their inputs were played, and their requests were answered in time.
+//! Tests that a load test passes only if its bots got seats, their inputs were applied, and their requests were answered in time.
 
 use std::net::TcpListener;
 

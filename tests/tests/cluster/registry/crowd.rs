@@ -1,4 +1,4 @@
-//! Many who press "play" at the same time are all seated, and not alone.
+//! Tests many players who press "play" at the same time: all get a seat, and an opponent.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use rookery_tests::harness::{Account, Client, Encoding, Refused, TestCluster};
 use serde_json::{Value, json};
 
-/// A cluster on which a crowd may come from one address.
+/// Starts a cluster whose sign-in rate limit allows many players from one address.
 async fn crowded(nodes: usize) -> TestCluster {
     let builder = TestCluster::builder(nodes).set("limits.accounts", "100000/s burst 100000");
     let cluster = builder.start().await;
@@ -15,7 +15,7 @@ async fn crowded(nodes: usize) -> TestCluster {
     cluster
 }
 
-/// Opens this many sessions, turn by turn on all nodes.
+/// Opens `count` sessions, round-robin over all nodes.
 async fn sessions(cluster: &TestCluster, count: usize) -> Vec<Client> {
     let addresses: Vec<_> = cluster.nodes().iter().map(|node| node.client_address()).collect();
     let opened = futures_util::stream::iter(0..count).map(|no| {
@@ -33,7 +33,7 @@ async fn play(client: &Client) -> Result<String, Refused> {
     Ok(joined["match"].as_str().expect("an id").to_owned())
 }
 
-/// Statements that the nodes have made so far.
+/// Returns how many database statements the nodes have run so far.
 async fn statements(cluster: &TestCluster) -> f64 {
     let mut sum = 0.0;
     for node in 0..cluster.nodes().len() {
@@ -48,7 +48,8 @@ async fn statements(cluster: &TestCluster) -> f64 {
     sum
 }
 
-/// Has as many press "play" at once. All are seated within this time, in matches of two but for one or two that wait for the next.
+/// Has `players` players press "play" at once. Asserts that all are seated in time and in pairs, except for a few who wait for the next
+/// player.
 async fn all_play(nodes: usize, players: usize, within: Duration) {
     let cluster = crowded(nodes).await;
     let clients = sessions(&cluster, players).await;

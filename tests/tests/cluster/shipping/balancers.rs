@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::super::deploy::{Balancer, haproxy, nginx, serves};
 use super::{Desk, Said};
 
-/// Each file, and the path under which it offers the node.
+/// Each load balancer configuration file, with the URL path prefix under which it exposes the node.
 const FILES: [(&str, &str); 3] = [("haproxy.cfg", ""), ("nginx.conf", ""), ("nginx-path.conf", "/game")];
 
 /// A balancer with a plain port and one with TLS, whose certificate is `tls.crt` in its folder.
@@ -25,7 +25,8 @@ struct Front {
 }
 
 impl Front {
-    /// One node stands for all that the file names. The usual time-outs of 60 s become `usual`.
+    /// Starts a load balancer from `file`, with every node in the file replaced by this one node. The usual timeouts of 60 s are replaced
+    /// by `usual`.
     async fn start(file: &str, client: SocketAddr, ops: SocketAddr, usual: &str) -> Self {
         let (dir, ports) = (tempfile::tempdir().unwrap(), free_ports(2));
         let [plain, tls] = [0, 1].map(|at| SocketAddr::from(([127, 0, 0, 1], ports[at])));
@@ -76,7 +77,8 @@ async fn status(stream: TcpStream) -> u16 {
     line.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
-/// A node that takes deploys and mods from behind a proxy, and the token of the class `release`, which is also in the file `token`.
+/// Starts a node that accepts deploys and mods from behind a proxy. Also returns a token of the class `release`, which is written to the
+/// file `token` too.
 async fn public_desk() -> (Desk, String) {
     let desk = Desk::with(|spec| {
         spec.set("releases.public", true).set("mods.public", true);

@@ -16,15 +16,16 @@ const CHUNKS: &str = "POST /v1/releases/chunks";
 const ACTIVATE: &str = "POST /v1/releases";
 
 enum Fault {
-    /// Passes the request on, and answers with this status instead of the node.
+    /// The proxy forwards the request, but replaces the node's response with this status.
     LoseAnswer(u16),
-    /// Never passes the request on, and tells the test.
+    /// The proxy never forwards the request, and notifies the test.
     Hang(Arc<Notify>),
     Redirect,
     NotFound,
 }
 
-/// Starts a proxy, and returns the option that names it. `fault` gets each request's route, and how often that has been asked.
+/// Starts a fault-injecting proxy, and returns the command-line option that selects it. `fault` gets each request's route, and how often
+/// that route has been requested.
 async fn proxy(desk: &Desk, fault: impl Fn(&str, usize) -> Option<Fault> + Clone + Send + Sync + 'static) -> String {
     let (node, counts) = (desk.node.ops_address(), Arc::new(Mutex::new(BTreeMap::new())));
     let handle = move |request: Request| async move {

@@ -1,4 +1,4 @@
-//! What becomes the page of a release, and what stays private.
+//! Tests which files become part of a game release's web page, and which stay private.
 
 use std::os::unix::fs::symlink;
 

@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use super::{Desk, Said};
 
-/// Starts a server on loopback, and writes an `ssh` that knows it as `play` and notes its process ids.
+/// Starts an SSH server on loopback. Also writes an `ssh` wrapper script that knows the server as `play` and records its own process ids.
 async fn start_sshd(desk: &Desk) {
     for key in ["host", "user"] {
         let mut keygen = Command::new("ssh-keygen");

@@ -1,11 +1,11 @@
-//! A node stops while a match is moving to it, as when all nodes are stopped at once. It is the only one that can save the match.
+//! Tests a node that stops while a match is moving to it, as when all nodes are stopped at once. Only that node can save the match.
 
 use rookery_tests::harness::{PATIENCE, SqlConnection};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::*;
 
-/// Long enough for the last saves of the other matches, and shorter than the time-out of a statement.
+/// How long the test holds up the match's arrival: long enough for the other matches' last saves, and shorter than a statement's timeout.
 const A_MOMENT: Duration = Duration::from_millis(300);
 
 async fn check_arrival_is_saved(has_backups: bool, parked_for: &str, takes: Duration) {

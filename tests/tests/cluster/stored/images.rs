@@ -1,4 +1,4 @@
-//! Stored matches that come back from an image of their memory, where `save` or `load` would not bring them back.
+//! Tests `stored` matches that are restored from a snapshot of their memory, in cases where `save` or `load` could not restore them.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::{BACK_WITHIN, add, ledger_cluster};
 
 const TERRAIN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/terrain/match.ts");
 
-/// What a command prints that succeeds.
+/// Runs a command that must succeed against the node with this index, and returns its output.
 async fn printed(cluster: &TestCluster, index: usize, arguments: &[&str]) -> String {
     let ops = format!("http://{}", cluster.node(index).ops_address());
     let mut command = tokio::process::Command::new(rookery_binary());
@@ -18,7 +18,7 @@ async fn printed(cluster: &TestCluster, index: usize, arguments: &[&str]) -> Str
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Stops a node in order, starts it again, and waits until the match runs.
+/// Stops a node cleanly, starts it again, and waits until the match runs.
 async fn restart(cluster: &mut TestCluster, index: usize, game_match: &str) {
     cluster.node_mut(index).terminate();
     cluster.node_mut(index).exited(Duration::from_secs(40)).await;

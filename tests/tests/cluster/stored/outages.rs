@@ -1,5 +1,5 @@
-//! What does not answer, or answers with a no that lasts: the database, a dead node, a row that can never begin. Nobody asks without a pause,
-//! and whoever waits is told.
+//! Tests `stored` matches under lasting failures: a database outage, a dead node, or a match that can never start. Nodes must pause between
+//! retries, and anyone who waits must be told.
 
 use std::time::Duration;
 
@@ -116,7 +116,8 @@ async fn listed(ops: &Ops, game_match: &str) -> Value {
     shown.unwrap_or_else(|| panic!("{game_match} is not in {page}")).clone()
 }
 
-/// The lease of 10 s, counted from the last renewal, and half a second.
+/// The expected time from the start of a database outage until a match pauses. It pauses when its 10 s lease expires, counted from the last
+/// renewal, plus half a second.
 const STANDS_STILL_AFTER: std::ops::Range<Duration> = Duration::from_secs(5)..Duration::from_secs(14);
 
 const OUTAGE: Duration = Duration::from_secs(15);
@@ -205,7 +206,7 @@ async fn a_node_that_stops_while_the_store_is_away_saves_its_last_states_when_it
     sum_is(&ben, 3).await;
 }
 
-/// SIGTERM, while the cluster is borrowed by its outage.
+/// Sends SIGTERM to a node by its process id, for use while an outage has borrowed the `TestCluster`.
 fn terminate(pid: u32) {
     let pid = rustix::process::Pid::from_raw(pid as i32).expect("a process has an id");
     rustix::process::kill_process(pid, rustix::process::Signal::TERM).expect("our own child can be signalled");

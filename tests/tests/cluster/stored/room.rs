@@ -6,10 +6,10 @@ use serde_json::json;
 
 use super::{add, ledger_cluster, ledger_on, saved_after, saves, view};
 
-/// A match needs 4 GiB of addresses, and nothing else that a node does needs as much.
+/// An amount of free address space that is too small for a match, which needs 4 GiB. Nothing else that a node does needs this much.
 const TOO_LITTLE: u64 = 2 << 30;
 
-/// Lets a process have this much more address space than it has; all that it wants without.
+/// Limits a process's address space to its current size plus `more` bytes. `None` lifts the limit.
 fn limit_addresses(pid: u32, more: Option<u64>) {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let size = status.lines().find_map(|line| line.strip_prefix("VmSize:")).unwrap();

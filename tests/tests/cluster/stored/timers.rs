@@ -1,4 +1,4 @@
-//! A script's timers by name and its classes, on a real node.
+//! Tests a script's named timers and its class instances on a real node.
 
 use rookery_tests::harness::{Encoding, TestCluster, eventually, until_within};
 use serde_json::json;
@@ -6,7 +6,8 @@ use serde_json::json;
 use super::{BACK_WITHIN, saved_after, saves};
 use crate::cluster::rolling_back::rookery;
 
-/// The bot counts its turns by a timer whose argument it is, and the match tells the count in its field.
+/// A match script whose timer gets a `Bot` object as its argument and increments the bot's count. The match reports whether the bot in its
+/// own field has the same count.
 const SCRIPT: &str = r#"
 class Bot { turns = 0; think = () => ++this.turns; }
 export default class {
@@ -58,7 +59,7 @@ async fn a_timer_by_name_outlasts_an_upgrade_and_the_death_of_all_nodes() {
     assert_eq!(turn["data"]["isSame"], true);
 }
 
-/// A turn of a day. Whoever joins hears the match's time at its restore.
+/// A match script that only waits for a one-day timer. A joining player receives the match time at which it was restored.
 const QUIET: &str = r#"
 export default class {
   static manifest = { name: "NAME", version: "1.0.0", durability: "stored" };

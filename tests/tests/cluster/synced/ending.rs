@@ -1,4 +1,5 @@
-//! A match ends while a player's client or node is out of touch with it. The client gets the last view before the end.
+//! Tests a match that ends while a player's client or node is cut off from it. The client must get the final view before it is told of the
+//! end.
 
 use rookery_tests::harness::placed::pair;
 

@@ -1,5 +1,5 @@
-//! Transfers in their corners: what is asked and said on the way, players without a socket, targets that are full or end, and nodes
-//! that stand still, hand matches over or die at the wrong moment.
+//! Tests edge cases of transfers: requests and messages during a transfer, players without a socket, target matches that are full or end,
+//! and nodes that freeze, hand matches over or die at the wrong moment.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ async fn place(cluster: &TestCluster, player: &Client, index: usize, name: &str)
     made
 }
 
-/// Pushes that have come by now: the node answers a question only after it has said them.
+/// Returns all pushes that the node has sent so far. It pings first, because the node answers only after the earlier pushes.
 async fn pushes_until_answered(player: &Client) -> Vec<Value> {
     player.ask("session.ping", json!({})).await.unwrap();
     let mut pushes = Vec::new();

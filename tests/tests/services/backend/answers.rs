@@ -1,4 +1,5 @@
-//! An answer is final, a function that others keep disturbing gets one, and a player's receipts are bounded.
+//! Tests that a call's answer is final, that a function still completes when other writes keep conflicting with it, and that a player's
+//! receipts are bounded.
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! A match whose HTTP request is under way.
+//! Tests a match that has an HTTP request in flight.
 
 use rookery_tests::harness::placed::{output, pair};
 use rookery_tests::harness::{Encoding, PATIENCE, eventually};

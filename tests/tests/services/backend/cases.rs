@@ -1,4 +1,4 @@
-//! The cases that a node and both mocks answer alike (`protocol/rules/README.md`), on a node with each database.
+//! Runs the cases that a node and both mock hosts must answer alike (`protocol/rules/README.md`) against a node, on each database.
 
 use rookery_tests::harness::Encoding;
 

@@ -1,4 +1,4 @@
-//! Many calls from three nodes on the same purses.
+//! Tests many concurrent function calls from three nodes that update the same balances.
 
 use futures_util::future::join_all;
 use rand::rngs::StdRng;
@@ -8,7 +8,7 @@ use rookery_tests::harness::{Account, Encoding};
 
 use super::*;
 
-/// Calls as the client libraries do: with a key, and again while a busy node answers `unavailable`.
+/// Calls a function as the client libraries do: with an idempotency key, and with retries while a busy node answers `unavailable`.
 async fn patient_call(session: &Client, function: &str, data: Value) -> Result<Value, Refused> {
     let (key, mut repeats) = (rand::random::<u64>().to_string(), 0);
     loop {

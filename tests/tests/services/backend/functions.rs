@@ -1,4 +1,4 @@
-//! Calls of functions: who may make them, what counts once, and what a failure leaves behind.
+//! Tests function calls: who may make them, which repeated calls are applied only once, and what a failed call leaves behind.
 
 use std::time::Duration;
 

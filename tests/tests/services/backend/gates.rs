@@ -1,4 +1,4 @@
-//! The game's gates for sign-ins, names, lines of chat and tickets.
+//! Tests the game's gates (functions that can refuse an action) for sign-ins, names, chat lines and matchmaking tickets.
 
 use rookery_tests::harness::{Account, Encoding, Ops, Trouble};
 

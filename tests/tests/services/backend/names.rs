@@ -31,7 +31,7 @@ async fn rename(player: &Client, name: &str) -> Result<Value, Refused> {
     Ok(player.ask("player.rename", json!({"name": name})).await?["name"].take())
 }
 
-/// The name that functions get.
+/// Returns the player's name as the game's functions see it.
 async fn name_of(player: &Client) -> Value {
     call(player, "name", json!({})).await.unwrap()
 }

@@ -1,4 +1,4 @@
-//! Commits of matches: awaited, with the end, in a shared namespace, after a restore, and during an upgrade.
+//! Tests commits made by matches: awaited, together with the match's end, in a shared namespace, after a restore, and during an upgrade.
 
 use rookery_tests::harness::{Account, Encoding, eventually, until};
 use sqlx::{Connection, PgConnection};

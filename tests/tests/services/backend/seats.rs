@@ -1,4 +1,4 @@
-//! Who gets a seat: the gate `join` before it, and what a player gets whom `join` turns away.
+//! Tests who gets a seat: the `join` gate that runs first, and what a player receives when the match's `join` refuses them.
 
 use std::sync::atomic::Ordering;
 
@@ -33,7 +33,7 @@ async fn join(player: &Client, id: &str, data: Value) -> Result<Value, Refused> 
     player.ask("match.join", json!({"match": id, "ctx": data})).await
 }
 
-/// The data that the match's `join` has got.
+/// Returns the data that the match's `join` handler has received.
 async fn came(player: &Client, id: &str) -> Value {
     output(player, id, |data| !data["came"].is_null()).await["came"].take()
 }

@@ -1,4 +1,4 @@
-//! What one player may have of a node over all their sessions, and the gates' own share.
+//! Tests a player's quota of a node's resources across all their sessions, and the separate quota of gates.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,7 +34,7 @@ export const gates = {
   chat() {},
 };"#;
 
-/// An endpoint that answers when it is told to.
+/// A mock HTTP endpoint that answers only when the test tells it to.
 pub(super) struct Studio {
     pub(super) url: String,
     pub(super) asked: Arc<AtomicUsize>,
@@ -74,7 +74,7 @@ async fn metric(cluster: &TestCluster, name: &str) -> f64 {
     cluster.ops(0).metric(name).await.unwrap()
 }
 
-/// Has so many new players call a function, and returns them when all calls wait or run.
+/// Has `count` new players call a function, and returns them once all calls are queued or running.
 async fn callers(cluster: &TestCluster, count: usize, function: &str) -> Vec<Client> {
     let players = stream::iter(0..count).map(|_| cluster.node(0).guest(Encoding::Json));
     let players: Vec<Client> = players.buffer_unordered(16).collect().await;
@@ -87,7 +87,7 @@ async fn callers(cluster: &TestCluster, count: usize, function: &str) -> Vec<Cli
     players
 }
 
-/// A new guest signs in, opens a session and writes a line, each through a gate.
+/// Has a new guest sign in, open a session and send a chat line. Each step must pass one of the game's gates.
 async fn passes_the_gates(cluster: &TestCluster) -> Client {
     let guest = cluster.node(0).guest(Encoding::Json).await;
     let line = json!({"channel": "room:a", "text": "hello"});

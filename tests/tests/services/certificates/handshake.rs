@@ -1,4 +1,5 @@
-//! A TLS client that checks a certificate's name and key. It ignores the issuer, and the dates, which a busy machine can overrun.
+//! A TLS client that checks a certificate's name and key. It ignores the issuer, and the dates, since a certificate may expire during a
+//! test on a busy machine.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ pub(super) async fn shown(node: &NodeProcess, name: &'static str) -> Option<Leaf
     Some(stream.get_ref().1.peer_certificates()?[0].clone())
 }
 
-/// Waits until all these nodes show one certificate that is not `former`.
+/// Waits until all these nodes present the same certificate, other than `former`, and returns it.
 pub(super) async fn next_shown(
     nodes: impl IntoIterator<Item = &NodeProcess> + Copy,
     name: &'static str,
@@ -38,7 +39,7 @@ pub(super) async fn next_shown(
     .await
 }
 
-/// Returns an address at which the harness's plain clients reach the node over TLS.
+/// Starts a tunnel that forwards the harness's plaintext clients to the node over TLS, and returns its address.
 pub(super) async fn tunnel(node: &NodeProcess, name: &'static str) -> SocketAddr {
     let (listener, node) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), node.client_address());
     let address = listener.local_addr().unwrap();

@@ -1,4 +1,5 @@
-//! An authority with renewal information, profiles and rate limits. It checks no signature, and validates as the test says.
+//! A mock ACME certificate authority with renewal information, profiles and rate limits. It checks no signatures, and the test decides
+//! whether validations succeed.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, UNIX_EPOCH};
@@ -24,27 +25,27 @@ pub(super) struct Books {
     pub(super) accounts: usize,
     pub(super) issued: usize,
     pub(super) failed_validations: usize,
-    /// It asks for a renewal at once until it has issued so many certificates.
+    /// The mock advises immediate renewal until it has issued this many certificates.
     pub(super) wants_issued: usize,
-    /// The accounts below this number are unknown.
+    /// The mock treats accounts with a number below this as unknown.
     pub(super) forgotten: usize,
-    /// The text with which it answers `unauthorized` to the first account's orders.
+    /// If set, the mock rejects the first account's orders as `unauthorized` with this text.
     pub(super) barred: Option<String>,
     pub(super) is_replaced: bool,
     pub(super) lacks_dns: bool,
     /// Whether finalized orders stay `processing`.
     pub(super) is_slow: bool,
-    /// The `Retry-After` with which it refuses orders.
+    /// If set, the mock refuses orders with this `Retry-After` header.
     pub(super) limited: Option<&'static str>,
-    /// How long its certificates last, if not 90 days.
+    /// The lifetime of the certificates that the mock issues. `None` means 90 days.
     pub(super) lifetime: Option<Duration>,
-    /// Whether it takes requests for renewal information and never answers them.
+    /// Whether the mock accepts requests for renewal information but never answers them.
     pub(super) advice_hangs: bool,
 }
 
 struct Order {
     asked: Value,
-    /// That of its one authorization.
+    /// The status of the order's only authorization.
     status: &'static str,
     chain: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Pebble, the test authority of Let's Encrypt, with a DNS server that has every name on loopback.
+//! Runs Pebble, the test certificate authority of Let's Encrypt, with a DNS server that resolves every name to loopback.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -13,7 +13,7 @@ use super::{Settings, loopback, settings};
 
 pub(super) struct Pebble {
     pub(super) process: Running,
-    /// Where it validates, in place of ports 443 and 80.
+    /// The address at which Pebble validates over TLS, instead of port 443. `http` likewise replaces port 80.
     pub(super) tls: SocketAddr,
     pub(super) http: SocketAddr,
     address: SocketAddr,
@@ -76,7 +76,7 @@ impl Pebble {
         settings
     }
 
-    /// How many certificates it has issued.
+    /// Returns how many certificates Pebble has issued.
     pub(super) fn issued(&self) -> u64 {
         self.log.text().matches("Issued certificate serial").count() as u64
     }

@@ -1,4 +1,4 @@
-//! Renewal information, profiles, rate limits, secrets and crashes.
+//! Tests ACME against the mock authority: renewal information, profiles, rate limits, secrets and crashes.
 
 use std::time::{Duration, UNIX_EPOCH};
 

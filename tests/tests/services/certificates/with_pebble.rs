@@ -1,4 +1,4 @@
-//! Real validations and renewals.
+//! Tests real ACME validations and renewals against Pebble.
 
 use std::time::{Duration, Instant};
 

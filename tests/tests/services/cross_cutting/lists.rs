@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use rookery_tests::harness::Ops;
 use sqlx::SqlitePool;
 
-/// Sources without a route of the client listener: operators' routes are in the OpenAPI document, and the rest are clients or tests.
+/// The source paths to skip when searching for routes of the client listener. Operator routes are in the OpenAPI document, and the other
+/// paths hold clients or tests.
 const NOT_FOR_PLAYERS: [&str; 8] = ["ops", "cli", "tools", "load", "fuzzing", "tests", "tests.rs", "target"];
 
 fn root() -> PathBuf {
@@ -17,7 +18,8 @@ pub(super) fn read(file: &str) -> String {
     std::fs::read_to_string(root().join(file)).unwrap()
 }
 
-/// Reads docs/reference/protocol.md, which a test of the protocol keeps equal to its types.
+/// Returns the names of all requests and pushes. They are read from docs/reference/protocol.md, which another test keeps in sync with the
+/// protocol's types.
 pub(super) fn requests_and_pushes() -> (BTreeSet<String>, BTreeSet<String>) {
     let (mut requests, mut pushes) = (BTreeSet::new(), BTreeSet::from(["error".to_owned()]));
     for section in read("docs/reference/protocol.md").split("\n#") {
@@ -44,7 +46,8 @@ pub(super) async fn operators_routes(ops: &Ops) -> BTreeSet<String> {
     routes
 }
 
-/// The paths below `/v1/` that the sources route or compare with. The client listener has no table of its routes.
+/// Returns the client listener's paths below `/v1/`, by searching the source for paths that are routed or compared. That listener has no
+/// route table.
 pub(super) fn players_paths() -> BTreeSet<String> {
     let (mut paths, mut files) = (BTreeSet::new(), vec![root().join("node")]);
     while let Some(file) = files.pop() {

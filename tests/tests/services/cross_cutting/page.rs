@@ -6,7 +6,7 @@ use rookery_protocol::ErrorCode;
 
 const HEAD: &str = "| ban | mute | block | erasure | private | namespace |";
 
-/// A column, in the page's order.
+/// A cross-cutting rule, such as a ban. Each is a column of cross-cutting.md, in the page's order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rule {
     Ban,
@@ -26,7 +26,7 @@ pub(super) enum Section {
     Tables,
 }
 
-/// A cell, without the note after its colon.
+/// The effect that a cell of cross-cutting.md claims, without the note after its colon.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
     NoEffect,
@@ -55,7 +55,7 @@ impl Row {
         &self.cells[rule as usize]
     }
 
-    /// The name under which scenes note its outcome.
+    /// Returns the label under which the test scenarios record this row's outcome.
     pub(super) fn label(&self) -> String {
         match &self.case {
             Some(case) => format!("{} with {case}", self.name),
@@ -117,7 +117,7 @@ fn section_of(heading: &str) -> Option<Section> {
     }
 }
 
-/// `GET, PUT /path` names two routes.
+/// Splits a name with several methods, such as `GET, PUT /path`, into one route per method.
 fn with_each_method(name: &str) -> Vec<String> {
     match name.rsplit_once(' ') {
         Some((methods, path)) => methods.split(", ").map(|method| format!("{method} {path}")).collect(),

@@ -1,4 +1,4 @@
-//! Sends every request of the protocol in a scene. A new request needs a line here.
+//! Sends every request of the protocol during a test scenario. A new request must be added here.
 
 use rookery_tests::harness::{Client, Encoding, Frame, Socket, Trouble, eventually};
 use serde_json::{Value, json};
@@ -7,14 +7,15 @@ use super::lists;
 use super::scene::{Scene, Variant};
 
 impl Scene<'_> {
-    /// Ben sends the request of a row. Returns the answer, or null.
+    /// Has Ben send the request for the documentation row `label`, and records its outcome. Returns the response, or null if it was
+    /// refused.
     async fn ask(&self, label: &str, fields: Value) -> Value {
         let answer = self.ben.ask(label.split(' ').next().unwrap(), fields).await;
         self.note(label, answer.clone().map(|answer| answer.to_string()));
         answer.unwrap_or_default()
     }
 
-    /// All that Ben can ask without being given the id of Ana's match.
+    /// Sends every request that Ben can make without knowing the id of Ana's match.
     pub(super) async fn ask_as_stranger(&self) {
         let address = self.stage.cluster.node(1).client_address();
         let opened = Client::try_open_with(address, Encoding::Json, json!({"token": self.ana.account.access_token}));
@@ -35,7 +36,7 @@ impl Scene<'_> {
         self.ask_about_relations().await;
     }
 
-    /// Ana has given Ben the id of her match.
+    /// Sends the requests that Ben can make once Ana has given him the id of her match.
     pub(super) async fn ask_as_guest(&self) {
         let room = json!({"match": self.room});
         self.ask("match.join", room.clone()).await;
@@ -79,7 +80,7 @@ impl Scene<'_> {
         faults
     }
 
-    /// Ben has the link of Ana's match, and has opened its replay before the rule.
+    /// Sends Ben's requests to watch and replay Ana's match. He has its watch link, and opened its replay before the rule was imposed.
     async fn ask_as_viewer(&self) {
         let link = json!({"match": self.prop("link"), "from": 0, "until": 3_600_000});
         if self.variant == Variant::Erasure {

@@ -1,4 +1,4 @@
-//! Calls the routes that a rule may affect, in a scene.
+//! Calls the HTTP routes that a cross-cutting rule may affect, during a test scenario.
 
 use rookery_tests::harness::until;
 use serde_json::{Value, json};
@@ -92,7 +92,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Asks the node that has the timeline open.
+    /// Calls the routes that show ended matches, on the node that has the timeline open.
     async fn read_past(&self) {
         let [finished, failed, recording, event, webhook] =
             ["finish", "fail", "recording", "event", "webhook"].map(|name| self.prop(name));
@@ -199,7 +199,7 @@ impl Scene<'_> {
         call("POST", format!("http://{address}/v1/auth/{route}"), token, body).await
     }
 
-    /// Calls the operators' route of a row.
+    /// Calls the operator route for the documentation row `label`, and records its outcome.
     async fn operate(&self, label: &str, path: &str, body: Value) {
         let url = format!("http://{}{path}", self.stage.cluster.node(0).ops_address());
         self.note(label, call(label.split(' ').next().unwrap(), url, "", body).await);

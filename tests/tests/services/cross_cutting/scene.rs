@@ -1,4 +1,5 @@
-//! Sets a scene: Ana and Ben, on two nodes, have to do with each other in every way. Then one rule is imposed.
+//! Sets up a test scenario (a scene) in which Ana and Ben, on two nodes, interact in every possible way. Then one rule, such as a ban, is
+//! imposed.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Mutex;
@@ -16,7 +17,7 @@ use sqlx::{AssertSqlSafe, SqlitePool};
 use super::lists;
 use super::page::{Page, Rule, Section, Verdict};
 
-/// Small changes of this amount leave its first nine digits.
+/// The gold that each player earns. Small changes leave its first nine digits intact, so the test can search responses for them.
 const GOLD: u64 = 876_543_219_000_000;
 
 pub(super) const PASSWORD: &str = "correct horse";
@@ -25,7 +26,7 @@ pub(super) const PASSWORD: &str = "correct horse";
 pub(super) enum Variant {
     Plain,
     Ban,
-    /// Both are muted.
+    /// Both Ana and Ben are muted.
     Mute,
     AnaBlocks,
     BenBlocks,
@@ -35,13 +36,13 @@ pub(super) enum Variant {
     Namespace,
 }
 
-/// What an answer may show.
+/// A kind of information that the test looks for in a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Shown {
     HerId,
     HerName,
     HerWords,
-    /// The path of an operator's request about her.
+    /// The URL path of an operator's request about Ana.
     HerPath,
     /// What the players have earned in the module `game`.
     Gold,
@@ -49,14 +50,15 @@ pub(super) enum Shown {
     Room,
 }
 
-/// What an answer shows, or the code of a refusal.
+/// The information that a response reveals, or the error code if the request was refused.
 pub(super) type Outcome = Result<BTreeSet<Shown>, String>;
 
-/// The outcomes of a scene, by the labels of the page's rows.
+/// The outcomes of one test scenario, keyed by the labels of the rows in cross-cutting.md.
 #[derive(Default)]
 pub(super) struct Outcomes {
     general: BTreeMap<String, Outcome>,
-    /// Where the general case is about Ana, who is no stranger to her match.
+    /// The outcomes of requests about Ben. The private-match rule uses them for rows whose general case is about Ana, who may see her own
+    /// match.
     of_stranger: BTreeMap<String, Outcome>,
     sent: BTreeSet<String>,
 }
@@ -67,7 +69,7 @@ pub(super) struct Stage {
     pub(super) database: SqlitePool,
 }
 
-/// A session that keeps all that it has heard.
+/// A client session that records every message that it receives.
 pub(super) struct Witness {
     pub(super) account: Account,
     pub(super) client: Client,
@@ -80,11 +82,11 @@ pub(super) struct Scene<'a> {
     pub(super) ana: Witness,
     pub(super) ben: Witness,
     pub(super) cid: Witness,
-    /// A word that tells the scene's rooms, tickets and scores from those of the others.
+    /// A unique string that distinguishes this scenario's rooms, tickets and scores from those of other scenarios.
     pub(super) key: String,
     pub(super) name: String,
     pub(super) words: String,
-    /// The id and the code of the match in which Ana sits. The code is empty unless the match is private.
+    /// The id of Ana's match. `code` is its join code, which is empty unless the match is private.
     pub(super) room: String,
     pub(super) code: String,
     /// Ids, codes and tokens that later requests need.
@@ -220,7 +222,7 @@ impl Witness {
         answer.unwrap_or_else(|code| panic!("{kind} {fields}: {code}, {:?}", self.heard.lock().unwrap().last()))
     }
 
-    /// All frames so far.
+    /// Returns all frames that this session has received so far.
     pub(super) async fn heard(&self) -> Vec<Value> {
         while let Ok(Some(push)) = self.client.next_push_within(Duration::ZERO).await {
             self.heard.lock().unwrap().push(legible(push));
@@ -228,7 +230,7 @@ impl Witness {
         self.heard.lock().unwrap().clone()
     }
 
-    /// The frames so far that have one of these texts.
+    /// Returns the frames received so far that contain one of `texts`.
     pub(super) async fn heard_of(&self, texts: &[&str]) -> Vec<Value> {
         let mut heard = self.heard().await;
         heard.retain(|frame| texts.iter().any(|text| frame.to_string().contains(text)));
@@ -242,7 +244,7 @@ impl Witness {
     }
 }
 
-/// Turns the cues of a clip into text, so that a search finds what they show.
+/// Decodes the base64 data of a watch or replay clip into text, so that the test can search it.
 fn legible(mut frame: Value) -> Value {
     if frame["type"] == "watch.clip" || frame["type"] == "replay.clip" {
         let cues = BASE64_STANDARD.decode(frame["data"].as_str().unwrap()).unwrap();
@@ -292,7 +294,7 @@ impl<'a> Scene<'a> {
         scene
     }
 
-    /// Whether the scene has ended matches. They take the most time, and only an erasure changes them.
+    /// Whether this scenario includes ended matches. They take the most time to set up, and only an erasure changes them.
     pub(super) fn has_past(&self) -> bool {
         matches!(self.variant, Variant::Plain | Variant::Erasure)
     }
@@ -323,7 +325,8 @@ impl<'a> Scene<'a> {
         value.as_str().map_or_else(|| value.to_string(), str::to_owned)
     }
 
-    /// Ana finishes one match with her words and fails another. An operator opens its timeline on the node that will not erase her.
+    /// Has Ana finish one match with text of her own, and make another fail. An operator opens the failed match's timeline, on the node
+    /// that will not run her erasure.
     async fn play_past_matches(&self) {
         let (ana, words) = (&self.ana, &self.words);
         // A module's trouble has one example for each place, so the two scenes must not fail in the same module.
@@ -355,7 +358,8 @@ impl<'a> Scene<'a> {
         self.keep("event", timeline["last"].clone());
     }
 
-    /// The two share a zone, a chat room, a party and groups, and are friends. Ben watches Ana, who sits in her match and waits in a queue.
+    /// Makes Ana and Ben friends who share a zone, a chat room, a party and groups. Ben watches Ana, who sits in her match and waits in a
+    /// queue.
     async fn meet(&self) {
         let Self {
             ana, ben, cid, words, ..
@@ -400,7 +404,8 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// Both earn gold. Ana's call leaves her words with Ben, in a webhook and in a chain of jobs, and an operator stores a value for her.
+    /// Has both players earn gold. Ana's call puts her text into Ben's data, a webhook and a chain of jobs. An operator also stores a value
+    /// for her.
     async fn earn(&self) {
         let Self {
             ana, ben, key, words, ..
@@ -487,7 +492,7 @@ impl<'a> Scene<'a> {
         eventually("her seat is free", is_free).await;
     }
 
-    /// Waits for the pushes that the page says the rule causes.
+    /// Waits for the pushes that this scenario's rule should cause, according to cross-cutting.md.
     pub(super) async fn await_pushes(&self, page: &Page) {
         let Some(rule) = self.variant.rule() else { return };
         let (ana, seat) = (self.ana.id(), self.prop("seat").parse::<u64>().unwrap());
@@ -512,7 +517,7 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// The tables that have Ana's name or words in any column.
+    /// Returns the tables that contain Ana's name or text in any column.
     pub(super) async fn tables_with_her_texts(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (table, columns) in lists::tables(&self.stage.database).await {
@@ -533,7 +538,7 @@ impl<'a> Scene<'a> {
         found
     }
 
-    /// Whether the gate has counted a line of Ben.
+    /// Whether the game's chat gate has counted a line from Ben.
     pub(super) async fn has_passed_the_gate(&self) -> bool {
         let counted = format!(
             "select name from counters where owner = '{}' and name = 'lines'",

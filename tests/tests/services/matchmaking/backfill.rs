@@ -1,4 +1,4 @@
-//! Running matches that ask for players get them from the queue, also through a move, a killed owner and their own end.
+//! Tests backfill: running matches that ask for players get them from the queue, also when the match moves, loses its owner or ends.
 
 use std::time::Duration;
 

@@ -82,8 +82,8 @@ async fn a_queue_does_not_pause_after_the_store_has_held_up_many_of_its_matches(
     matched.await.expect("the queue goes on");
 }
 
-/// How many tickets come in a second at most, how many nodes die meanwhile, and how long after each other. The last ones come as long after
-/// the last death.
+/// The most tickets that arrive per second. Meanwhile `DEATHS` nodes are killed, `DEATH_EVERY` apart. Tickets keep arriving for that long
+/// after the last death.
 const TICKETS_PER_SECOND: usize = 200;
 const DEATHS: usize = 5;
 const DEATH_EVERY: Duration = Duration::from_secs(10);
@@ -91,10 +91,10 @@ const DEATH_EVERY: Duration = Duration::from_secs(10);
 /// How many accounts are asked for at one time.
 const ACCOUNTS_AT_ONCE: usize = 16;
 
-/// Each player queues this often.
+/// The interval at which each player joins the queue.
 const ROUND: Duration = Duration::from_secs(2);
 
-/// How long a player goes on waiting when no more tickets come: a take-over, and the next pass over the queue.
+/// How long a player keeps waiting after the last tickets have arrived. It covers a takeover and the matchmaker's next scan of the queue.
 const LAST_WAIT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,9 +112,9 @@ async fn no_ticket_is_lost_on_postgresql_while_nodes_die() {
 #[derive(Default)]
 struct Seen {
     issued: BTreeSet<String>,
-    /// Tickets that had nobody to play with when all others had.
+    /// Tickets that had no opponent left once all others were matched.
     left_over: BTreeSet<String>,
-    /// The matches that each ticket was told of, and how many were told before it.
+    /// The matches that were announced for each ticket, in the order of their announcement.
     matches: BTreeMap<String, Vec<String>>,
 }
 
@@ -199,13 +199,13 @@ async fn verify(cluster: &TestCluster, seen: Seen) {
     assert!(!issued.is_empty());
 }
 
-/// Somebody who queues again and again, on whichever node is there.
+/// A simulated player who queues repeatedly, on any node that is up.
 struct Player {
     account: Account,
     addresses: Arc<[SocketAddr]>,
     encoding: Encoding,
     seen: Arc<Mutex<Seen>>,
-    /// Since when no more tickets come.
+    /// The time at which players stopped creating tickets. `None` until then.
     closed: watch::Receiver<Option<Instant>>,
     client: Option<Client>,
 }
@@ -226,7 +226,7 @@ impl Player {
         self.closed.borrow().is_some()
     }
 
-    /// An open session, on this node or another.
+    /// Returns the player's open session, reconnecting to a random node if needed.
     async fn client(&mut self) -> &Client {
         loop {
             if let Some(client) = self.client.take_if(|client| client.is_open()) {
@@ -243,7 +243,7 @@ impl Player {
         }
     }
 
-    /// Queues; an answer that was lost with its node is asked for again.
+    /// Joins the queue and returns the ticket. Retries if the response was lost because the node died.
     async fn queue(&mut self) -> Option<String> {
         loop {
             let joined = self
@@ -268,7 +268,7 @@ impl Player {
         }
     }
 
-    /// Waits until the ticket is matched; false when nobody was there to play with.
+    /// Waits until the ticket is matched. Returns false if no opponent was left.
     async fn wait(&mut self, ticket: &str) -> bool {
         loop {
             let push = self.client().await.next_push_within(Duration::from_millis(500)).await;
@@ -313,7 +313,8 @@ impl Player {
         }
     }
 
-    /// Uses the ticket up, so that the player may queue again. Other matches that it is told of meanwhile are noted.
+    /// Leaves the queue with this ticket, so that the player may queue again. Records any other matches that are announced for the ticket
+    /// meanwhile.
     async fn give_up(&mut self, ticket: &str) {
         loop {
             match self

@@ -6,7 +6,7 @@ use rookery_tests::harness::{SqlConnection, counter, rookery_binary};
 
 use super::*;
 
-/// A game that tells each newcomer how many have come, and asks for one more player after every input.
+/// A game script that tells each joining player how many have joined, and asks the queue for one more player after every input.
 const SCRIPT: &str = r#"
 export const gates = {
   ticket(ctx, { properties }) {
@@ -53,7 +53,7 @@ async fn try_deploy(cluster: &TestCluster, settings: &str) -> Result<String, Str
     try_command(cluster, "deploy game.wasm --config world.toml --no-page").await
 }
 
-/// New players, on one node after the other.
+/// Connects `N` new guests, round-robin over the nodes.
 async fn guests<const N: usize>(cluster: &TestCluster) -> [Client; N] {
     let nodes = cluster.nodes().iter().cycle().take(N);
     let mut clients = futures_util::future::join_all(nodes.map(|node| node.guest(Encoding::Json)))
@@ -62,13 +62,13 @@ async fn guests<const N: usize>(cluster: &TestCluster) -> [Client; N] {
     std::array::from_fn(|_| clients.next().unwrap())
 }
 
-/// Activates a release as a node does that dies before it has told the others.
+/// Activates a game release directly in the database, like a node that dies before it has told the others.
 async fn activate_unannounced(cluster: &TestCluster, number: u32) {
     let change = format!("update release_state set active = {number}, activated = mark + 1, mark = mark + 1");
     SqlConnection::open(cluster.store_url()).await.run(&change).await;
 }
 
-/// Queues whose tickets do not expire by themselves during a test, each with its further keys.
+/// Returns the TOML for these queues, each given as its name and extra keys. Their tickets do not expire during a test.
 fn queues(all: &[(&str, &str)]) -> String {
     let table = |(name, keys): &(&str, &str)| format!("[queues.{name}]\nmodule = 'game'\nexpires = '1h'\n{keys}\n");
     all.iter().map(table).collect()

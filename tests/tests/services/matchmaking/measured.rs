@@ -1,5 +1,5 @@
-//! How fast a crowd is matched. A figure means something only on a machine that does nothing else: scripts/test runs what is called
-//! `measured` by itself.
+//! Measures how fast many players are matched. The figures need an otherwise idle machine, so scripts/test runs tests named `measured` on
+//! their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -11,13 +11,14 @@ use tokio::task::JoinSet;
 
 use super::{crowded, queue, sessions};
 
-/// Players that queue in the test of a crowd.
+/// The number of players who queue in the load test.
 const CROWD: usize = 2_000;
 
-/// What a machine with much else to do still keeps: from the answer to `queue.join` to `queue.matched`, of 99 in 100.
+/// The limit for the 99th percentile of the time from the response to `queue.join` until `queue.matched`. Even a busy machine meets it.
 const MATCHED_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// Between two of the crowd: 500 come in a second, or 200 to a development build. `ROOKERY_ARRIVAL_US=0` has all come in one instant.
+/// Returns the interval between two players joining the queue: 500 join per second, or 200 in a debug build. With `ROOKERY_ARRIVAL_US=0`
+/// all join at once.
 fn arrival() -> Duration {
     let wanted = std::env::var("ROOKERY_ARRIVAL_US").ok().and_then(|us| us.parse().ok());
     Duration::from_micros(wanted.unwrap_or(if cfg!(debug_assertions) { 5_000 } else { 2_000 }))

@@ -1,4 +1,4 @@
-//! Only who is there is matched, and whoever waits for somebody else hears when they do not come.
+//! Tests that only connected players are matched, and that a player who waits for an opponent is told when the opponent does not show up.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use sqlx::Connection as _;
 
 use super::{duels, hears, queue};
 
-/// Long enough for five looks at the pool.
+/// How long to wait to be sure that a ticket is not matched: five scans of the matchmaker's pool.
 const A_WHILE: Duration = Duration::from_secs(1);
 
 async fn is_not_matched(client: &Client) {

@@ -1,4 +1,4 @@
-//! What a queue takes from the store and not from the client: ratings and blocks.
+//! Tests what a queue reads from the database instead of trusting the client: ratings and blocks.
 
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, publish_script};
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ async fn rated(cluster: &TestCluster, node: usize, points: i64) -> Client {
     client
 }
 
-/// The rating of each player, as the match of this one has seen it.
+/// Joins the match that this client is matched into, and returns the players' ratings as that match has received them.
 async fn seen_by_match_of(client: &Client) -> Value {
     let matched = client.push_of("queue.matched").await;
     let id = matched["match"].as_str().unwrap();

@@ -1,4 +1,4 @@
-//! A mod tries every row of the table against the game and against another modder.
+//! Tests that a mod is confined. It tries every row of the table in docs/reference/mods.md against the game and against another modder.
 
 use std::sync::{Arc, Mutex};
 
@@ -38,7 +38,7 @@ async fn studio() -> (Heard, String) {
 struct Scene {
     cluster: TestCluster,
     heard: Heard,
-    /// In the game's private match `tournament`, in a match of ben's mod, and in one of eve's.
+    /// A player in the game's private match `tournament`. `other` is in a match of ben's mod, and `eve` in a match of eve's mod.
     victim: Seated,
     other: Seated,
     eve: Seated,
@@ -96,7 +96,7 @@ impl Scene {
         of_match.as_str().unwrap_or("none").to_owned()
     }
 
-    /// The result of a request in eve's match, which her function gets too.
+    /// Runs a command in eve's match and in her function, asserts that both get the same result, and returns it.
     async fn result_of(&self, order: Value) -> Value {
         let of_match = self.eve.obey(order.clone()).await;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Each quota refuses or slows its modder, names itself, and leaves the game's limits alone.
+//! Tests that each quota refuses or throttles its modder, is named in the error, and does not affect the game's limits.
 
 use rookery_tests::harness::{SqlConnection, bundled, eventually, until, witness};
 

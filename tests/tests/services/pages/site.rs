@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 
-/// The header of a browser that opens a document.
+/// The request header that a browser sends when it opens a document.
 pub(super) const OPENS: &str = "accept: text/html";
 
 pub(super) struct Site(TempDir);
@@ -56,7 +56,8 @@ impl Site {
     }
 }
 
-/// What a version loads: names as `rookery build` and Vite give them, and one that stays.
+/// Returns the files that a version of the page loads: two hashed names in the styles of `rookery build` and Vite, and one name that never
+/// changes.
 pub(super) fn files_of(version: &str) -> [String; 3] {
     [
         format!("/main-a{version:0>15}.js"),
@@ -85,7 +86,7 @@ impl Answer {
         (self.status, std::str::from_utf8(&self.body).unwrap())
     }
 
-    /// The header that a browser sends after this answer.
+    /// Returns the `cookie` header that a browser would send after this response.
     pub(super) fn cookie(&self) -> String {
         format!("cookie: {}", self.header("set-cookie").split(';').next().unwrap())
     }
@@ -95,7 +96,7 @@ pub(super) async fn get(node: &NodeProcess, path: &str, header: &str) -> Answer 
     try_get(node.client_address(), path, header).await.unwrap()
 }
 
-/// Sends the path as it is, which a library would normalise.
+/// Sends a GET request with the path unchanged. An HTTP library would normalise it.
 pub(super) async fn try_get(address: SocketAddr, path: &str, header: &str) -> io::Result<Answer> {
     let (mut stream, mut bytes) = (TcpStream::connect(address).await?, Vec::new());
     let request = format!("GET {path} HTTP/1.1\r\nhost: game\r\nconnection: close\r\n{header}");

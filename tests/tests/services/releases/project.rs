@@ -1,4 +1,4 @@
-//! A client of the routes of releases, written from docs/reference/releases.md. It shares no code with the server.
+//! A test client for the HTTP routes of game releases, written from docs/reference/releases.md. It shares no code with the server.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ pub(super) struct Project {
 }
 
 impl Project {
-    /// A page alone.
+    /// Returns a project that has only a web page.
     pub(super) fn page(version: usize) -> Self {
         Self {
             files: [("index.html", format!("page {version}").into())].into(),
@@ -75,7 +75,7 @@ impl Project {
         accepted(node, "/v1/releases", self.upload(node, None).await).await
     }
 
-    /// The body of a plan.
+    /// Returns the request body for `/v1/releases/plan`, signed with `key` if one is given.
     pub(super) fn offer(&self, key: Option<&Ed25519KeyPair>) -> Value {
         let blob = |it: &[u8]| json!({"bytes": it.len(), "chunks": Vec::from_iter(it.chunks(1 << 20).map(sha256))});
         let module =
@@ -116,7 +116,7 @@ pub(super) async fn accepted(node: &NodeProcess, path: &str, body: Value) -> Val
     answer
 }
 
-/// Sends a request without TLS, and returns the status. Each of the `headers` ends its line.
+/// Sends an HTTP request without TLS, and returns the status. Each header in `headers` must include its line ending.
 pub(crate) async fn plain(address: SocketAddr, line: &str, headers: &str, body: &[u8]) -> u16 {
     status(TcpStream::connect(address).await.unwrap(), line, headers, body).await
 }

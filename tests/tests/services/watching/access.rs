@@ -30,7 +30,7 @@ async fn a_viewer_gets_only_what_the_gates_and_the_rules_allow() {
     );
 }
 
-/// The fields of a `replay.read` of everything.
+/// Returns the fields of a `replay.read` request for the whole replay of a seat's view.
 pub(super) fn all_of(seat: u64) -> Value {
     json!({"seat": seat, "from": 0, "until": 3_600_000})
 }
@@ -47,7 +47,7 @@ pub(super) async fn dealt(cluster: &TestCluster) -> (Room, [Person; 3]) {
     (room, [ana, ben, eve])
 }
 
-/// What a gate says that it was asked.
+/// Sends a request of this `kind` as the viewer, and returns the arguments that the game's gate reports it was called with.
 pub(super) async fn asked(viewer: &mut Person, kind: &str, room: &Room) -> Value {
     let refusal = viewer
         .ask(kind, &room.link, json!({"data": {"describe": room.id}}))

@@ -1,4 +1,4 @@
-//! An audience's number, traffic and limits.
+//! Tests the size, the traffic and the limits of an audience (the watchers of a match who have no seat).
 
 use std::time::Instant;
 

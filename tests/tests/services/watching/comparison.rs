@@ -9,25 +9,25 @@ use serde_json::Value;
 use super::film::{Film, Shown, number};
 use super::parlour::Person;
 
-/// Counts pictures.
+/// Counts the points in time at which a viewer's state was compared with a player's, and the tolerated differences.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     pub(super) compared: usize,
-    /// The player had a row only because it had been nearer before.
+    /// Comparisons in which the player still had a row only because it had been nearer before.
     pub(super) lingering: usize,
-    /// A row differed that has been on the edge since the player's client skipped steps.
+    /// Comparisons that tolerated a differing row, which had been at the edge of visibility since the player's client skipped steps.
     after_skip: usize,
-    /// A row differed that has been on the edge since a live view began.
+    /// Comparisons that tolerated a differing row, which had been at the edge of visibility since the live view began.
     after_beginning: usize,
-    /// The player's client had skipped this very step, so the states were not compared.
+    /// Points in time at which the states were not compared, because the player's client had skipped that step.
     skipped: usize,
 }
 
 pub(super) struct Comparison<'a> {
     player: &'a Person,
-    /// From the player's first state to the last.
+    /// The match times from the player's first synced state to the last.
     pub(super) span: RangeInclusive<u64>,
-    /// The frames of the player that do not follow from the step before: the time of the last frame, their own time, and their step.
+    /// The player's frames that skipped steps, each as the previous frame's time, its own time, and its step.
     skips: Vec<(u64, u64, u64)>,
 }
 
@@ -59,7 +59,8 @@ impl<'a> Comparison<'a> {
         self.compare(film, span, None, tally);
     }
 
-    /// Compares each part from one beginning of the view to the next, since a watcher may miss what lies between two parts.
+    /// Compares a live watcher's recording with the player's. It is split wherever the view restarted, since a watcher may miss what
+    /// happens between two parts.
     pub(super) fn live(&self, film: &Film, tally: &mut Tally) {
         let is = |shown: &Shown, kind: &str| matches!(shown, Shown::Push(push) if push["type"] == kind);
         for part in film.cues.chunk_by(|_, (_, next)| !is(next, "match.joined")) {
@@ -112,7 +113,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Removes the rows that the other state lacks, and that have been on the edge ever since a step. Returns whether there were any.
+    /// Removes from `state` the rows that `other` lacks and that have been at the edge of visibility ever since `step`. Returns whether it
+    /// removed any.
     fn excuse(&self, state: &mut Value, other: &Value, step: Option<u64>) -> bool {
         let Some((moths, step)) = state["moths"].as_object_mut().zip(step) else {
             return false;
@@ -134,7 +136,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Whether a state has the schema of the second edition.
+/// Whether a synced state has the schema of the game's second version.
 pub(super) fn is_upgraded(state: &Value) -> bool {
     state["hands"]
         .as_object()

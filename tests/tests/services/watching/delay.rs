@@ -1,4 +1,5 @@
-//! A running match is never shown ahead of its delay. The times here are lower bounds, which a slow machine cannot break.
+//! Tests that watchers never see a running match ahead of its configured delay. The tests assert only lower bounds on time, so a slow
+//! machine cannot fail them.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +11,10 @@ use super::comparison::{Comparison, Tally};
 use super::film::{Film, number};
 use super::parlour::{Edition, Person, Room, any_seat, builder, publish};
 
-/// That of the delayed edition. It is longer than a recording lags by itself.
+/// The watch delay of the game's delayed edition. It is longer than a recording's normal lag.
 const DELAY_MS: u64 = 4_000;
 
-/// A match's clock may start at up to 50 ms.
+/// The shortest real delay that the tests accept. It allows for a match's clock starting at up to 50 ms.
 const AT_LEAST: Duration = Duration::from_millis(DELAY_MS - 50);
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,5 @@
-//! All that a client was shown of a match, by match time. It reads clips by the reference, and not with the node's code.
+//! Records everything that a client was shown of a match, by match time. It decodes clips as the reference describes, without using the
+//! node's code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use serde_json::Value;
 /// One frame, decoded.
 #[derive(Debug)]
 pub(super) enum Shown {
-    /// The whole state after a frame of this kind.
+    /// A frame of synced state: its kind, and the whole state after applying it.
     State(Kind, Value),
     Push(Value),
 }
@@ -23,7 +24,7 @@ pub(super) struct Film {
     mirror: Option<Mirror>,
 }
 
-/// What a client has at one time.
+/// The synced state, published values and players that a client has at one point in time.
 #[derive(Debug, Default)]
 pub(super) struct Picture<'a> {
     pub(super) state: Option<&'a Value>,
@@ -32,7 +33,7 @@ pub(super) struct Picture<'a> {
 }
 
 impl Film {
-    /// Adds the cues of a `watch.clip` or a `replay.clip`.
+    /// Records the timed frames of a `watch.clip` or a `replay.clip`.
     pub(super) fn add_clip(&mut self, clip: &Value) {
         self.add_cues(&bytes_of(clip));
     }
@@ -50,7 +51,7 @@ impl Film {
         }
     }
 
-    /// Adds what a seated client gets. A push without a time counts at that of the one before it.
+    /// Records a push that a seated client has received. A push without a time gets the time of the previous one.
     pub(super) fn add_seated(&mut self, push: &Value) {
         let frame = match push["type"] == "state" {
             true => bytes_of(push),
@@ -121,7 +122,7 @@ impl Film {
         messages.map(|(at, push)| (at, &push["data"]))
     }
 
-    /// When the film first shows a round, or a later one.
+    /// Returns the match time at which this recording first shows `round` or a later round.
     pub(super) fn time_of(&self, round: u64) -> Option<u64> {
         let is_it = |push: &Value| push["key"] == "round" && push["data"].as_u64() >= Some(round);
         self.pushes("match.data")
@@ -133,7 +134,7 @@ impl Film {
         self.picture(u64::MAX)
     }
 
-    /// The picture after all cues of a millisecond.
+    /// Returns what the client had after all frames up to and including the millisecond `time`.
     pub(super) fn picture(&self, time: u64) -> Picture<'_> {
         let mut picture = Picture::default();
         for (_, shown) in self.cues.iter().filter(|(at, _)| *at <= time) {
@@ -145,7 +146,7 @@ impl Film {
         picture
     }
 
-    /// Whose secrets the film has. The bytes must have none that the decoded values lack.
+    /// Returns the owners of the secrets in this recording. Asserts that the raw bytes contain the same secrets as the decoded values.
     pub(super) fn secrets(&self) -> BTreeSet<String> {
         let decoded = self
             .cues
@@ -160,7 +161,7 @@ impl Film {
         decoded
     }
 
-    /// The secrets that the view of this seat must not have.
+    /// Returns the secrets in this recording that the view of `seat` must not contain.
     pub(super) fn leaks(&self, seat: u64) -> Vec<String> {
         let own = match seat {
             0 => vec!["spectators".into()],
@@ -210,7 +211,7 @@ fn secrets_in(text: &str) -> BTreeSet<String> {
     secrets.map(|rest| rest.split('-').next().unwrap().to_owned()).collect()
 }
 
-/// Bytes as text, at every shift of bits: text in a frame of synced state need not begin at a byte.
+/// Returns the bytes as text, repeated at every bit offset, because text in a frame of synced state need not be byte-aligned.
 pub(super) fn shifted(bytes: &[u8]) -> String {
     let pairs = bytes.iter().zip(bytes.iter().skip(1).chain([&0]));
     let words = pairs.map(|(low, high)| u16::from_le_bytes([*low, *high]));

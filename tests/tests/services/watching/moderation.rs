@@ -1,4 +1,4 @@
-//! What a ban and an erasure do to views that are open. These scenes run on the cluster of `access`.
+//! Tests how a ban and an erasure affect open watch and replay views. These tests run on the cluster of the module `access`.
 
 use rookery_tests::harness::{TestCluster, eventually};
 use serde_json::json;

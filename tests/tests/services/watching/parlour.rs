@@ -1,4 +1,4 @@
-//! The editions of the game, and the sessions that play, watch and replay it.
+//! Test helpers for the game `parlour`: its editions, and sessions that play, watch and replay it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -11,7 +11,7 @@ use super::film::{Film, bytes_of, number, shifted};
 
 const SCRIPT: &str = include_str!("../../../guests/parlour/match.ts");
 
-/// Rounds only grow, whoever plays them.
+/// The next round number. It is shared by all players, so round numbers only increase.
 static ROUNDS: AtomicU64 = AtomicU64::new(1);
 
 #[derive(Debug, Clone, Copy)]
@@ -29,14 +29,14 @@ pub(super) struct Room {
     pub(super) link: String,
 }
 
-/// A session that keeps all that it has heard, in order.
+/// A client session that records every message that it receives, in order.
 pub(super) struct Person {
     pub(super) client: Client,
     pub(super) account: Account,
     pub(super) node: usize,
-    /// The seat that it has, or whose view it watches.
+    /// The seat that this person has, or whose view they watch.
     pub(super) seat: u64,
-    /// What it was shown since it last took a seat or a view.
+    /// What this person was shown since they last took a seat or opened a view.
     pub(super) film: Film,
     pub(super) heard: Vec<Value>,
     inputs: u64,
@@ -53,7 +53,7 @@ pub(super) async fn publish(cluster: &TestCluster, edition: Edition) {
     publish_script(cluster, file).await;
 }
 
-/// The fields that ask for a view, and have the gate allow all.
+/// Returns the request fields that ask for the view of `seat`, and that make the test game's gate allow all seats.
 pub(super) fn any_seat(seat: u64) -> Value {
     json!({"seat": seat, "data": {"answer": {"seats": "all"}}})
 }
@@ -104,7 +104,7 @@ impl Person {
         person
     }
 
-    /// A watcher whose view has begun.
+    /// Connects a new person who watches the view of `seat`, and waits until that view has begun.
     pub(super) async fn watching(cluster: &TestCluster, node: usize, room: &Room, seat: u64) -> Self {
         let mut person = Self::new(cluster, node).await;
         person.must("watch.join", &room.link, any_seat(seat)).await;
@@ -112,7 +112,7 @@ impl Person {
         person
     }
 
-    /// Returns the answer or the error, and reads all that came before it.
+    /// Sends a request, and returns its response or error after reading all messages that came before it.
     pub(super) async fn ask(&mut self, kind: &str, target: &str, mut fields: Value) -> Value {
         // The client waits for no such number, so the answer keeps its place among the pushes.
         let id = 1_000_000 + self.heard.len();
@@ -121,7 +121,7 @@ impl Person {
         self.hears(kind, |frame| frame["id"] == id).await
     }
 
-    /// A busy node asks its viewers to try again.
+    /// Sends a request, and retries while a busy node answers `unavailable`.
     async fn insists(&mut self, kind: &str, target: &str, fields: &Value) -> Value {
         until(kind, async || {
             Some(self.ask(kind, target, fields.clone()).await).filter(|answer| answer["code"] != "unavailable")
@@ -166,7 +166,7 @@ impl Person {
         round
     }
 
-    /// What `ctx.watchers` says.
+    /// Returns the number of watchers, as the match sees it in `ctx.watchers`.
     pub(super) async fn count_watchers(&mut self, room: &Room) -> u64 {
         self.play(room, "count").await;
         number(self.film.last().values["watchers"])
@@ -187,7 +187,7 @@ impl Person {
         }
     }
 
-    /// The next frame that fits.
+    /// Reads frames until one satisfies `fits`, and returns it.
     pub(super) async fn hears(&mut self, what: &str, fits: impl Fn(&Value) -> bool) -> Value {
         let since = Instant::now();
         loop {
@@ -223,7 +223,7 @@ impl Person {
         self.heard.last().unwrap()
     }
 
-    /// Opens a replay with all seats, once it reaches a time.
+    /// Opens a replay with access to all seats, once the recording reaches `time`.
     pub(super) async fn open_until(&mut self, room: &Room, time: u64) -> Value {
         self.open_when(room, any_seat(0), |opened| number(&opened["end"]) >= time)
             .await
@@ -243,7 +243,7 @@ impl Person {
         .await
     }
 
-    /// Seeks to the first time, and plays to each further one by the cursor.
+    /// Replays the view of `seat`: seeks to the first of `times`, then reads up to each later time by following the cursor.
     pub(super) async fn replay(&mut self, room: &Room, seat: u64, times: &[u64]) -> Film {
         let (mut film, mut fields) = (Film::default(), json!({"seat": seat, "from": times[0]}));
         for time in &times[1..] {
@@ -263,7 +263,7 @@ impl Person {
         film
     }
 
-    /// Checks all answers, errors and clips.
+    /// Asserts that no response, error or clip has revealed the match's id or join code to this person.
     pub(super) fn was_never_told_of(&self, room: &Room) {
         let is_clip = |frame: &&Value| frame["type"] == "watch.clip" || frame["type"] == "replay.clip";
         let clips = self.heard.iter().filter(is_clip).map(|clip| shifted(&bytes_of(clip)));

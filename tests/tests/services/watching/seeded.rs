@@ -1,6 +1,8 @@
-//! Seeded matches with a move, an upgrade and a take-over: a viewer of a seat is shown what that seat's client had, and no other secret.
+//! Plays seeded matches with a move, an upgrade and a takeover. A viewer of a seat must see what that seat's client had, and no other
+//! secret.
 //!
-//! A seated spectator's client stands for the audience. The seed decides what is played, and not at which tick it arrives.
+//! A seated spectator's client is the reference for the audience's view. The seed decides which inputs are played, but not at which tick
+//! they arrive.
 
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
@@ -30,7 +32,7 @@ struct Story {
     cluster: TestCluster,
     random: StdRng,
     room: Room,
-    /// The spectator, and then the players.
+    /// The people with a seat: first the spectator, then the players.
     seated: Vec<Person>,
     gone: Vec<Person>,
     watchers: Vec<Person>,
@@ -89,7 +91,7 @@ impl Story {
         }
     }
 
-    /// Each player deals, and a watcher comes. A client may skip published values, so all wait for each round.
+    /// Has each player deal a round, and adds a watcher. A client may skip published values, so everybody waits for each round.
     async fn play(&mut self) {
         for player in 1..self.seated.len() {
             let round = self.seated[player].send(&self.room, "deal").await;
@@ -228,7 +230,7 @@ impl Story {
         }
     }
 
-    /// In another match the game copies a card into a public field.
+    /// Checks that the leak detector works, in a separate match in which the game copies a card into a public field.
     async fn plant_a_leak(&self) {
         let room = Room::open(&self.cluster, 1, json!({})).await;
         let mut player = Person::seated(&self.cluster, 1, &room, "player").await;
@@ -242,7 +244,7 @@ impl Story {
     }
 }
 
-/// The spectator has the first seat.
+/// Returns the view to request for this person: their seat, or 0 (the audience's view) for the spectator, who has seat 1.
 fn view_of(person: &Person) -> u64 {
     if person.seat == 1 { 0 } else { person.seat }
 }

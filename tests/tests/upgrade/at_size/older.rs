@@ -1,7 +1,7 @@
-//! A node of an earlier release at work, and how long it waits for the database.
+//! Simulates a busy node of an earlier release, and measures how long it waits for the database.
 //!
-//! A prober issues that release's statements one after the other and times each. Where there is the release's binary, that renews its own
-//! lease, runs a match and takes a player's writes besides, and its metrics say how long its own operations took.
+//! A prober issues that release's statements one after the other and times each. If the release's binary is available, it also runs: it
+//! renews its own lease, runs a match and takes a player's writes. Its metrics show how long its operations took.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,19 +15,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Release, WAIT_MAX};
 
-/// What the releases do to `meta` when they start.
+/// The statements that earlier releases run on the `meta` table at startup, on SQLite.
 const START_SQLITE: &str = "begin immediate; select schema_version, min_build from meta; commit";
 const START_POSTGRES: &str = "begin; select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0));
                               select schema_version, min_build from meta for update; commit";
 
-/// The prober states the previous release, since no migration begins beside an older one.
+/// Registers the prober as a node of the previous release, since no migration begins while a node of an older release runs.
 const REGISTER: &str = "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
                         select 'older', now_ms, '', '', '0.5.0', now_ms, now_ms from clock where true
                         on conflict (name) do update set renewed_at = excluded.renewed_at";
 
 const RENEW: &str = "update nodes set renewed_at = (select now_ms from clock) where name = 'older'";
 
-/// The writes of a sign-up, a value and a line of chat, and reads. `ID` is new in each round.
+/// The statements of one round of the prober: the writes of a sign-up, a value and a chat line, and some reads. `ID` is replaced by a new
+/// id in each round.
 const ROUND: [&str; 7] = [
     "insert into players (id, name, created_at) select 'ID', 'Guest', now_ms from clock where true on conflict do nothing",
     "update players set name = 'Zoë ID' where id = 'ID'",
@@ -44,14 +45,14 @@ const ROUND: [&str; 7] = [
 
 const PROBE_EVERY: Duration = Duration::from_millis(10);
 
-/// Within the default rate of chat.
+/// The interval between the test player's actions. It stays within the default chat rate limit.
 const PLAY_EVERY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
 pub(super) struct Waits {
     statements: u64,
     longest: Duration,
-    /// The highest bucket of each of the binary's operations, by its upper bound in seconds.
+    /// For each operation of the older binary, the upper bound in seconds of its highest non-empty latency bucket.
     operations: BTreeMap<String, f64>,
 }
 
@@ -149,7 +150,7 @@ impl Older {
         }
     }
 
-    /// Panics if a statement or a request has failed.
+    /// Stops the older node and the prober, and returns their waits. Panics if a statement or a request has failed.
     pub(super) async fn stop(self) -> Waits {
         self.stopping.cancel();
         let mut waits = self.prober.await.expect("no statement fails");
@@ -163,7 +164,8 @@ impl Older {
     }
 }
 
-/// Seats a player in a match that is saved under the node's lease. They keep values and chat, and in the end the match must still run.
+/// Starts a player in a match that is saved under the node's lease. The player stores values and chats until `stop`, and the match must
+/// still run at the end.
 async fn play(node: &NodeProcess, stop: CancellationToken) -> JoinHandle<()> {
     let ops = node.ops();
     ops.publish(counter()).await;

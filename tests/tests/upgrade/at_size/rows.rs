@@ -1,11 +1,14 @@
-//! Makes a database of a release with many rows. The players' ids are scattered, and each writes their ten values in a row.
+//! Fills a database that has an earlier release's schema with many rows. The players' ids are scattered, and each player's ten values are
+//! inserted consecutively.
 
 use rookery_tests::harness::SqlConnection;
 
-/// A table, the first migration that has it, how many values there are for each of its rows, its columns, and row `i`.
+/// How to fill a table: its name, the first migration that has it, the number of stored values per row of this table, its columns, and the
+/// SQL for row `i`.
 type Table = (&'static str, usize, u64, &'static str, &'static str);
 
-/// `OWNER` is one of the players, `ID` another id for each row, `NOW` the time, and `BYTES` a small value.
+/// The tables to fill. In their SQL, `OWNER` stands for one of the players, `ID` for a new id in each row, `NOW` for the time, and `BYTES`
+/// for a small value.
 const TABLES: [Table; 12] = [
     (
         "players",
@@ -81,7 +84,7 @@ const TABLES: [Table; 12] = [
     ("group_sizes", 22, 100, "id, members", "ID, 0"),
 ];
 
-/// Returns the number of rows in all tables.
+/// Creates the schema `version`, fills it with `values` stored values and related rows, and returns the total number of rows.
 pub(super) async fn fill(url: &str, version: usize, values: u64) -> u64 {
     let mut connection = SqlConnection::open(url).await;
     connection.create_schema(version).await;

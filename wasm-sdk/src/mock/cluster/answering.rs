@@ -21,7 +21,7 @@ pub(in crate::mock) const SCAN_MAX: u32 = 1_000;
 
 pub(in crate::mock) type Outcome = Result<Vec<Entry>, Failure>;
 
-/// The modules of a mock cluster share their jobs and schedules.
+/// The module name under which all jobs and schedules are registered, since the modules of a mock cluster share them.
 pub(super) const MODULE: &str = "";
 
 #[derive(Deserialize)]
@@ -34,7 +34,8 @@ enum Outside {
 
 type Endpoint = Arc<Mutex<dyn FnMut(&Outbound) -> Result<Response, &'static str> + Send>>;
 
-/// Everything outside the modules. No lock is held while the code of a test or a module runs.
+/// The mock cluster's state other than its modules, such as the in-memory backend and the mocked endpoints. No lock is held while the code
+/// of a test or a module runs.
 #[derive(Default)]
 pub(super) struct Services {
     memory: Mutex<Memory>,
@@ -42,7 +43,7 @@ pub(super) struct Services {
     pub(super) created: Mutex<Vec<CreatedMatch>>,
 }
 
-/// Locks also after a panic, which a test may have expected.
+/// Locks a mutex, ignoring poisoning, since a test may have expected the panic.
 pub(super) fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -52,7 +53,8 @@ impl Services {
         lock(&self.memory)
     }
 
-    /// Answers a request as `answer` brings it, and notes in `seen` what a function's commit would depend on.
+    /// Executes a backend request, and returns the outcome in the form that the guest's `answer` gets. Adds what it read to `seen`, the
+    /// read set of a function's commit.
     pub(super) fn answer(&self, json: &str, match_id: &str, seen: &mut Vec<Seen>) -> Outcome {
         let answer = match Way::of(json) {
             Way::Read | Way::Over => self.memory().read(json, seen),
@@ -159,7 +161,7 @@ fn entries(rows: impl IntoIterator<Item = ValueRow>) -> Outcome {
     Ok(rows.into_iter().map(entry).collect())
 }
 
-/// Refuses the common ways in which a path leaves the endpoint's URL. A node knows more.
+/// Rejects the common ways in which a path can escape the endpoint's URL. A real node checks for more.
 fn check_path(path: &str) -> Result<(), Rejection> {
     let decoded = path.to_ascii_lowercase().replace("%2e", ".");
     let before_query = decoded.split('?').next().unwrap_or_default();
@@ -170,7 +172,7 @@ fn check_path(path: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// An answer as the guest gets it.
+/// Converts a request's result to the outcome that the guest receives.
 pub(super) fn outcome_of(answer: Result<String, Rejection>) -> Outcome {
     let (key, data, version) = (String::new(), answer_json(answer).into_bytes().into(), String::new());
     Ok(vec![Entry { key, data, version }])

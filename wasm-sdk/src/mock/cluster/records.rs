@@ -50,10 +50,10 @@ pub struct CreatedMatch {
 pub struct Webhook {
     /// The name of the endpoint.
     pub endpoint: String,
-    /// Its `type`.
+    /// The webhook's `type`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its `data`.
+    /// The webhook's `data`.
     pub data: Value,
     /// The path below the endpoint's URL.
     pub path: Option<String>,
@@ -79,9 +79,9 @@ pub struct LedgerLine {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Notification {
-    /// Its kind.
+    /// The notification's kind.
     pub kind: String,
-    /// Its data.
+    /// The notification's data.
     pub data: Value,
 }
 
@@ -91,11 +91,11 @@ pub struct Notification {
 pub struct Job {
     /// The name of the job.
     pub name: String,
-    /// Its input.
+    /// The job's input.
     pub data: Value,
-    /// When it first was or will be due, in Unix milliseconds.
+    /// When the job's first attempt was or will be due, in Unix milliseconds.
     pub due_ms: u64,
-    /// How often it has been tried.
+    /// How many times the job has been attempted.
     pub attempts: u32,
     /// Why the last attempt failed.
     pub error: Option<String>,

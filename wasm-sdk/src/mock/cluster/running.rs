@@ -1,4 +1,4 @@
-//! The runs of a function on the mock, each from its call to its `return` or `refuse`. The commit and the keys are the cluster's.
+//! Runs a backend function in the mock, from its call to its `return` or `refuse`. The cluster handles the commit and the idempotency keys.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -36,19 +36,20 @@ pub enum CallError {
     Failed(String),
 }
 
-/// The request that has ended a run, and what the run has read.
+/// The result of a function's run: the JSON of its final request, and its read set.
 type Returned = (String, Vec<Seen>);
 
-/// The runs of one call. They draw the same random numbers, and share the answers to their requests to the outside.
+/// The state shared by all runs of one function call, which reruns after a conflict. The runs draw the same random numbers, and share the
+/// answers to requests with side effects.
 pub(super) struct Runs<'a> {
     backend: &'a Backend,
     services: &'a Services,
     call: String,
     is_read_only: bool,
     seed: u64,
-    /// By the request, and how often its run had made it before.
+    /// The cached answers to requests with side effects, keyed by the request's JSON and how many times the run had made it before.
     outside: BTreeMap<(String, u32), Outcome>,
-    /// The lines of the last run.
+    /// The log lines of the function's last run.
     pub(super) log: Vec<(Level, String)>,
 }
 
@@ -86,7 +87,7 @@ impl<'a> Runs<'a> {
         ended.map_err(|panic| CallError::Failed(budget::words(&*panic)))
     }
 
-    /// Answers requests until the last one. Every failure is a panic.
+    /// Runs the function, answering its requests until it returns or refuses. Any failure causes a panic.
     fn serve(&mut self, mut running: Running) -> Returned {
         let (mut seen, mut made) = (Vec::new(), BTreeMap::<String, u32>::new());
         loop {

@@ -1,4 +1,5 @@
-//! The cases that a node and both mocks answer alike, on this mock. `protocol/rules/README.md` in Rookery's repository has their format.
+//! Runs the cases that a node and both mock hosts must answer alike against the Rust mock. `protocol/rules/README.md` in Rookery's
+//! repository has their format.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The variables of modules. A module is evaluated once, so each has one address, and one that no function writes to is a constant.
+//! Resolves module-level variables at compile time. A module is evaluated once, so each of its variables has a fixed address, and a
+//! variable that no function writes to is a constant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +8,17 @@ use crate::description::Description;
 use crate::image::read;
 use crate::layout::{UNINITIALIZED, tag, tag_of};
 
-/// A variable from outside of a function.
+/// How a function reaches a variable that is declared outside it: through its closure, at a fixed address, or as a constant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Binding {
-    /// Each closure has its own.
+    /// The variable is reached through the closure at run time, because each closure has its own.
     Closure,
     At(u32),
     Constant(u64),
 }
 
-/// The bindings of each function. `steps` are those of the description's functions.
+/// Returns the bindings of each function's outer variables. `steps` has the decoded bytecode of each function in `description`, in the same
+/// order.
 pub(crate) fn of(memory: &[u8], description: &Description, steps: &[Vec<Step>]) -> Vec<Vec<Binding>> {
     let functions = &description.functions;
     let index_of: BTreeMap<u32, usize> = functions.iter().map(|function| function.at).zip(0..).collect();

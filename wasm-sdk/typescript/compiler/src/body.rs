@@ -1,4 +1,4 @@
-//! The body of one compiled function, with its jumps by name. `jumps.rs` makes blocks and loops of them.
+//! Builds the body of one compiled function, with symbolic jumps. `jumps.rs` turns them into WebAssembly blocks and loops.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(crate) const THIS: Register = Register(1);
 pub(crate) const NEW_TARGET: Register = Register(2);
 pub(crate) const ARGUMENTS: Register = Register(3);
 pub(crate) const FRAME: Register = Register(4);
-/// The closure's references to outer variables.
+/// The register with the address of the closure's references to outer variables.
 pub(crate) const REFERENCES: Register = Register(5);
 pub(crate) const ENTRY: Register = Register(6);
 pub(crate) const RESULT: Register = Register(7);
@@ -22,38 +22,39 @@ pub(crate) const RESULT: Register = Register(7);
 const PARAMETERS: usize = 4;
 const FIXED: [ValType; 4] = [ValType::I32, ValType::I32, ValType::I32, ValType::I64];
 
-/// The interpreter's answer when the function has ended.
+/// What the `Resume` helper returns if the interpreter has run the function to its end.
 const RETURNED: i32 = -1;
 
-/// In the place of `new.target`: the function has its frame already, and `this` is the number of the entry at which it goes on.
+/// Passed as `new.target` to resume a compiled function after a fallback to the interpreter. The frame already exists then, and `this`
+/// holds the number of the entry point at which to continue.
 const RESUMED: u64 = UNINITIALIZED;
 
 pub(crate) struct Translated {
     pub(crate) function: Function,
     pub(crate) hints: Vec<BranchHint>,
-    /// The places in the bytecode at which the interpreter hands back.
+    /// The bytecode offsets of the entry points, at which the interpreter returns control to compiled code.
     pub(crate) entries: Vec<u16>,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Exit {
-    /// To the interpreter, which goes on from the last checkpoint.
+    /// Falls back to the interpreter, which continues from the last checkpoint.
     Slow,
-    /// Out of a bypass, to the general code that follows it.
+    /// Leaves a bypass (a speculative fast path) for the general compiled code that follows it.
     General,
-    /// With [`RESULT`].
+    /// Returns from the function with the value in [`RESULT`].
     Return,
-    /// To the entry at this place in the bytecode.
+    /// Jumps to the entry point at this bytecode offset.
     To(u32),
 }
 
 pub(crate) enum Item {
     Code(Code),
-    /// Whether the condition of the next instruction is mostly true.
+    /// A branch hint: whether the condition of the next instruction is usually true.
     Hint(bool),
     Leave(Exit),
     LeaveIf(Exit),
-    /// It is written to the frame only if a guard needs it.
+    /// A point from which the interpreter continues if a guard fails. It is written to the frame only if some guard needs it.
     Checkpoint {
         bits: u64,
         is_needed: bool,
@@ -63,7 +64,7 @@ pub(crate) enum Item {
     Gap(Vec<Item>),
 }
 
-/// A place for code without exits that is known only later.
+/// A placeholder in the body, to be filled with code later. That code must contain no `Exit`.
 #[derive(Clone, Copy)]
 pub(crate) struct Gap(usize);
 
@@ -76,11 +77,12 @@ pub(crate) struct Mark {
 #[derive(Default)]
 pub(crate) struct Body {
     items: Vec<Item>,
-    /// The number of each entry, by its place in the bytecode.
+    /// Maps the bytecode offset of each entry point to its number.
     entries: BTreeMap<u32, u32>,
-    /// The item from which the interpreter would go on. None in a bypass that has had no effect yet.
+    /// The index in `items` of the checkpoint from which the interpreter would continue. `None` in a bypass (a speculative fast path) that
+    /// has had no side effect yet.
     checkpoint: Option<usize>,
-    /// The type of each register, and whether it is taken.
+    /// The type of each register, and whether it is in use.
     registers: Vec<(ValType, bool)>,
 }
 
@@ -109,7 +111,7 @@ impl Body {
         self.emit(expr.then(Code::LocalSet(register.0)));
     }
 
-    /// A register that is free until the next entry.
+    /// Allocates a register of this type. It stays reserved until the next entry point.
     pub(crate) fn register(&mut self, kind: ValType) -> Register {
         let free = self.registers.iter().position(|register| *register == (kind, false));
         let index = free.unwrap_or_else(|| {
@@ -134,19 +136,21 @@ impl Body {
         }
     }
 
-    /// Takes back all since the mark, after which there must be no checkpoint.
+    /// Discards everything that was emitted since `mark`. No checkpoint may have been emitted since then.
     pub(crate) fn rewind(&mut self, mark: Mark) {
         self.items.truncate(mark.items);
         (self.checkpoint, self.registers) = (mark.checkpoint, mark.registers);
     }
 
-    /// Until the next checkpoint, a guard that fails leads to the end of the bypass.
+    /// Begins a bypass: a speculative fast path in front of the general code. Until the next checkpoint, a failed guard jumps to the end of
+    /// the bypass instead of to the interpreter.
     pub(crate) fn begin_bypass(&mut self) {
         self.items.push(Item::Bypass);
         self.checkpoint = None;
     }
 
-    /// Goes on with the checkpoint and the registers of the mark, which is from before the bypass.
+    /// Ends a bypass (a speculative fast path), and restores the checkpoint and the register allocation of `mark`, which was taken before
+    /// the bypass.
     pub(crate) fn end_bypass(&mut self, mark: &Mark) {
         self.code([Code::End]);
         self.checkpoint = mark.checkpoint;
@@ -168,14 +172,15 @@ impl Body {
         self.items.push(Item::Code(Code::End));
     }
 
-    /// As [`Self::when`], for a condition that seldom holds.
+    /// Emits an `if` like [`Self::when`], with a branch hint that the condition is rarely true.
     pub(crate) fn seldom(&mut self, condition: Expr, then: impl FnOnce(&mut Self)) {
         self.emit(condition);
         self.items.push(Item::Hint(false));
         self.when(Expr(Vec::new()), then);
     }
 
-    /// As [`Self::when`] with the opposite condition. Cranelift branches on a comparison of floats directly, but not on its negation.
+    /// Emits code that runs `then` if the condition is false: the opposite of [`Self::when`]. Cranelift branches on a comparison of floats
+    /// directly, but not on its negation.
     pub(crate) fn when_not(&mut self, condition: Expr, then: impl FnOnce(&mut Self)) {
         self.when(condition, |body| {
             body.items.push(Item::Code(Code::Else));
@@ -183,7 +188,8 @@ impl Body {
         });
     }
 
-    /// Does `hit` unless one of the conditions holds, which are tried in their order and seldom do. Otherwise it does `miss`.
+    /// Emits code that runs `miss` if any condition in `misses` is true, and `hit` otherwise. The conditions are tested in order, and are
+    /// hinted as unlikely.
     pub(crate) fn unless(&mut self, misses: Vec<Expr>, hit: impl FnOnce(&mut Self), miss: impl FnOnce(&mut Self)) {
         self.emit(Expr(vec![Code::Block(BlockType::Empty); 2]));
         for condition in misses {
@@ -207,12 +213,12 @@ impl Body {
         self.items.push(Item::LeaveIf(exit));
     }
 
-    /// Hands over to the interpreter if this holds.
+    /// Emits a guard that falls back to the interpreter if `fails` is true.
     pub(crate) fn guard(&mut self, fails: impl Build) {
         self.leave_if(fails, Exit::Slow);
     }
 
-    /// Hands over to the interpreter if this float is NaN.
+    /// Emits a guard that falls back to the interpreter if `float` is NaN.
     pub(crate) fn guard_number(&mut self, float: Register) {
         // Of all comparisons, only one for order is a single branch on x86.
         self.emit(float.with(Code::F64Ge, float));
@@ -220,7 +226,8 @@ impl Body {
         self.when_not(Expr(Vec::new()), |body| body.leave(Exit::Slow));
     }
 
-    /// Where an exit leads from here. One to the interpreter needs its checkpoint.
+    /// Resolves an exit at the current position. An exit to the interpreter marks the current checkpoint as needed. If there is no
+    /// checkpoint, it leads to the general code instead.
     fn route(&mut self, exit: Exit) -> Exit {
         match (exit, self.checkpoint.map(|index| &mut self.items[index])) {
             (Exit::Slow, None) => return Exit::General,
@@ -236,21 +243,22 @@ impl Body {
         self.registers.iter_mut().for_each(|register| register.1 = false);
     }
 
-    /// The frame is now as the interpreter would have it at this place.
+    /// Records a checkpoint: the frame now matches what the interpreter would have at bytecode offset `at`, with `depth` values on the
+    /// stack.
     pub(crate) fn checkpoint(&mut self, at: u32, depth: usize) {
         let bits = u64::from(at) | (depth as u64) << 16 | (self.entries.len() as u64 - 1) << 32;
         self.checkpoint = Some(self.items.len());
         self.items.push(Item::Checkpoint { bits, is_needed: false });
     }
 
-    /// Takes what this emits out of the body.
+    /// Runs `emit` and returns the items that it emitted, without leaving them in the body.
     pub(crate) fn aside(&mut self, emit: impl FnOnce(&mut Self)) -> Vec<Item> {
         let begin = self.items.len();
         emit(self);
         self.items.split_off(begin)
     }
 
-    /// Each jump between entries, as the numbers of both.
+    /// Lists the jumps between entry points, as pairs of entry numbers `(from, to)`.
     fn jumps(&self) -> Vec<(u32, u32)> {
         let (mut jumps, mut passed) = (Vec::new(), 0);
         for item in &self.items {
@@ -298,7 +306,8 @@ impl Body {
         }
     }
 
-    /// After the interpreter the function, which has this index, calls itself in its own place.
+    /// Assembles the WebAssembly function. `index` is its own function index: after a fallback to the interpreter, it resumes by
+    /// tail-calling itself.
     pub(crate) fn finish(mut self, index: u32, prologue: Vec<Item>, epilogue: Vec<Item>) -> Translated {
         let begin = self.aside(|body| {
             let resume = |body: &mut Self| {

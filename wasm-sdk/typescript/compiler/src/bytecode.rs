@@ -1,19 +1,21 @@
-//! Decodes QuickJS's bytecode into the few operations that the compiler tells apart. Opcodes are known by the names that the engine gives.
+//! Decodes QuickJS bytecode into the few operations that the compiler distinguishes. Opcodes are identified by the names that the engine
+//! reports.
 
 use crate::description::{Atom, Description, Function, Opcode};
 use crate::image::read;
 use crate::layout::{self, NULL, UNDEFINED, float, tag, value};
 
-/// Atoms from here on are array indices.
+/// Atoms (ids of property names) from this value up stand for array indices.
 const FIRST_INDEX: Atom = 1 << 31;
 
-/// One operation. An instruction of the bytecode, from `at` to `next`, may be several, of which only the last has an effect.
+/// One decoded operation. The bytecode instruction from offset `at` to `next` may decode into several steps, of which only the last has a
+/// side effect.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Step {
     pub(crate) at: u32,
     pub(crate) next: u32,
     pub(crate) op: Op,
-    /// Whether its numbers are likely to be small and whole (`wholes.rs`).
+    /// Whether the step's numbers are likely to be small integers, as guessed in `wholes.rs`.
     pub(crate) is_whole: bool,
 }
 
@@ -25,7 +27,7 @@ pub(crate) enum Variable {
     Outer(u16),
 }
 
-/// What a variable must be before it is read or written.
+/// Whether a variable must be initialized, or uninitialized, before it is read or written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Check {
     Nothing,
@@ -80,7 +82,7 @@ pub(crate) enum CallKind {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Op {
     Push(u64),
-    /// Replaces so many values by some of them, counted from the lowest.
+    /// Pops the given number of values, and pushes back those that the slice lists. Index 0 is the deepest of the popped values.
     Shuffle(u16, &'static [u8]),
     This,
     NewTarget,
@@ -88,7 +90,7 @@ pub(crate) enum Op {
     Read(Variable, Check),
     Write(Variable, Check),
     Uninitialize(u16),
-    /// Detaches the closures of one round of a loop from this local.
+    /// Detaches the closures that one loop iteration created from this local, so that the next iteration gets a fresh variable.
     Close(u16),
     Global(Atom),
     Field(Atom),
@@ -100,7 +102,8 @@ pub(crate) enum Op {
     SetElement,
     Private,
     SetPrivate,
-    /// The conversions that a key or an object needs only if it is none.
+    /// Converts a value to a property key, which is needed only if it is not a key already. `CheckObject` does the same for an object, and
+    /// `CheckObjectAndKey` for both.
     CheckKey,
     CheckObjectAndKey,
     CheckObject,
@@ -122,14 +125,15 @@ pub(crate) enum Op {
     Closure(u32),
     Call(CallKind, u16),
     BeginLoop,
-    /// So many values lie on the loop's three.
+    /// Advances a `for … of` loop or an array pattern. The operand is the number of stack values above the loop's three slots.
     StepLoop(u16),
     EndLoop,
     Jump(u32),
     Branch(bool, u32),
     Catch(u32),
     Return,
-    /// The interpreter does the rest.
+    /// Calls the `finally` block at this offset. This operation and all the variants after it, from `EndFinally` to `Dynamic`, are left to
+    /// the interpreter.
     Finally(u32),
     EndFinally,
     LeaveTry,
@@ -140,16 +144,16 @@ pub(crate) enum Op {
     },
     /// Names a function or a class, unless [`Op::Closure`] has done it.
     Name(Atom),
-    /// As [`Op::Interpreted`], and it needs what the function was called with.
+    /// Like [`Op::Interpreted`], but the instruction also needs the arguments and the `new.target` of the call.
     Invocation,
-    /// It may write to this variable later, by a reference.
+    /// Makes a reference to this variable, through which the function may write to it later.
     Refer(Variable),
     /// Direct `eval` or `with`: any variable may change, and the function is not compiled.
     Dynamic,
 }
 
 impl Op {
-    /// How many values it takes from the stack, and how many it leaves.
+    /// Returns how many values the operation pops from the stack, and how many it pushes.
     pub(crate) fn effect(self) -> (u16, u16) {
         use Op::*;
         match self {
@@ -196,7 +200,7 @@ impl Op {
 pub(crate) const DROP: Op = Op::Shuffle(1, &[]);
 pub(crate) const DUP: Op = Op::Shuffle(1, &[0, 0]);
 
-/// The operations of a function, or why they cannot be read.
+/// Decodes a function's bytecode into steps, or returns why it cannot be decoded.
 pub(crate) fn decode(memory: &[u8], description: &Description, function: &Function) -> Result<Vec<Step>, String> {
     let code = memory.get(function.code_at as usize..(function.code_at + function.code_len) as usize);
     let code = code.ok_or("bytecode lies outside of the memory")?;
@@ -241,13 +245,13 @@ struct Instruction<'a> {
     description: &'a Description,
     function: &'a Function,
     opcode: &'a Opcode,
-    /// Its operands.
+    /// The bytes of the instruction's operands.
     bytes: &'a [u8],
     at: u32,
 }
 
 impl Instruction<'_> {
-    /// The first operand. Short forms have it in their names, as `get_loc2` has.
+    /// Returns the instruction's first operand. Short opcodes such as `get_loc2` have it in their name.
     fn operand(&self) -> u32 {
         let signed = matches!(&*self.opcode.format, "i8" | "i16" | "label8" | "label16");
         match self.bytes.len() {
@@ -314,7 +318,7 @@ impl Instruction<'_> {
         }
     }
 
-    /// The many forms of reading and writing a variable.
+    /// Decodes the many opcodes that read or write a variable. `None` for any other opcode.
     fn access(&self) -> Option<Vec<Op>> {
         let name = self
             .opcode
@@ -435,7 +439,7 @@ fn shuffle(name: &str) -> Option<Op> {
     Some(Op::Shuffle(pops, pushes))
 }
 
-/// The instructions without an operand.
+/// Decodes an instruction that has no operand, by the name of its opcode.
 fn operator(name: &str) -> Option<Op> {
     Some(match name {
         "get_length" => Op::Length,

@@ -1,4 +1,5 @@
-//! The variables that are given one function and nothing else, as in `const away = (point) => …`. A call of one checks the guess.
+//! Finds the variables that are only ever assigned one function, as in `const away = (point) => …`. The result is a guess, which each call
+//! through such a variable checks with a guard.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use crate::bytecode::{DUP, Op, Step, Variable};
 use crate::description::Function;
 use crate::layout::{tag, value};
 
-/// For each function, the address of the bytecode that each such variable holds.
+/// For each function, maps the variables that are only ever assigned one function to the address of that function's bytecode.
 pub(crate) fn of(functions: &[Function], steps: &[Vec<Step>]) -> Vec<BTreeMap<Variable, u32>> {
     let mut parents: BTreeMap<u64, usize> = BTreeMap::new();
     for (index, function) in functions.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Expressions of WebAssembly, written in the order in which one reads them.
+//! Builds WebAssembly expressions by method chaining, so that they are written in reading order.
 
 use wasm_encoder::{Instruction, MemArg};
 
@@ -58,12 +58,12 @@ pub(crate) fn call<const N: usize>(helper: Helper, arguments: [Expr; N]) -> Expr
     Expr(arguments.into_iter().flat_map(|argument| argument.0).collect()).then(Code::Call(helper as u32))
 }
 
-/// Both are computed.
+/// Builds a `select`, which gives `yes` if the condition is true and `no` otherwise. Both are always evaluated.
 pub(crate) fn select(condition: Expr, yes: impl Build, no: impl Build) -> Expr {
     yes.and_then(no).and_then(condition).then(Code::Select)
 }
 
-/// Operators on all that is an expression. Unless their names say otherwise they take numbers of 32 bits.
+/// Operators for anything that converts to an `Expr`. They work on 32-bit integers, unless their names say otherwise.
 pub(crate) trait Build: Into<Expr> {
     fn expr(self) -> Expr {
         self.into()
@@ -129,12 +129,12 @@ pub(crate) trait Build: Into<Expr> {
         self.with(Code::I64Store(at(offset)), value)
     }
 
-    /// The upper half of a value.
+    /// The tag of a 64-bit JavaScript value: its upper 32 bits.
     fn tag(self) -> Expr {
         self.with(Code::I64ShrU, 32_u64).payload()
     }
 
-    /// The lower half of a value.
+    /// The payload of a 64-bit JavaScript value: its lower 32 bits.
     fn payload(self) -> Expr {
         self.then(Code::I32WrapI64)
     }
@@ -148,7 +148,7 @@ pub(crate) trait Build: Into<Expr> {
         self.tag().with(Code::I32GeU, tag::FIRST)
     }
 
-    /// A value with this payload.
+    /// Builds a 64-bit JavaScript value with `self` as its payload and the given tag.
     fn tagged(self, tag: i32) -> Expr {
         let payload = self.then(Code::I64ExtendI32U);
         match tag {

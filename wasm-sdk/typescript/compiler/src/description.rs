@@ -1,4 +1,5 @@
-//! What the engine says about an evaluated script. Fields named `at` are addresses in its memory.
+//! The engine's description of an evaluated script, which the compiler takes as input. Fields named `at` are addresses in the engine's
+//! memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,33 +7,33 @@ use serde::Deserialize;
 
 use crate::bytecode::Variable;
 
-/// The number of a property's name.
+/// QuickJS's numeric id for an interned property name.
 pub(crate) type Atom = u32;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Description {
-    /// `ArrayLoops` of `wasm-sdk/typescript/engine/caches.h`.
+    /// The address of the engine's `ArrayLoops` struct (`wasm-sdk/typescript/engine/caches.h`).
     pub(crate) array_loops_at: u32,
     pub(crate) current_frame_at: u32,
     /// A frame below this address is a stack overflow.
     pub(crate) stack_limit: u32,
     pub(crate) epoch_at: u32,
     pub(crate) bounds_of_caches_at: u32,
-    /// The place in the engine's table through which it calls compiled code.
+    /// The slot of the engine's function table through which the engine calls compiled code.
     pub(crate) dispatcher: u32,
     pub(crate) empty_text: Atom,
     pub(crate) opcodes: Vec<Opcode>,
-    /// Where `filter` and `map` put their results before they make an array.
+    /// The address of the buffer in which inlined `filter` and `map` calls collect their results before they create the array.
     pub(crate) gathered_at: u32,
     pub(crate) math_object: Original,
     pub(crate) math: BTreeMap<String, Original>,
     pub(crate) scans: BTreeMap<Scan, Original>,
-    /// The atoms of some other globals and properties.
+    /// The atoms (interned ids) of a few more globals and properties that the compiler looks up by name, such as `PI` and `push`.
     pub(crate) names: BTreeMap<String, Atom>,
     /// The address of each atom's string, or 0.
     pub(crate) texts: Vec<u32>,
     pub(crate) modules: Vec<Module>,
-    /// Each object that has a getter in JavaScript, with its name.
+    /// The getters that are written in JavaScript, each as the address of its object and the name of its property.
     pub(crate) getters: BTreeSet<(u32, Atom)>,
     /// The name of each property that holds a function, with the address of that function's bytecode, or 0 for a built-in one.
     pub(crate) methods: BTreeSet<(Atom, u32)>,
@@ -44,11 +45,11 @@ pub(crate) struct Description {
 pub(crate) struct Original {
     pub(crate) name: Atom,
     pub(crate) value: u64,
-    /// For `Math` and its functions: where the engine keeps the address of the present value.
+    /// Where the engine keeps the address of the property's current value. Set only for `Math` and its functions.
     pub(crate) place_at: u32,
 }
 
-/// A method of arrays that calls back for each element.
+/// An array method that calls a callback for each element, such as `map` or `some`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Scan {
@@ -73,10 +74,10 @@ pub(crate) struct Opcode {
 /// A JavaScript module.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Module {
-    /// Its top level.
+    /// The address of the function that holds the module's top-level code.
     pub(crate) function: u32,
     pub(crate) has_run: bool,
-    /// Where each variable that it declares or imports has its value, or 0.
+    /// For each variable that the module declares or imports, the address of its value, or 0.
     pub(crate) variables: Vec<u32>,
 }
 
@@ -86,22 +87,23 @@ pub(crate) struct Function {
     pub(crate) code_at: u32,
     pub(crate) code_len: u32,
     pub(crate) is_strict: bool,
-    /// Neither `async` nor a generator.
+    /// Whether the function is neither `async` nor a generator.
     pub(crate) is_plain: bool,
     pub(crate) arguments: u16,
-    /// The greatest depth of its operand stack.
+    /// The maximum depth of the function's operand stack.
     pub(crate) stack: u16,
-    /// How many of its locals closures can refer to.
+    /// How many of the function's locals can be captured by closures.
     pub(crate) references: u16,
-    /// Whether a closure of it is alive.
+    /// Whether any closure (function object) of this function is alive.
     pub(crate) has_objects: bool,
     pub(crate) file: Vec<u8>,
-    /// For each local: the arguments, and then the variables.
+    /// For each local, whether a closure captures it. The arguments come first, then the variables.
     pub(crate) captured: Vec<bool>,
     pub(crate) constants: Vec<u64>,
-    /// For each variable from outside: its number in the enclosing function, if that has it from outside too.
+    /// For each outer variable: its index among the enclosing function's outer variables. `None` if it is not one of those.
     pub(crate) inherited: Vec<Option<u16>>,
-    /// For each variable from outside: the local of the enclosing function, if it is one.
+    /// For each outer variable: the argument or variable of the enclosing function that it refers to. `None` if it is not a local of that
+    /// function.
     borrowed: Vec<Option<Borrowed>>,
 }
 
@@ -112,7 +114,8 @@ enum Borrowed {
 }
 
 impl Function {
-    /// What a variable from outside is to the enclosing function.
+    /// Maps this function's outer variable `outer` to the same variable as the enclosing function `parent` sees it: a local, or an outer
+    /// variable.
     pub(crate) fn source(&self, outer: u16, parent: &Self) -> Option<Variable> {
         match self.borrowed.get(usize::from(outer))? {
             Some(Borrowed::Argument(index)) => Some(Variable::Local(*index)),

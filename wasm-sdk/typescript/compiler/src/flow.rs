@@ -1,4 +1,5 @@
-//! What follows from a function's jumps alone, and so holds whether compiled code or the interpreter has come to a place.
+//! Control-flow analysis of a function's bytecode. Its results depend only on the jumps, so they hold whether compiled code or the
+//! interpreter has reached an instruction.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +9,9 @@ use crate::description::Function;
 pub(crate) struct Flow {
     /// The depth of the stack before each step; none if it is never reached.
     pub(crate) depths: Vec<Option<u16>>,
-    /// The places in the bytecode to which something jumps or returns.
+    /// The bytecode offsets that a jump leads to, or that a `finally` block returns to.
     pub(crate) targets: BTreeSet<u32>,
-    /// For each step, whether a jump can lead back to it.
+    /// For each step, whether a backward jump can make it run again.
     pub(crate) repeats: Vec<bool>,
     /// For each local, whether some step may find it uninitialized. The others need no checks.
     pub(crate) is_checked: Vec<bool>,
@@ -18,14 +19,14 @@ pub(crate) struct Flow {
 
 #[derive(Clone, PartialEq)]
 struct State {
-    /// For each value on the stack, whether it is the mark of a `try` or a loop.
+    /// For each value on the stack, whether it is the marker that a `try` or a loop pushes.
     marks: Vec<bool>,
     /// The locals that may be uninitialized.
     unset: BTreeSet<u16>,
 }
 
 impl Flow {
-    /// None if the function is not to be compiled.
+    /// Analyzes a function's control flow. Returns `None` if the function must not be compiled.
     pub(crate) fn of(function: &Function, steps: &[Step]) -> Option<Self> {
         let index_of = |at: u32| Some(steps.partition_point(|step| step.at < at)).filter(|it| *it < steps.len());
         let mut flow = Self {

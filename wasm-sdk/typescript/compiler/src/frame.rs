@@ -1,4 +1,4 @@
-//! A compiled function's frame in the engine's stack: where its values lie, and the code that makes it and takes it down.
+//! Lays out a compiled function's frame on the engine's stack, and emits the prologue and epilogue that set it up and tear it down.
 //!
 //! The caller keeps `this` and the arguments alive, so the frame counts a reference only to those that the function can replace.
 
@@ -12,11 +12,12 @@ use crate::helpers::{Helper, STACK_POINTER};
 use crate::layout::{COUNT_BEFORE, UNDEFINED, frame};
 use crate::script::Unit;
 
-/// A frame takes more of the engine's stack than of the node's (`wasm-sdk/typescript/engine/hooks.h`), which has saved registers and spilled ones.
+/// Padding that makes a frame take more of the engine's stack than of the node's native stack (`wasm-sdk/typescript/engine/hooks.h`), which
+/// holds saved and spilled registers.
 const PADDING_BYTES: u32 = 384;
 const PADDING_BYTES_PER_REGISTER: u32 = 8;
 
-/// More variables than this are released by a loop in the engine.
+/// The most locals that the epilogue releases with inline code. With more, it calls a loop in the engine to release the variables.
 const RELEASED_INLINE_MAX: usize = 5;
 
 const REFERENCES_TESTED_MAX: u16 = 6;
@@ -25,7 +26,7 @@ pub(crate) struct Frame<'a> {
     unit: &'a Unit<'a>,
     /// For each local, whether it can change after the prologue.
     changes: Vec<bool>,
-    /// The local to which the function's first two steps give `this`. The prologue does that in their place.
+    /// The local to which the function's first two steps assign `this`, if any. The prologue makes that assignment instead of them.
     pub(crate) this: Option<u16>,
 }
 
@@ -33,13 +34,13 @@ pub(crate) fn local_at(local: u16) -> u32 {
     frame::VALUES + 8 * u32::from(local)
 }
 
-/// Adds a reference to what has one.
+/// Emits code that increments the reference count of the value at `pointer`, which must be reference-counted.
 pub(crate) fn count_up(body: &mut Body, pointer: Expr) {
     let count = body.bind(I32, pointer.with(Code::I32Sub, COUNT_BEFORE));
     body.emit(count.store32(0, count.load32(0).plus(1)));
 }
 
-/// Drops a reference to a value that has a count.
+/// Emits code that decrements the count of a reference-counted value, and destroys the value at 0.
 pub(crate) fn count_down(body: &mut Body, boxed: Expr) {
     let at = body.bind(I32, boxed.clone().payload().with(Code::I32Sub, COUNT_BEFORE));
     let count = body.bind(I32, at.load32(0).with(Code::I32Sub, 1));
@@ -70,7 +71,7 @@ impl<'a> Frame<'a> {
         local_at((self.changes.len() + depth) as u16)
     }
 
-    /// Not 0 if a closure may refer to one of the locals.
+    /// Returns an expression that is nonzero if a closure may refer to one of the frame's locals.
     pub(crate) fn may_have_closures(&self) -> Expr {
         let (function, first) = (self.unit.function, self.slot_at(self.unit.function.stack.into()));
         if function.references > REFERENCES_TESTED_MAX {
@@ -90,7 +91,7 @@ impl<'a> Frame<'a> {
         (own + PADDING_BYTES + PADDING_BYTES_PER_REGISTER * registers).next_multiple_of(16)
     }
 
-    /// The prologue and the epilogue, after the rest of the body.
+    /// Builds the function's prologue and epilogue. Call it after the rest of the body has been emitted.
     pub(crate) fn around(&self, body: &mut Body, description: &Description) -> (Vec<Item>, Vec<Item>) {
         let bytes = self.bytes(body.registers());
         let prologue = body.aside(|body| {

@@ -1,4 +1,5 @@
-//! Translates one function step by step, and decides where its entries are.
+//! Translates one function's bytecode step by step, and chooses its entry points: where jumps land and where the interpreter can return to
+//! compiled code.
 
 mod calls;
 mod inlining;
@@ -23,23 +24,26 @@ use crate::patterns::Pattern;
 use crate::script::{Script, Unit};
 use crate::translator::{Origin, Translator};
 
-/// After so much bytecode the next statement begins with an entry, so that one failed guard does not leave much to the interpreter.
+/// After this many bytes of bytecode without an entry point, the next statement gets one. The interpreter then has little to run after a
+/// failed guard.
 const RUN_BYTES: u32 = 160;
 
-/// An entry also frees all registers, whose number the time to make machine code grows with.
+/// With more registers than this in use, a new entry point is started, which frees them all. The time to generate machine code grows with
+/// the number of registers.
 const REGISTERS_MAX: usize = 160;
 
-/// How compiled code goes on after a step.
+/// How compiled code continues after a step.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum After {
     Directly,
-    /// By an entry, if the next step is worth one.
+    /// Continues at a new entry point, unless the next step is left to the interpreter anyway.
     Entry,
-    /// It has left, and begins again at the next entry.
+    /// Control has left the compiled code here. Translation resumes at the next entry point.
     Gone,
 }
 
-/// Adds the steps that it inlines to those of the script so far.
+/// Translates the script's function `number` to WebAssembly. Adds the number of steps that it inlines to `inlined_steps`, the script's
+/// running total.
 pub(crate) fn translate(
     script: &Script,
     number: u32,
@@ -93,7 +97,7 @@ fn left_to_the_interpreter(unit: &Unit) -> Vec<bool> {
 }
 
 impl Translator<'_> {
-    /// None if the step is certain to need the interpreter. Nothing has been committed then.
+    /// Translates the current step. Returns `None`, with nothing committed to the frame, if the step always needs the interpreter.
     fn translate(&mut self, op: Op) -> Option<After> {
         match op {
             Op::Catch(handler) => self.push_constant(value(tag::CATCH, handler)),
@@ -148,8 +152,8 @@ impl Translator<'_> {
         Some(After::Directly)
     }
 
-    /// Puts a fast translation of the next steps before their general one, and jumps past that. Where a guard fails the general code
-    /// runs instead of the interpreter, so a guess that is always wrong costs little.
+    /// Emits a bypass: a speculative fast translation of the next steps, which comes before their general translation and jumps over it. If
+    /// a guard fails, the general code runs instead of the interpreter, so a guess that is always wrong costs little.
     fn bypass(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) {
         self.attempt_aside(|it| {
             translate(it)?;
@@ -165,12 +169,12 @@ impl Translator<'_> {
         });
     }
 
-    /// Only then may the step have an effect.
+    /// Whether the current step is the last of its bytecode instruction. Only such a step may have a side effect.
     fn ends_instruction(&self) -> bool {
         self.unit.steps[self.index + 1].at != self.step().at
     }
 
-    /// The steps that have no effect, and need nothing of their function. None for any other.
+    /// Translates a step that has no side effect and needs nothing from its function's frame. Returns `None` for any other step.
     fn compute(&mut self, step: Step) -> Option<()> {
         let op = step.op;
         match op {

@@ -1,4 +1,5 @@
-//! The functions of the engine that compiled code calls (`wasm-sdk/typescript/engine/{caches,helpers,compiled}.h`), and the numbers of its own.
+//! Lists the engine's helper functions that compiled code calls (`wasm-sdk/typescript/engine/{caches,helpers,compiled}.h`), and assigns the
+//! indices of the compiled module's own functions.
 
 use wasm_encoder::ValType::{self, F64, I32, I64};
 
@@ -9,7 +10,7 @@ macro_rules! helpers {
             $($variant),*
         }
 
-        /// The name, the parameters and the results of each, in the order of the imports.
+        /// The name, parameter types and result types of each helper, in import order.
         pub(crate) const ALL: &[(&str, &[ValType], &[ValType])] = &[
             $((concat!("compiled_", stringify!($name)), &[$($param),*], &[$($result)?])),*
         ];
@@ -71,17 +72,17 @@ helpers! {
     MayLeave = may_leave(I64) -> I32;
 }
 
-/// The answer of a helper for a test that only the interpreter can make.
+/// What a helper returns for a test that only the interpreter can decide.
 pub(crate) const UNKNOWN: i32 = 2;
 
-/// The function that calls any value. It has the parameters of a compiled function: the callee, `this`, `new.target`, and the count and the
-/// address of the arguments in one.
+/// The index of the dispatcher, the function that calls any JavaScript value. It has the parameters of a compiled function: the callee,
+/// `this`, `new.target`, and the count and address of the arguments packed into one.
 pub(crate) const DISPATCHER: u32 = ALL.len() as u32;
 
-/// The compiled function with this number.
+/// Returns the WebAssembly function index of the compiled function with this number.
 pub(crate) fn unit(number: u32) -> u32 {
     DISPATCHER + 1 + number
 }
 
-/// The global with the engine's stack pointer.
+/// The index of the WebAssembly global that holds the engine's stack pointer.
 pub(crate) const STACK_POINTER: u32 = 0;

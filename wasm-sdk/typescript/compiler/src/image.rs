@@ -1,5 +1,5 @@
-//! Reads the engine's memory, and adds pages to it: the names of literals, the caches, side by side since a match copies each page that it
-//! writes to, and then the entries of the functions.
+//! Reads the engine's memory, and appends what compiled code needs: the field names of object literals, the inline caches, and the
+//! functions' entry points. The caches are contiguous, because a match copies each page that it writes to.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use crate::layout::{Cache, bytecode};
 
 const PAGE_BYTES: usize = 1 << 16;
 
-/// After a function's last entry.
+/// Terminates a function's list of entry points.
 const NO_ENTRY: u16 = u16::MAX;
 
-/// A number of `N` bytes; 0 outside of the memory.
+/// Reads a little-endian integer of `N` bytes. Returns 0 if it is out of the memory's bounds.
 pub(crate) fn read<const N: usize>(memory: &[u8], at: u32) -> u64 {
     let bytes = memory.get(at as usize..at as usize + N).unwrap_or_default();
     bytes
@@ -40,31 +40,31 @@ impl Additions {
         }
     }
 
-    /// The address of a list of these, which ends with 0.
+    /// Appends a zero-terminated list of `names`, and returns its address.
     pub(crate) fn names(&mut self, names: &[Atom]) -> u32 {
         let at = self.names_at + 4 * self.names.len() as u32;
         self.names.extend(names.iter().chain(&[0]));
         at
     }
 
-    /// The address of a new cache.
+    /// Allocates an inline cache, and returns its address.
     pub(crate) fn cache(&mut self, kind: Cache) -> u32 {
         self.end += kind.bytes();
         self.end - kind.bytes()
     }
 
-    /// The address of the next cache.
+    /// Returns the address that the next inline cache will get, as a mark for `rewind`.
     pub(crate) fn mark(&self) -> u32 {
         self.end
     }
 
-    /// Takes back the caches since the mark.
+    /// Discards the inline caches that were allocated since `mark`.
     pub(crate) fn rewind(&mut self, mark: u32) {
         self.end = mark;
         self.globals.retain(|_, at| *at < mark);
     }
 
-    /// All functions share the cache of a global.
+    /// Returns the address of a global's inline cache, which is allocated on first use and shared by all functions.
     pub(crate) fn global(&mut self, name: Atom) -> u32 {
         if !self.globals.contains_key(&name) {
             let at = self.cache(Cache::Global);
@@ -73,7 +73,8 @@ impl Additions {
         self.globals[&name]
     }
 
-    /// Marks these functions as compiled, in their order. Each has the address of its bytecode's header, and its entries.
+    /// Appends the additions to `memory`, and marks `functions` as compiled, numbered in their order. Each is given as the address of its
+    /// bytecode's header and the offsets of its entry points.
     pub(crate) fn write(self, memory: &mut Vec<u8>, description: &Description, functions: &[(u32, &[u16])]) {
         let put =
             |memory: &mut [u8], at: u32, bytes: &[u8]| memory[at as usize..][..bytes.len()].copy_from_slice(bytes);

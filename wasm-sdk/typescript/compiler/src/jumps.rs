@@ -1,10 +1,11 @@
-//! Writes a function, with blocks and loops for its jumps by name.
+//! Writes a WebAssembly function, turning its symbolic jumps into structured blocks and loops.
 //!
-//! No value of the script is in a register at an entry, so any graph of jumps has one shape: a block ends before each entry, and a loop reaches
-//! from the target of a jump backward to the last such jump. The way into the middle of a loop leads through a table at its top, with the
-//! entry's number in [`ENTRY`].
+//! No value of the script is in a register at an entry point, so one scheme fits any graph of jumps: a block ends before each entry point,
+//! and a loop spans from the target of a backward jump to the last such jump. A jump into the middle of a loop goes through a branch table
+//! at the loop's top, with the entry point's number in [`ENTRY`].
 //!
-//! There is no loop around the whole function: Cranelift would move the addresses of all helpers out of it, and so into every call.
+//! There is no loop around the whole function: Cranelift would hoist the addresses of all helpers out of it, and every call would pay for
+//! that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,19 +14,20 @@ use wasm_encoder::{BlockType, BranchHint, Function};
 use crate::body::ENTRY;
 use crate::code::{Build, Code, Expr};
 
-/// Loops are entered in the middle by `for … of` and by destructuring. So many of these ways are tested for before the table.
+/// How many entry points in the middle of a loop get a direct test before the loop's branch table. `for … of` and destructuring enter loops
+/// in the middle.
 const TESTED_MAX: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Label {
-    /// Before this entry, and before its loop if it has one.
+    /// The position before this entry point, and before the loop that starts there, if any.
     Before(u32),
-    /// Before the loop that begins with this entry, with [`ENTRY`] set.
+    /// The position before the loop that starts at this entry point. A jump here has set [`ENTRY`] to its target inside the loop.
     Enter(u32),
     Loop(u32),
-    /// After the table of that loop.
+    /// The position just after the branch table of the loop that starts at this entry point.
     Head(u32),
-    /// After a bypass.
+    /// The position after a bypass (a speculative fast path), where the general code begins.
     General,
     Slow,
     Return,
@@ -34,17 +36,18 @@ pub(crate) enum Label {
 pub(crate) struct Writer {
     pub(crate) function: Function,
     pub(crate) hints: Vec<BranchHint>,
-    /// The last entry of each loop, by its first. Loops are nested or apart.
+    /// Maps the first entry point of each loop to its last. Loops are either nested or disjoint.
     loops: BTreeMap<u32, u32>,
-    /// The entries to which a jump leads from outside of a loop around them, by that loop.
+    /// For each loop, the entry points in its middle that are jumped to from outside the loop.
     entered: BTreeMap<u32, BTreeSet<u32>>,
-    /// The blocks around the next instruction, and how deep each label lies.
+    /// The blocks that enclose the next instruction, outermost first. `heights` has the nesting depth of each label among them.
     open: Vec<Option<Label>>,
     heights: BTreeMap<Label, usize>,
 }
 
 impl Writer {
-    /// Each jump has the entry that it follows, and its target.
+    /// Creates a writer, and derives the function's loops from `jumps`. Each jump is a pair of entry point numbers: the last one before the
+    /// jump, and the target.
     pub(crate) fn new(function: Function, jumps: &[(u32, u32)]) -> Self {
         let mut loops: BTreeMap<u32, u32> = BTreeMap::new();
         for (from, to) in jumps.iter().filter(|(from, to)| to <= from) {
@@ -87,7 +90,8 @@ impl Writer {
         expr.0.iter().for_each(|code| self.code(code));
     }
 
-    /// Says whether the next instruction, `if` or `br_if`, mostly finds its condition true. The other way is put aside in the machine code.
+    /// Adds a branch hint: whether the condition of the next instruction, `if` or `br_if`, is usually true. The unlikely path is moved out
+    /// of line in the machine code.
     pub(crate) fn hint(&mut self, is_likely: bool) {
         self.hints.push(BranchHint {
             branch_func_offset: self.function.byte_len() as u32,
@@ -108,7 +112,7 @@ impl Writer {
         (self.open.len() - 1 - self.heights[&label]) as u32
     }
 
-    /// The label by which an entry is reached from here. [`ENTRY`] is set if that needs it.
+    /// Returns the label to branch to in order to reach the entry point from here. First sets [`ENTRY`] if that label needs it.
     pub(crate) fn way_to(&mut self, entry: u32) -> Label {
         let label = self.label_of(entry);
         match label {
@@ -131,7 +135,8 @@ impl Writer {
         self.expr(entry.then(Code::LocalSet(ENTRY.0)));
     }
 
-    /// Opens the blocks of the entries from `first` to `last`, and goes to the one in [`ENTRY`], or for 0 to the first.
+    /// Opens the blocks of the entry points from `first` to `last`, and emits a jump to the one whose number is in [`ENTRY`], or to `first`
+    /// if that is 0.
     pub(crate) fn open_entries(&mut self, first: u32, last: u32) {
         let is_loop = self.heights.contains_key(&Label::Loop(first));
         let (mut labels, mut next) = (Vec::new(), first);
@@ -157,14 +162,14 @@ impl Writer {
         self.expr(ENTRY.with(Code::I32Sub, first).then(Code::BrTable(table, 0)));
     }
 
-    /// Ends the loops before an entry, or before the end of all.
+    /// Closes the loops that end here, before an entry point or at the end of the function.
     pub(crate) fn close_loops(&mut self) {
         while let Some(Some(Label::Loop(_))) = self.open.last() {
             self.code(&Code::End);
         }
     }
 
-    /// The code of this entry follows.
+    /// Begins the code of an entry point: closes its block, and opens the loop that starts there, if any.
     pub(crate) fn entry(&mut self, entry: u32) {
         self.close_loops();
         self.code(&Code::End);

@@ -1,9 +1,10 @@
-//! The engine's values and structures. `wasm-sdk/typescript/engine/compiled.h` asserts the same offsets.
+//! The memory layout of the engine's values and structures. `wasm-sdk/typescript/engine/compiled.h` asserts the same offsets.
 //!
-//! A value has 64 bits: a tag, and below it a number or an address. Any other tag is a part of a float, so a value that is no float reads as NaN.
+//! Values are NaN-boxed in 64 bits: a tag in the upper half, and a number or an address in the lower half. An upper half that is not a
+//! known tag belongs to a float, and a value that is not a float reads as NaN.
 
 pub(crate) mod tag {
-    /// The tags from here to [`OBJECT`] have a reference count.
+    /// The lowest tag. Values with a tag from this one to [`OBJECT`] are reference-counted.
     pub(crate) const FIRST: i32 = -9;
     pub(crate) const BIGINT: i32 = -9;
     pub(crate) const SYMBOL: i32 = -8;
@@ -22,7 +23,7 @@ pub(crate) mod tag {
     pub(crate) const FLOAT: i32 = 8;
 }
 
-/// Added to a value, it gives the bits of its float.
+/// Adding this to a NaN-boxed value gives the bits of the float that it holds.
 pub(crate) const FLOAT_ADDEND: u64 = ((0x7ff8_0000 - tag::FIRST + 1) as u64) << 32;
 
 pub(crate) const NULL: u64 = value(tag::NULL, 0);
@@ -37,7 +38,7 @@ pub(crate) const fn float(number: f64) -> u64 {
     number.to_bits().wrapping_sub(FLOAT_ADDEND)
 }
 
-/// A whole number gets the tag of one.
+/// Boxes a number as an engine value. A 32-bit integer gets the `INT` tag, and any other number is stored as a float.
 pub(crate) fn number(number: f64) -> u64 {
     let is_whole = f64::from(number as i32).to_bits() == number.to_bits();
     if is_whole {
@@ -59,7 +60,7 @@ pub(crate) fn is_bigint(value: u64) -> bool {
     matches!(tag_of(value), tag::BIGINT | tag::SHORT_BIGINT)
 }
 
-/// None for a value that is no number, and for NaN.
+/// Unboxes a number. `None` if the value is not a number, or is NaN.
 pub(crate) fn number_of(value: u64) -> Option<f64> {
     match tag_of(value) {
         tag::INT => Some(f64::from(value as i32)),
@@ -68,14 +69,14 @@ pub(crate) fn number_of(value: u64) -> Option<f64> {
     }
 }
 
-/// The reference count lies this far before what it counts.
+/// How many bytes before a reference-counted value its count is stored.
 pub(crate) const COUNT_BEFORE: i32 = 4;
 
 pub(crate) mod frame {
     pub(crate) const CALLER: u32 = 0;
     pub(crate) const FUNCTION: u32 = 8;
     pub(crate) const PC: u32 = 28;
-    /// Two bytes: strict mode, and whether it is called by `new`.
+    /// The frame offset of two flag bytes: whether the function is in strict mode, and whether it was called with `new`.
     pub(crate) const MODE: u32 = 36;
     pub(crate) const THIS: u32 = 48;
     pub(crate) const NEW_TARGET: u32 = 56;
@@ -87,7 +88,7 @@ pub(crate) mod frame {
 
 pub(crate) mod object {
     pub(crate) const FLAGS: u32 = 8;
-    /// Among the flags: a write must go through a helper (`engine/resting.c`).
+    /// The bit in an object's flags which means that a write to the object must go through a helper (`engine/resting.c`).
     pub(crate) const IS_RESTING: u32 = 1 << 7;
     pub(crate) const CLASS: u32 = 10;
     pub(crate) const SHAPE: u32 = 12;
@@ -105,7 +106,7 @@ pub(crate) mod class {
 }
 
 pub(crate) mod bytecode {
-    /// The function's number in the compiled module, from 1.
+    /// The offset, in the bytecode's header, of the function's number in the compiled module. Numbers start at 1.
     pub(crate) const COMPILED: u32 = 8;
     pub(crate) const ENTRIES: u32 = 12;
 }
@@ -116,29 +117,30 @@ pub(crate) const SHAPE_COUNT: u32 = 28;
 pub(crate) mod array_loops {
     pub(crate) const EPOCH: u32 = 0;
     pub(crate) const SHAPE: u32 = 4;
-    /// The addresses of two methods, and the values that they must have.
+    /// The offset of the addresses of the two methods that array iteration relies on. `METHODS` is the offset of the values that they must
+    /// have.
     pub(crate) const PLACES: u32 = 8;
     pub(crate) const METHODS: u32 = 16;
 }
 
-/// Where a closure's reference has the address of its value.
+/// The offset, in a closure's reference to an outer variable, of the pointer to the variable's value.
 pub(crate) const REFERENCE_VALUE: u32 = 12;
 
-/// The kinds of `wasm-sdk/typescript/engine/caches.h`.
+/// The kinds of inline cache, as defined in `wasm-sdk/typescript/engine/caches.h`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cache {
-    /// An id and an offset.
+    /// The cache of a field read: a shape id and an offset.
     Field,
-    /// An id, an epoch, a mask and an offset.
+    /// The cache of a method lookup: a shape id, an epoch, a mask and an offset.
     Method,
-    /// An epoch and an address.
+    /// The cache of a global: an epoch and an address.
     Global,
-    /// The same for a property that can be written.
+    /// The cache of a write to an existing, writable property: a shape id and an offset.
     ExistingPlace,
-    /// These two begin as [`Cache::Field`] does.
+    /// The cache of a field assignment, which may add the field. This cache and `NewPlace` begin with the same layout as [`Cache::Field`].
     Place,
     NewPlace,
-    /// The shape of a literal.
+    /// The cache of an object literal's shape.
     Literal,
 }
 

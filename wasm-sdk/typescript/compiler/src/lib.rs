@@ -37,12 +37,13 @@ use self::script::Script;
 /// The name under which the module imports the engine's exports.
 pub const ENGINE: &str = "engine";
 
-/// The engine's description is not one that this compiler knows.
+/// The engine's description of the script cannot be read by this compiler.
 #[derive(Debug, thiserror::Error)]
 #[error("the engine's description of the script cannot be read: {0}")]
 pub struct CompileError(String);
 
-/// Returns the core module for the script in this memory, which grows by the caches and tables that the code needs.
+/// Compiles the script that was evaluated in `memory`, and returns the core WebAssembly module. Appends the caches and tables that the code
+/// needs to `memory`.
 ///
 /// # Errors
 /// The description does not fit the memory or this compiler. The memory is unchanged then.

@@ -1,4 +1,5 @@
-//! Object literals. The object gets its first fields at once, so that each of them is then a plain store. No script can see it in between.
+//! Analyzes object literals, so that the object can be created with its first fields already in place, and each of them is then set by a
+//! plain store. No script can observe the object in between.
 
 use std::collections::BTreeMap;
 
@@ -6,15 +7,15 @@ use crate::bytecode::{Op, Step};
 use crate::description::Atom;
 use crate::flow::Flow;
 
-/// How far the fields of a literal are looked for.
+/// How many steps after the creation of an object literal are searched for its fields.
 const STEPS_MAX: usize = 400;
 
-/// Both are by the index of a step.
+/// The fields of a function's object literals. Both maps are keyed by the index of a step.
 #[derive(Default)]
 pub(crate) struct Literals {
-    /// The fields that an object is made with.
+    /// For each step that creates an object literal, the fields that the object is created with.
     pub(crate) names: BTreeMap<usize, Vec<Atom>>,
-    /// The place of a field among those.
+    /// For each step that defines a field of a literal, that field's index in the literal's `names`.
     pub(crate) places: BTreeMap<usize, u32>,
 }
 
@@ -40,7 +41,7 @@ impl Literals {
         literals
     }
 
-    /// The bytes of all lists of names, each with its end.
+    /// The size in bytes of all lists of field names, including their terminators.
     pub(crate) fn bytes(&self) -> u32 {
         self.names.values().map(|names| 4 * (names.len() as u32 + 1)).sum()
     }

@@ -1,4 +1,4 @@
-//! The core module: its imports from the engine, the dispatcher, and the compiled functions.
+//! Assembles the core WebAssembly module: its imports from the engine, the dispatcher, and the compiled functions.
 
 use std::borrow::Cow;
 
@@ -67,7 +67,8 @@ fn imports(types: &mut TypeSection) -> ImportSection {
     imports
 }
 
-/// One function with a branch for each of the others. A table of them would take memory in every match.
+/// Builds the dispatcher, which calls any callee and has a branch for each of the `count` compiled functions. A function table would take
+/// memory in every match.
 fn dispatcher(count: u32) -> Function {
     let [callee, this, new_target, arguments] = [0, 1, 2, 3].map(Register);
     let mut code = vec![Code::Block(BlockType::Empty); count as usize + 1];

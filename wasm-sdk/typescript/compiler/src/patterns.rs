@@ -1,12 +1,13 @@
-//! Finds array patterns that only fill locals, such as `[key, value]`. Where their values are at hand, no array is made for them.
+//! Finds array destructuring patterns that only assign locals, such as `[key, value]`. Where the values are already available, no array is
+//! created for them.
 
 use crate::bytecode::{DROP, DUP, Op, Step, Variable};
 use crate::flow::Flow;
 
 pub(crate) struct Pattern {
-    /// None for an element that is skipped.
+    /// The local that each element is assigned to. `None` for an element that is skipped.
     pub(crate) locals: Vec<Option<u16>>,
-    /// The index of its last step.
+    /// The index of the pattern's last step.
     pub(crate) last: usize,
 }
 
@@ -27,7 +28,7 @@ impl Pattern {
         Some(Self { locals, last })
     }
 
-    /// The statement `[a, b] = [c, d]`, whose array this step makes.
+    /// Recognizes the statement `[a, b] = [c, d]`, where the step at `index` creates the array on the right.
     pub(crate) fn after_literal(steps: &[Step], flow: &Flow, index: usize) -> Option<Self> {
         let Self { locals, last } = Self::at(steps, flow, index + 2)?;
         let rest = steps.get(index + 1..=last + 1)?;
@@ -37,7 +38,7 @@ impl Pattern {
         (is_unused && is_straight && fits).then_some(Self { locals, last: last + 1 })
     }
 
-    /// `for (const [key, value] of …)`, whose next round this step begins.
+    /// Recognizes the pattern in `for (const [key, value] of …)`, where the step at `index` begins the loop's next iteration.
     pub(crate) fn of_loop(steps: &[Step], flow: &Flow, index: usize) -> Option<Self> {
         let (Op::StepLoop(0), Op::Branch(false, round)) = (steps[index].op, steps.get(index + 1)?.op) else {
             return None;

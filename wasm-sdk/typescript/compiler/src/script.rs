@@ -1,4 +1,4 @@
-//! A script as the translation of each function sees it.
+//! Analyzes a whole script, and holds the results that the translation of each function looks up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,9 +19,9 @@ pub(crate) struct Script<'a> {
     pub(crate) units: Vec<Unit<'a>>,
     /// The names of getters that no function assigns to or puts into a literal.
     only_getters: BTreeSet<Atom>,
-    /// The names of fields that functions give constant BigInts, and no other constants.
+    /// The names of the fields to which the script assigns BigInt constants, and no other constants.
     pub(crate) bigint_fields: BTreeSet<Atom>,
-    /// The number of each unit, by the address of its function.
+    /// Maps the address of each compiled function to its index in `units`.
     numbers: BTreeMap<u32, u32>,
 }
 
@@ -31,14 +31,14 @@ pub(crate) enum Method {
     Unit(u32),
 }
 
-/// A function that is compiled.
+/// A function that was selected for compilation, with its decoded steps and their analysis.
 pub(crate) struct Unit<'a> {
     pub(crate) function: &'a Function,
     pub(crate) steps: Vec<Step>,
     pub(crate) flow: Flow,
     pub(crate) literals: Literals,
     pub(crate) bindings: Vec<Binding>,
-    /// The address of the function that a variable is likely to hold.
+    /// Maps a variable to the address of the function that it is likely to hold.
     pub(crate) closures: BTreeMap<Variable, u32>,
 }
 
@@ -88,7 +88,7 @@ impl<'a> Script<'a> {
         })
     }
 
-    /// Whether reading this property is likely to call a getter. The object may be known as a constant.
+    /// Whether reading the property `name` is likely to call a getter. `object` is the receiver, if it is a known constant.
     pub(crate) fn expects_getter(&self, object: Option<u64>, name: Atom) -> bool {
         let has_it = |object: u64| self.description.getters.contains(&(object as u32, name));
         self.only_getters.contains(&name) || object.is_some_and(has_it)
@@ -104,12 +104,12 @@ impl<'a> Script<'a> {
         }
     }
 
-    /// The byte of the instruction that a step is part of.
+    /// Returns the opcode byte of the instruction that `step` is part of.
     pub(crate) fn opcode(&self, unit: &Unit, step: Step) -> u32 {
         read::<1>(self.memory, unit.function.code_at + step.at) as u32
     }
 
-    /// The number of the unit that runs when this constant is called.
+    /// Returns the index in `units` of the compiled function that runs when the constant `callee` is called.
     pub(crate) fn unit_of(&self, callee: u64) -> Option<u32> {
         let at = (tag_of(callee) == tag::OBJECT).then_some(callee as u32)?;
         let is_function = read::<2>(self.memory, at + object::CLASS) == class::FUNCTION as u64;
@@ -117,12 +117,12 @@ impl<'a> Script<'a> {
         self.number_of(bytecode)
     }
 
-    /// The number of the unit whose function has this address.
+    /// Returns the index in `units` of the compiled function at this address.
     pub(crate) fn number_of(&self, function: u32) -> Option<u32> {
         self.numbers.get(&function).copied()
     }
 
-    /// The origin of what a variable of this unit holds, if that is likely to be a certain function.
+    /// Returns `Origin::Closure` with the compiled function that a variable of `unit` is likely to hold, if there is one.
     pub(crate) fn guess_closure(&self, unit: &Unit, variable: Variable) -> Option<Origin> {
         self.number_of(*unit.closures.get(&variable)?).map(Origin::Closure)
     }

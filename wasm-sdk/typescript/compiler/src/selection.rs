@@ -1,4 +1,5 @@
-//! Which functions are compiled. Each node translates the result to machine code, which takes time in proportion to the bytecode.
+//! Selects which of a script's functions are compiled. Each node translates the result to machine code, which takes time in proportion to
+//! the size of the bytecode.
 
 use std::collections::BTreeSet;
 
@@ -6,17 +7,18 @@ use crate::bytecode::{Op, Step};
 use crate::description::{Description, Function};
 use crate::layout::{tag, value};
 
-/// Larger functions are mostly tables that are built once. Places in the bytecode must also fit 16 bits.
+/// The largest function that is compiled, in bytes of bytecode. Larger ones are mostly tables that are built once. Bytecode offsets must
+/// also fit in 16 bits.
 const CODE_BYTES_MAX: u32 = 16_000;
 
-/// The locals and the stack of one frame.
+/// The most values that the frame of a compiled function may hold: its locals plus its operand stack.
 const VALUES_MAX: usize = 1_000;
 
-/// The bytecode of all compiled functions, and their number.
+/// The limit on the total bytecode of all compiled functions. `FUNCTIONS_MAX` limits their number.
 const ALL_BYTES_MAX: u32 = 400_000;
 const FUNCTIONS_MAX: usize = 20_000;
 
-/// The files of the SDK that run in each step of Rapier. Only a script with Rapier has them.
+/// The SDK files that run in each step of Rapier physics, and so are compiled. Only a script that uses Rapier has them.
 const OF_RAPIER: &[&[u8]] = &[
     b"rapier-api",
     b"rapier-controllers",
@@ -27,19 +29,19 @@ const OF_RAPIER: &[&[u8]] = &[
 
 const SDK: &[u8] = b"rookery:";
 
-/// The files of the SDK that run in most calls of a match.
+/// The SDK files that run in most calls of a match, and so are always compiled.
 const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments", b"tape"];
 
-/// The files of the SDK that are compiled only if a schema uses them, which shows in the closures that they have made.
+/// The SDK files that are compiled only if a schema uses them. A file counts as used if a closure that it created is alive.
 const BUSY_IF_USED: &[&[u8]] = &[b"inputs", b"fitting", b"stepping"];
 
-/// The methods of the SDK that are compiled if the script calls one of their name: `Math.random`.
+/// The names of the SDK methods that are compiled only if the script calls a method of that name: `Math.random`.
 const BUSY_IF_CALLED: &[&str] = &["random"];
 
 /// The files of the SDK that are compiled along with `stepping`.
 const WITH_STEPPING: &[&[u8]] = &[b"losses", b"used-rows"];
 
-/// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.
+/// Returns the indices of the functions to compile. If not all fit the limits, those with loops are preferred, and then the small ones.
 pub(crate) fn choose(description: &Description, steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {
     let (functions, called) = (&description.functions, called_methods(description, steps));
     let mut chosen: Vec<usize> = (0..functions.len()).collect();
@@ -59,7 +61,7 @@ pub(crate) fn choose(description: &Description, steps: &[Vec<Step>], top_levels:
     chosen
 }
 
-/// The name of a function's file without its ending, if it is one of the SDK.
+/// Returns the name of the SDK file that defines the function, without its extension. `None` for a function outside the SDK.
 fn file_of_sdk(function: &Function) -> Option<&[u8]> {
     function.file.strip_prefix(SDK)?.split(|byte| *byte == b'.').next()
 }
@@ -77,7 +79,7 @@ fn busy_files<'a>(functions: &'a [Function], top_levels: &[u32]) -> BTreeSet<&'a
     busy
 }
 
-/// The addresses of their functions.
+/// Returns the bytecode addresses of the methods in `BUSY_IF_CALLED` that the script's own code calls.
 fn called_methods(description: &Description, steps: &[Vec<Step>]) -> BTreeSet<u32> {
     let own = description
         .functions

@@ -1,7 +1,8 @@
-//! The state of a translation: the operand stack as the compiler knows it, beside the frame as it was at the last checkpoint.
+//! Holds the state of one function's translation: the operand stack as the compiler knows it, and the frame as it was at the last
+//! checkpoint.
 //!
-//! Between two checkpoints code only reads, computes and guards, so the interpreter can do it all again. Then comes one effect, with which
-//! the stack is committed to the frame. References are counted only there.
+//! Between two checkpoints, code only reads, computes and checks guards, so the interpreter can safely repeat it. One side effect follows,
+//! with which the stack is committed to the frame. Reference counts change only there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +18,10 @@ use crate::layout::{Cache, frame, is_bigint, tag, tag_of};
 use crate::script::{Script, Unit};
 use crate::values::{Value, Values, keep_common};
 
-/// Functions with so little bytecode tend to be called often.
+/// Functions with at most this much bytecode tend to be called often, so they release references with inline code.
 const SMALL_BYTES: u32 = 200;
 
-/// Where a value has come from. It only guides guesses, each of which has its guard.
+/// Where a value came from. It is used only for speculation, and each guess is checked by a guard.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
     #[default]
@@ -31,7 +32,7 @@ pub(crate) enum Origin {
     Field(Atom),
     /// A method of the global `Math`.
     Math(Atom),
-    /// A closure of the unit with this number.
+    /// A closure of the compiled function with this number.
     Closure(u32),
     Text,
     BigInt,
@@ -64,7 +65,7 @@ impl From<Value> for Operand {
     }
 }
 
-/// What reads and guards have shown at some place.
+/// The facts about values, variables and fields that earlier reads and guards have established at one point in the code.
 pub(crate) struct Knowledge {
     pub(crate) values: Values,
     variables: BTreeMap<Variable, Value>,
@@ -89,24 +90,25 @@ pub(crate) struct Translator<'a> {
     pub(crate) values: Values,
     /// The step that is being translated.
     pub(crate) index: usize,
-    /// Without a value it is in its slot, unread.
+    /// The operand stack as the compiler knows it. A value of `None` means that the operand is still in its frame slot, and has not been
+    /// loaded.
     stack: Vec<(Option<Value>, Origin)>,
-    /// The stack in the frame, each with a reference.
+    /// The operand stack as it is stored in the frame. Each slot owns a reference to its value.
     slots: Vec<Option<Value>>,
-    /// What variables and fields are known to hold.
+    /// The values that variables are known to hold. `fields` has the same for the fields of objects.
     pub(crate) variables: BTreeMap<Variable, Value>,
     pub(crate) fields: BTreeMap<(Value, Atom), Value>,
     /// For each local, whether an earlier step writes to it.
     pub(crate) written: Vec<bool>,
-    /// The variables to which an earlier step has given a text or a BigInt.
+    /// The variables to which an earlier step has assigned a string or a BigInt.
     pub(crate) kinds: BTreeMap<Variable, Origin>,
-    /// The objects that have been made since the last entry, and so have their first fields.
+    /// The object literals that were created since the last entry point, and so are known to have their first fields.
     pub(crate) literals: BTreeSet<Value>,
-    /// The steps of other functions that have been translated in this one.
+    /// How many steps of other functions have been inlined into this one.
     pub(crate) inlined_steps: usize,
-    /// The same for all earlier functions of the script.
+    /// How many steps were inlined into all earlier functions of the script.
     pub(crate) inlined_before: usize,
-    /// The places in the bytecode to which bypasses lead. Each gets an entry.
+    /// The bytecode offsets at which bypasses (speculative fast paths) rejoin the general code. Each gets an entry point.
     pub(crate) joins: BTreeSet<u32>,
     caches: BTreeMap<(Cache, Atom, Origin), u32>,
 }
@@ -144,7 +146,7 @@ impl<'a> Translator<'a> {
         self.unit.steps[self.index]
     }
 
-    /// Begins the code to which jumps and the interpreter come. Nothing is known there.
+    /// Begins an entry point, which jumps and the interpreter can reach. Forgets everything that is known about values.
     pub(crate) fn enter(&mut self, at: u32, depth: usize) {
         self.body.entry(at);
         self.body.checkpoint(at, depth);
@@ -157,7 +159,8 @@ impl<'a> Translator<'a> {
         self.fields.clear();
     }
 
-    /// Whether this translation has succeeded. Otherwise it must have committed nothing, and is taken back.
+    /// Runs `translate`, and returns whether it succeeded. A failed attempt is rolled back, so it must not have committed anything to the
+    /// frame.
     pub(crate) fn attempt(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) -> bool {
         let (mark, first_cache) = (self.body.mark(), self.additions.mark());
         let (known, stack, slots) = (self.knowledge(), self.stack.clone(), self.slots.clone());
@@ -172,7 +175,8 @@ impl<'a> Translator<'a> {
         has_succeeded
     }
 
-    /// Attempts a translation that ends with a jump, and comes back to this step for the code to which its failed guards lead.
+    /// Attempts a bypass: a speculative translation that ends with a jump. Afterwards the translator is back at the current step, to emit
+    /// the general code that failed guards lead to.
     pub(crate) fn attempt_aside(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) {
         let (mark, known) = (self.body.mark(), self.knowledge());
         let before = (self.index, self.stack.clone(), self.slots.clone());
@@ -196,7 +200,7 @@ impl<'a> Translator<'a> {
         (self.values, self.variables, self.fields) = (known.values, known.variables, known.fields);
     }
 
-    /// The operand that so many lie on, if it is a constant. This reads no slot.
+    /// Returns the operand `below` positions under the top of the stack, if it is a constant. Emits no load from the frame.
     pub(crate) fn constant(&self, below: usize) -> Option<u64> {
         match self.stack[self.stack.len() - 1 - below].0? {
             Value::Constant(bits) => Some(bits),
@@ -225,7 +229,7 @@ impl<'a> Translator<'a> {
         self.stack.push((Some(value), origin));
     }
 
-    /// The operand that so many lie on.
+    /// Returns the operand `below` positions under the top of the stack, loading it from the frame if needed.
     pub(crate) fn peek(&mut self, below: usize) -> Operand {
         let depth = self.stack.len() - 1 - below;
         let value = self.stack[depth].0.unwrap_or_else(|| {
@@ -243,7 +247,7 @@ impl<'a> Translator<'a> {
         operand
     }
 
-    /// The lowest comes first.
+    /// Pops `count` operands, and returns them with the deepest first.
     pub(crate) fn pop_many(&mut self, count: usize) -> Vec<Operand> {
         let mut operands: Vec<_> = (0..count).map(|_| self.pop()).collect();
         operands.reverse();
@@ -254,7 +258,8 @@ impl<'a> Translator<'a> {
         self.values.boxed(&mut self.body, value)
     }
 
-    /// Sites of a function share a cache if their objects have one origin.
+    /// Returns the address of the inline cache for an access to the property `name`. Accesses in one function share a cache if their
+    /// objects have the same known origin.
     pub(crate) fn cache(&mut self, kind: Cache, name: Atom, origin: Origin) -> u32 {
         if origin == Origin::Unknown {
             return self.additions.cache(kind);
@@ -269,7 +274,7 @@ impl<'a> Translator<'a> {
         (!self.unit.flow.targets.contains(&next.at)).then_some(next.op)
     }
 
-    /// Takes a `drop` after this step with it, so that the value of an assignment is never stored.
+    /// If the next step is a `drop`, translates it along with this one, so that an assignment's unused value is never stored.
     pub(crate) fn absorb_drop(&mut self) {
         if self.next_in_line() == Some(DROP) {
             self.pop();
@@ -277,8 +282,8 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Writes the stack to the frame, and counts a reference to each of `taken`. No guard may follow before the next checkpoint.
-    /// Returns the references that the frame has lost, for [`Self::complete`].
+    /// Writes the operand stack to the frame, and increments the reference count of each value in `taken`. No guard may follow before the
+    /// next checkpoint. Returns the references that the frame no longer holds, for [`Self::complete`] to release.
     #[must_use]
     pub(crate) fn commit(&mut self, taken: &[Value]) -> Vec<Value> {
         self.values.settle(&mut self.body);
@@ -311,25 +316,25 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Ends an effect: releases these references, and makes the checkpoint after this step.
+    /// Ends a side effect: releases the references in `spare`, and records a checkpoint after the current step.
     pub(crate) fn complete(&mut self, spare: Vec<Value>) {
         self.release(spare);
         self.body.checkpoint(self.step().next, self.stack.len());
     }
 
-    /// Commits the stack before this step, which the frame then has whole.
+    /// Commits the whole operand stack to the frame before the current step, and releases the references that the frame no longer holds.
     pub(crate) fn flush(&mut self) {
         let spare = self.commit(&[]);
         self.release(spare);
     }
 
-    /// Pushes a slot that a helper has written.
+    /// Pushes an operand that a helper has written directly into its frame slot.
     pub(crate) fn push_slot(&mut self) {
         self.stack.push((None, Origin::Unknown));
         self.slots.push(None);
     }
 
-    /// Gives the topmost slot, which has just been committed, a cheaper form of its value.
+    /// Replaces the top operand, which has just been committed to the frame, with a cheaper representation of the same value.
     pub(crate) fn refine_top(&mut self, value: Value) {
         let top = self.stack.len() - 1;
         (self.stack[top].0, self.slots[top]) = (Some(value), Some(value));
@@ -342,7 +347,8 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Ends an effect whose helper has returned a new reference, or the exception.
+    /// Ends a side effect whose helper has returned a new reference or an exception. Pushes the result, and falls back to the interpreter
+    /// on an exception.
     pub(crate) fn complete_with(&mut self, result: Expr, origin: Origin, spare: Vec<Value>) -> Value {
         let result = self.body.bind(I64, result);
         self.body
@@ -354,18 +360,19 @@ impl<'a> Translator<'a> {
         Value::Boxed(result)
     }
 
-    /// The code that tells stack traces and profiles that the function is at this step.
+    /// Returns code that stores the current step's position in the frame, for stack traces and profiles.
     pub(crate) fn place(&self) -> Expr {
         FRAME.store32(frame::PC, self.unit.function.code_at + self.step().next)
     }
 
-    /// Before a helper that may run JavaScript.
+    /// Prepares for a helper that may run JavaScript: stores the current position in the frame, and forgets what other functions can
+    /// change.
     pub(crate) fn let_others_run(&mut self) {
         self.body.emit(self.place());
         self.forget_shared();
     }
 
-    /// Forgets all that other functions can change.
+    /// Forgets the known values that other functions can change: those of all fields, outer variables and captured locals.
     pub(crate) fn forget_shared(&mut self) {
         let captured = &self.unit.function.captured;
         let is_private = |variable: &Variable| matches!(variable, Variable::Local(it) if !captured[usize::from(*it)]);

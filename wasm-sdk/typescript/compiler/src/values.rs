@@ -1,6 +1,8 @@
-//! What compiled code holds in registers between two entries: values in their cheapest form, and what guards have shown about them.
+//! Tracks the values that compiled code holds in registers between two entry points: their cheapest representation, and what guards have
+//! proved about them.
 //!
-//! Arithmetic has no guard for each operand. What is no number reads as NaN and makes the result NaN, so one guard covers an expression.
+//! Arithmetic needs no guard for each operand. An operand that is not a number reads as NaN and makes the result NaN, so one guard covers a
+//! whole expression.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +14,16 @@ use crate::frame::{count_down, count_up};
 use crate::helpers::Helper;
 use crate::layout::{FLOAT_ADDEND, is_counted, number_of, tag, tag_of};
 
-/// Below this the low bits of a float's whole part survive its conversion to 64 bits.
+/// A float below this magnitude converts to a 64-bit integer without losing the low bits of its integer part.
 const EXACT_BELOW: f64 = (1_u64 << 63) as f64;
 
-/// A value of the script. Holding one counts no reference.
+/// A JavaScript value as compiled code holds it: a constant or a register. It does not own a reference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Value {
     Constant(u64),
     Int(Register),
     Bool(Register),
-    /// It is a number, and not NaN, once [`Values::settle`] has been passed.
+    /// A float in a register. It is certain to be a number, and not NaN, only after the guards of [`Values::settle`].
     Number(Register),
     Boxed(Register),
 }
@@ -38,21 +40,21 @@ impl Value {
 
 #[derive(Clone, Default)]
 pub(crate) struct Values {
-    /// Floats whose guard is still to come.
+    /// The floats whose NaN guard has not been emitted yet.
     unsettled: Vec<Register>,
-    /// The float of a boxed value, and the reverse.
+    /// Maps the register of a boxed value to the register with its float. `boxed` is the reverse map.
     unboxed: BTreeMap<Register, Register>,
     boxed: BTreeMap<Register, Register>,
     objects: BTreeSet<Value>,
-    /// Boxed values without a reference count.
+    /// The boxed values that are known not to be reference-counted.
     uncounted: BTreeSet<Value>,
-    /// Strings that are atoms.
+    /// The values that are known to be interned strings (atoms).
     names: BTreeSet<Value>,
-    /// For a number that is costly to compute, a float that is at most as large.
+    /// Maps a number that is costly to compute to a register with a lower bound for it.
     pub(crate) lower_bounds: BTreeMap<Value, Register>,
 }
 
-/// Keeps the entries that both have.
+/// Keeps only the entries of `one` that `other` has too, with the same value.
 pub(crate) fn keep_common<K: Ord, V: PartialEq>(one: &mut BTreeMap<K, V>, other: &BTreeMap<K, V>) {
     one.retain(|key, value| other.get(key) == Some(value));
 }
@@ -66,13 +68,13 @@ pub(crate) fn as_float(boxed: Expr) -> Expr {
     select(boxed.clone().tag(), float, boxed.payload().then(Code::F64ConvertI32S))
 }
 
-/// A constant as the operand of a bitwise operator.
+/// Converts a constant to the 32-bit integer that a bitwise operator would use. `None` if it is not a number, or is too large.
 pub(crate) fn int_of(bits: u64) -> Option<i32> {
     Some(number_of(bits).filter(|number| number.abs() < EXACT_BELOW)? as i64 as i32)
 }
 
 impl Values {
-    /// Keeps what is known on another branch too. Both are settled.
+    /// Keeps only the facts that also hold in `other`, the state of another branch. Neither may have pending NaN guards.
     pub(crate) fn keep_common(&mut self, other: &Self) {
         keep_common(&mut self.unboxed, &other.unboxed);
         keep_common(&mut self.boxed, &other.boxed);
@@ -100,7 +102,7 @@ impl Values {
         matches!(value, Value::Constant(bits) if tag_of(bits) == tag::OBJECT) || self.objects.contains(&value)
     }
 
-    /// Only after [`Self::settle`].
+    /// Whether `value` may be reference-counted. Valid only after [`Self::settle`].
     pub(crate) fn may_be_counted(&self, value: Value) -> bool {
         match value {
             Value::Constant(bits) => is_counted(bits),
@@ -109,14 +111,15 @@ impl Values {
         }
     }
 
-    /// Guards all arithmetic so far. It must come before a float is used for anything but more arithmetic.
+    /// Emits the pending NaN guards of all arithmetic so far. Call it before a float is used for anything but more arithmetic.
     pub(crate) fn settle(&mut self, body: &mut Body) {
         for float in self.unsettled.drain(..) {
             body.guard_number(float);
         }
     }
 
-    /// The result of arithmetic that gives NaN whenever one of these operands is NaN.
+    /// Puts the result of arithmetic into a register. The result must be NaN whenever one of `operands` is, because its NaN guard replaces
+    /// theirs.
     pub(crate) fn derive(&mut self, body: &mut Body, operands: &[Value], result: Expr) -> Value {
         self.cover(operands);
         let result = body.bind(F64, result);
@@ -124,7 +127,7 @@ impl Values {
         Value::Number(result)
     }
 
-    /// Leaves it to the caller to guard that these are numbers.
+    /// Drops the pending NaN guards of `operands`. The caller must then guard that they are numbers.
     pub(crate) fn cover(&mut self, operands: &[Value]) {
         let floats: Vec<_> = operands.iter().filter_map(|operand| self.float_of(*operand)).collect();
         self.unsettled.retain(|float| !floats.contains(float));
@@ -138,7 +141,7 @@ impl Values {
         }
     }
 
-    /// None if it is certainly no number.
+    /// Converts a value to a float. `None` if it is certainly not a number.
     pub(crate) fn float(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
         Some(match value {
             Value::Constant(bits) => number_of(bits)?.expr(),
@@ -156,7 +159,7 @@ impl Values {
         })
     }
 
-    /// The operand of a bitwise operator.
+    /// Converts a value to the 32-bit integer that a bitwise operator uses.
     pub(crate) fn int(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
         let truncate = |body: &mut Body, float: Register, int: Register| {
             body.guard(float.then(Code::F64Abs).with(Code::F64Lt, EXACT_BELOW).zero());
@@ -187,7 +190,8 @@ impl Values {
         })
     }
 
-    /// A whole number gets the tag of one, which the engine's fast paths ask for.
+    /// Converts a value to the engine's boxed 64-bit form. A float that is a 32-bit integer gets the `INT` tag, which the engine's fast
+    /// paths need.
     pub(crate) fn boxed(&mut self, body: &mut Body, value: Value) -> Expr {
         match value {
             Value::Constant(bits) => bits.expr(),
@@ -211,7 +215,7 @@ impl Values {
         }
     }
 
-    /// The address of an object, behind a guard. None if it is certainly no object.
+    /// Guards that `value` is an object, and returns its address. `None` if it is certainly not an object.
     pub(crate) fn object(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
         match value {
             Value::Constant(bits) if tag_of(bits) == tag::OBJECT => Some((bits as u32).expr()),
@@ -225,7 +229,7 @@ impl Values {
         }
     }
 
-    /// Not 0 if the value is truthy.
+    /// Returns an expression that is nonzero if the value is truthy.
     pub(crate) fn truth(&mut self, body: &mut Body, value: Value) -> Expr {
         match value {
             Value::Int(int) | Value::Bool(int) => int.expr(),
@@ -245,7 +249,7 @@ impl Values {
         }
     }
 
-    /// Does something with the address of a value if that has a reference count.
+    /// Emits the code of `act` so that it runs only if `value` is reference-counted. `act` gets the boxed value.
     fn if_counted(&self, body: &mut Body, value: Value, act: impl FnOnce(&mut Body, Expr)) {
         match value {
             _ if !self.may_be_counted(value) => {}
@@ -260,7 +264,8 @@ impl Values {
         self.if_counted(body, value, |body, boxed| count_up(body, boxed.payload()));
     }
 
-    /// Inline it is faster, and takes three times the code.
+    /// Emits code that drops a reference to `value`. With `is_inline` it is faster than a call of the helper, but takes three times the
+    /// code.
     pub(crate) fn release(&self, body: &mut Body, value: Value, is_inline: bool) {
         self.if_counted(body, value, |body, boxed| {
             if is_inline {

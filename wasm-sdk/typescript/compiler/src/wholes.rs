@@ -1,4 +1,4 @@
-//! Guesses which arithmetic is that of small whole numbers, from how a function indexes and counts. A wrong guess only costs a call.
+//! Guesses which arithmetic works on small integers, from how a function indexes and counts. A wrong guess only costs a helper call.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use crate::bytecode::{Arithmetic, Op, Step, Variable};
 use crate::flow::Flow;
 use crate::layout::{tag, tag_of};
 
-/// Each round takes a guess through one more variable.
+/// The number of propagation passes. Each pass carries a guess through one more variable.
 const ROUNDS: usize = 3;
 
-/// Sets [`Step::is_whole`].
+/// Guesses which steps work on small integers, and sets [`Step::is_whole`] for them.
 pub(crate) fn guess(steps: &mut [Step], flow: &Flow) {
     let operands = operands(steps, flow);
     let is_int = |op: Op| matches!(op, Op::Push(bits) if tag_of(bits) == tag::INT);
@@ -58,7 +58,7 @@ pub(crate) fn guess(steps: &mut [Step], flow: &Flow) {
     }
 }
 
-/// For each step, the steps that have made the two topmost values, where no jump comes between.
+/// For each step, the indices of the steps that produced the two topmost stack values. `None` where a jump target lies in between.
 fn operands(steps: &[Step], flow: &Flow) -> Vec<[Option<usize>; 2]> {
     let mut stack: Vec<Option<usize>> = Vec::new();
     let mut of_step = |(index, step): (usize, &Step)| {

@@ -1,6 +1,6 @@
-//! Turns each access to the package's memory into one to its window.
+//! Rewrites each of a package's memory accesses to go to its window: the block of the engine's heap that serves as the package's memory.
 //!
-//! A pointer is checked without a branch: one outside of the window is replaced by an address that no memory has, so the access traps. The
+//! The bounds check has no branch: a pointer outside the window is replaced by an address that no memory has, so the access traps. The
 //! check is then a pure expression, which the node's compiler computes once for all accesses through the same pointer.
 
 use wasm_encoder::{BlockType, Encode, Function, InstructionSink, ValType};
@@ -9,13 +9,14 @@ use wasmparser::BinaryReader;
 use crate::SLACK_BYTES;
 use crate::rewrite::Added;
 
-/// Beyond the end of any match's memory, and more than the slack before the end of the address space.
+/// The address that replaces an out-of-bounds pointer, so that the access traps. It is past the end of any match's memory, and more than
+/// `SLACK_BYTES` before the end of the address space.
 const NOWHERE: i32 = -(1 << 16);
 
-/// The widest access.
+/// The size of the widest memory access, that of a `v128`.
 const VECTOR_BYTES: u32 = 16;
 
-/// The locals that each function gains: one for a pointer, and then one of each type for the value that is stored.
+/// The scratch locals that are added to each function: one for a pointer, and then one of each type for the value being stored.
 pub(crate) const SPARE: [ValType; 6] = [
     ValType::I32,
     ValType::I32,
@@ -28,11 +29,11 @@ pub(crate) const SPARE: [ValType; 6] = [
 /// A load or a store.
 struct Access {
     opcode_bytes: usize,
-    /// The operand that lies above the pointer.
+    /// The type of the value operand above the pointer on the stack. `None` if the instruction takes only the pointer.
     value: Option<ValType>,
 }
 
-/// By the opcodes of WebAssembly 2.0, which `survey.rs` allows.
+/// Decodes an instruction as a load or a store, or returns `None`. It knows the opcodes of WebAssembly 2.0, which `survey.rs` allows.
 fn access(instruction: &[u8]) -> wasmparser::Result<Option<Access>> {
     const VECTORS: u8 = 0xfd;
     let mut reader = BinaryReader::new(instruction, 0);
@@ -54,10 +55,10 @@ fn access(instruction: &[u8]) -> wasmparser::Result<Option<Access>> {
     Ok(Some(Access { opcode_bytes, value }))
 }
 
-/// The code of one function, as it is written.
+/// The rewritten code of one function, while it is being written.
 pub(crate) struct Accesses {
     pub(crate) bytes: Vec<u8>,
-    /// The first of the [`SPARE`] locals.
+    /// The index of the first of the [`SPARE`] locals, which holds the pointer.
     pub(crate) pointer: u32,
     pub(crate) added: Added,
 }
@@ -88,7 +89,8 @@ impl Accesses {
         Ok(())
     }
 
-    /// Replaces the pointer on the stack by an address of the engine. Returns the offset that the access still has to add.
+    /// Emits code that replaces the package's pointer on the stack with a bounds-checked address in the engine's memory. Returns the offset
+    /// that the access still has to add.
     fn translate(&mut self, offset: u32) -> u32 {
         let (mut code, Added { base, size, .. }) = (InstructionSink::new(&mut self.bytes), self.added);
         code.local_tee(self.pointer).global_get(base).i32_add();
@@ -105,12 +107,12 @@ impl Accesses {
     }
 }
 
-/// The parameters of `memory.copy` and `memory.fill`.
+/// `TO`, `FROM` and `LEN` are the parameter indices of the functions that replace `memory.copy` and `memory.fill`.
 const TO: u32 = 0;
 const FROM: u32 = 1;
 const LEN: u32 = 2;
 
-/// Pushes the engine's address of the range that begins at this parameter, or traps.
+/// Emits code that pushes the engine's address of the range that begins at the parameter `start`, or traps if the range is out of bounds.
 fn range(code: &mut InstructionSink<'_>, start: u32, added: Added) {
     code.local_get(start).i64_extend_i32_u();
     code.local_get(LEN).i64_extend_i32_u().i64_add();

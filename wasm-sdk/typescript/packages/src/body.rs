@@ -18,7 +18,7 @@ pub(crate) fn takes_references(body: &FunctionBody<'_>) -> bool {
 pub(crate) struct Rewriter<'s> {
     pub(crate) survey: &'s Survey<'s>,
     pub(crate) added: Added,
-    /// The services that the bodies have used so far.
+    /// The services (instructions that the SDK performs for the package) that the rewritten functions use so far.
     pub(crate) services: Vec<Service>,
 }
 
@@ -60,7 +60,8 @@ impl Rewriter<'_> {
         Ok(function)
     }
 
-    /// Writes what takes the place of the instruction at this offset. Returns false for a load, a store, and all that stays as it is.
+    /// Writes the replacement for the instruction at offset `at`. Returns false, and writes nothing, for loads, stores and instructions
+    /// that stay unchanged.
     fn replace(
         &mut self,
         code: &mut InstructionSink<'_>,

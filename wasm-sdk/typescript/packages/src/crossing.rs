@@ -1,6 +1,6 @@
-//! The functions by which calls cross between the engine and a package: the dispatcher, and one in place of each import.
+//! Generates the functions through which calls cross between the engine and a package: the dispatcher, and a stub for each import.
 //!
-//! Slots hold the parameters before a call and the results after it. They are read at once, so calls may nest.
+//! Slots in memory hold the parameters before a call and the results after it. They are read immediately, so calls may nest.
 
 use wasm_encoder::{BlockType, Function, InstructionSink, MemArg};
 use wasmparser::{FuncType, ValType};
@@ -36,7 +36,7 @@ fn store(code: &mut InstructionSink<'_>, ty: ValType, nth: usize) {
     };
 }
 
-/// The function that stands for the import with this number.
+/// Builds the stub that replaces the import with this number, and forwards its calls to the engine.
 pub(crate) fn import(ty: &FuncType, number: u32, added: Added) -> Function {
     let mut function = Function::new([]);
     let mut code = function.instructions();
@@ -59,7 +59,8 @@ pub(crate) fn import(ty: &FuncType, number: u32, added: Added) -> Function {
     function
 }
 
-/// The dispatcher's parameters.
+/// `ENTRY` and `SLOTS` are the indices of the dispatcher's parameters: the entry to run, and the address of the slots for arguments and
+/// results.
 const ENTRY: u32 = 0;
 const SLOTS: u32 = 1;
 

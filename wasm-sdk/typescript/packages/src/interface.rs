@@ -1,4 +1,5 @@
-//! What JavaScript sees of a module, as `sdk/wasm-instance.ts` reads it, and the dispatcher's entries for that.
+//! Describes the interface that JavaScript sees of a module, in the form that `sdk/wasm-instance.ts` reads, and numbers the dispatcher
+//! entries through which it is reached.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use wasmparser::{ExternalKind, FuncType, TypeRef, ValType};
 use crate::services::Service;
 use crate::survey::{Survey, can_cross};
 
-/// The entry that takes the window's address and size. Imports use the slots with which it was last called.
+/// The dispatcher entry that sets the address and size of the window (the package's memory). Imports then use the argument slots with which
+/// this entry was last called.
 pub const PLACE: u32 = 0;
 
 /// What an entry of the dispatcher does.
@@ -20,22 +22,23 @@ pub(crate) enum Entry {
     Set(u32),
 }
 
-/// A signature has a letter for each parameter, a colon, and one for each result: `i` for i32, `l` for i64, `f` for f32, `d` for f64 and
-/// `r` for `externref`.
+/// What JavaScript sees of a rewritten module: its imports, exports, tables and memory. A signature in it has a letter for each parameter,
+/// a colon, and one for each result: `i` for i32, `l` for i64, `f` for f32, `d` for f64 and `r` for `externref`.
 #[derive(Debug, Serialize)]
 pub struct Interface {
     imports: Vec<Import>,
     exports: Vec<Export>,
     tables: Vec<Table>,
-    /// They are imported after the module's own imports and `memory.grow`.
+    /// The instructions that the SDK performs for the module. Their import numbers follow those of the module's own imports and of
+    /// `memory.grow`.
     services: Vec<UsedService>,
-    /// Whether exceptions of JavaScript can pass through it.
+    /// Whether JavaScript exceptions can propagate through the module's functions.
     unwinds: bool,
-    /// The initial and the greatest number of pages.
+    /// The initial and the maximum size of the module's memory, in pages.
     memory: Option<(u64, Option<u64>)>,
-    /// The entry of the start function.
+    /// The dispatcher entry that calls the module's start function.
     start: Option<u32>,
-    /// The signature of each entry. None for a function that JavaScript cannot call.
+    /// The signature of each dispatcher entry. `None` for a function that JavaScript cannot call.
     entries: Vec<Option<String>>,
 }
 
@@ -43,7 +46,7 @@ pub struct Interface {
 struct Import {
     module: String,
     name: String,
-    /// None for the memory.
+    /// The signature of an imported function. `None` if the import is the memory.
     signature: Option<String>,
 }
 
@@ -56,7 +59,7 @@ struct Export {
 
 #[derive(Debug, Serialize)]
 struct Table {
-    /// The entry of each function, if the table is exported. None for a table of references.
+    /// The dispatcher entry of each function in the table. Empty unless the table is exported, and `None` for a table of `externref`.
     functions: Option<Vec<Option<u32>>>,
     initial: u64,
     maximum: Option<u64>,
@@ -69,7 +72,7 @@ struct UsedService {
     service: Service,
 }
 
-/// The numbers are entries, but that of a table is its index.
+/// What an export refers to. Functions and globals are identified by dispatcher entries, and a table by its index.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 enum Item {
@@ -164,7 +167,7 @@ fn item(survey: &Survey<'_>, kind: ExternalKind, index: u32, entries: &mut Entri
 }
 
 impl Entry {
-    /// None if JavaScript cannot call it.
+    /// Returns the entry's function type, or `None` if JavaScript cannot call it.
     pub(crate) fn ty(self, survey: &Survey<'_>) -> Option<FuncType> {
         let value = |global: u32| survey.globals[global as usize].content_type;
         let ty = match self {

@@ -1,4 +1,4 @@
-//! Rewrites the WebAssembly that a script instantiates, usually that of an npm package, to run beside the engine of scripts.
+//! Rewrites the WebAssembly that a script instantiates, usually that of an npm package, so that it runs beside the JavaScript engine.
 //! `docs/reference/webassembly.md` explains the design.
 //!
 //! The package's memory becomes a *window*: a block of the engine's heap, whose address and size are in two globals. The rewritten module
@@ -33,22 +33,23 @@ pub use self::unfit::Unfit;
 /// The name under which the modules of this crate import the engine's exports.
 pub const ENGINE: &str = "engine";
 
-/// The engine's export that a package's imports call, with the address of their slots and their number.
+/// The name of the engine's export that every import of a package calls, with the address of the argument slots and the import's number.
 pub const IMPORT: &str = "package_import";
 
-/// The export of a rewritten module. It takes an entry and the address of the slots.
+/// The name of the only function that a rewritten module exports. It takes the number of an entry to run, and the address of the argument
+/// slots.
 pub const DISPATCHER: &str = "dispatch";
 
-/// What a window has behind its end. An access with a smaller offset is checked by its pointer alone, so that all fields of a struct share
-/// one check. `sdk/wasm-memory.ts` has the same number.
+/// The size of the padding after a window (the package's memory). An access with a smaller offset is bounds-checked by its pointer alone,
+/// so that all fields of a struct share one check. `sdk/wasm-memory.ts` has the same number.
 pub(crate) const SLACK_BYTES: u32 = 4_096;
 
-/// A module, ready to be instantiated beside the engine.
+/// A rewritten WebAssembly module, ready to be instantiated beside the JavaScript engine.
 #[derive(Debug)]
 pub struct Package {
     /// A core module that imports the engine's memory and [`IMPORT`]. It has neither data nor a start function.
     pub code: Vec<u8>,
-    /// What goes into a new window, by address.
+    /// The data segments to copy into a new window (the package's memory), each with its address.
     pub data: Vec<(u32, Vec<u8>)>,
     pub interface: Interface,
     /// The names under which `code` exports its mutable globals.
@@ -56,8 +57,10 @@ pub struct Package {
 }
 
 impl Package {
+    /// Validates a package's WebAssembly module, and rewrites it to run beside the engine.
+    ///
     /// # Errors
-    /// The module is not valid, or has state that an image would not hold.
+    /// The module is not valid, or has state that a snapshot of the match's memory would not hold.
     pub fn read(module: &[u8]) -> Result<Self, Unfit> {
         let survey = Survey::of(module)?;
         let (mut interface, entries) = Interface::of(&survey);
@@ -71,7 +74,7 @@ impl Package {
         })
     }
 
-    /// The exports whose values [`starter`] needs, in its order.
+    /// The names of the exported globals whose values [`starter`] needs, in the order that it expects.
     pub fn globals(&self) -> impl Iterator<Item = &str> {
         self.globals.iter().map(|(name, _)| name.as_str())
     }

@@ -1,4 +1,4 @@
-//! Turns `externref`, which no image can hold, into a *handle*: an `i32` that the engine gives out, with 0 for null.
+//! Turns `externref`, which a memory snapshot cannot hold, into a *handle*: an `i32` that the engine gives out, with 0 for null.
 //!
 //! A handle is valid until the call of WebAssembly in which it was made returns. That is long enough: code cannot store a reference in its
 //! memory, mutable globals of references are refused, and tables of references are arrays of JavaScript (`services.rs`).

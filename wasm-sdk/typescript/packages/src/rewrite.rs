@@ -1,7 +1,7 @@
-//! Puts the rewritten module together.
+//! Assembles the rewritten module.
 //!
-//! It imports one function, so the index of each of the package's functions grows by one. Those that were imported are defined, in their
-//! old order. New functions, globals and types follow the package's own.
+//! It imports one function from the engine, so the index of each of the package's functions grows by one. The functions that the package
+//! imported become stubs defined in the module, in their original order. New functions, globals and types follow the package's own.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -22,21 +22,22 @@ use crate::{DISPATCHER, ENGINE, IMPORT, Unfit, accesses, crossing};
 /// The index of the engine's function [`IMPORT`].
 pub(crate) const ENGINE_FUNCTION: u32 = 0;
 
-/// The indices of what is added to a module.
+/// The indices of the globals, functions and types that the rewrite adds to a module.
 #[derive(Clone, Copy)]
 pub(crate) struct Added {
-    /// Globals: the window's address and size, and the address of the imports' slots.
+    /// The global with the address of the window (the package's memory). `size` is the global with its size, and `slots` the one with the
+    /// address of the imports' argument slots.
     pub(crate) base: u32,
     pub(crate) size: u32,
     pub(crate) slots: u32,
-    /// The global of `unwinding.rs`, if the module needs it.
+    /// The global that is set while a JavaScript exception propagates (`unwinding.rs`), if the module needs it.
     pub(crate) unwinding: Option<u32>,
-    /// Functions in place of `memory.grow`, `memory.copy` and `memory.fill`.
+    /// The function that replaces `memory.grow`. `copy` and `fill` replace `memory.copy` and `memory.fill`.
     pub(crate) grow: u32,
     pub(crate) copy: u32,
     pub(crate) fill: u32,
     dispatcher: u32,
-    /// The function and the type of the first service.
+    /// The function index of the first service (an instruction that the SDK performs). `service_types` is the index of its type.
     pub(crate) services: u32,
     pub(crate) service_types: u32,
 }
@@ -142,7 +143,7 @@ pub(crate) fn variable(val_type: ValType) -> GlobalType {
     }
 }
 
-/// A table of references leaves an empty one behind, so that the others keep their indices.
+/// Builds the table section. A table of `externref` is replaced by an empty table, so that the other tables keep their indices.
 fn tables(survey: &Survey<'_>) -> TableSection {
     let mut tables = TableSection::new();
     for table in &survey.tables {
@@ -158,7 +159,7 @@ fn tables(survey: &Survey<'_>) -> TableSection {
     tables
 }
 
-/// With the indices and types of the mutable ones.
+/// Builds the global section. Also returns the indices and types of the mutable globals.
 fn globals(survey: &Survey<'_>) -> Result<(GlobalSection, Vec<(u32, ValType)>), Unfit> {
     let (mut globals, mut mutable) = (GlobalSection::new(), Vec::new());
     for global in survey.global_section.clone().into_iter().flatten() {

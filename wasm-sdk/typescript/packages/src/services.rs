@@ -1,7 +1,7 @@
-//! The instructions that the SDK performs for a package, each as one more import.
+//! Defines the services: the instructions that the SDK performs for a package, each through an extra import.
 //!
-//! An image holds no tables. So what changes in a table lives in JavaScript's heap (`sdk/wasm-table.ts`): all of a table of references, and
-//! the elements that JavaScript adds to a table of functions.
+//! A match's memory snapshot holds no tables. So the mutable parts of tables live in JavaScript's heap (`sdk/wasm-table.ts`): whole tables
+//! of references, and the elements that JavaScript adds to a table of functions.
 
 use serde::Serialize;
 use wasmparser::{FuncType, ValType};
@@ -35,7 +35,7 @@ pub(crate) enum Service {
         table: u32,
         ty: u32,
     },
-    /// Precedes a trap, whose cause may be an exception that the glue has caught.
+    /// Tells the SDK that a trap is about to happen. Its cause may be an exception that the package's JavaScript glue has caught.
     Abort,
 }
 
@@ -57,7 +57,7 @@ impl Service {
         }
     }
 
-    /// The number of this service among those in use. A new one is added.
+    /// Returns the index of this service in `used`, after appending it if it is new.
     pub(crate) fn number(self, used: &mut Vec<Self>) -> u32 {
         let known = used.iter().position(|service| *service == self);
         known.unwrap_or_else(|| {

@@ -1,5 +1,5 @@
-//! The small module that has what differs from script to script. It puts each package's dispatcher into the engine's table, and gives its
-//! globals the values that they had when the top level ended.
+//! Builds the starter: a small module with the parts that differ from script to script. It puts each package's dispatcher into the engine's
+//! table, and sets the package's globals to the values that they had when the script's top level ended.
 
 use std::borrow::Cow;
 
@@ -15,15 +15,16 @@ use crate::{DISPATCHER, ENGINE, Package};
 #[derive(Debug)]
 pub struct Instantiated<'p> {
     pub package: &'p Package,
-    /// The name under which the starter imports it.
+    /// The module name under which the starter module imports this instance.
     pub name: String,
-    /// Where the engine's table has its dispatcher.
+    /// The index in the engine's function table at which this instance's dispatcher is put.
     pub element: u32,
-    /// The bits of [`Package::globals`].
+    /// The values of the globals that [`Package::globals`] names, as raw bits.
     pub values: Vec<u64>,
 }
 
-/// A core module that imports the engine and these instances.
+/// Builds the starter: a core module that puts each instance's dispatcher into the engine's table and restores its globals. It imports the
+/// engine and these instances.
 pub fn starter(instances: &[Instantiated<'_>]) -> Vec<u8> {
     let mut types = TypeSection::new();
     types.ty().function([ValType::I32; 2], []);

@@ -11,10 +11,11 @@ use wasmparser::{
 use crate::unfit::Unfit;
 use crate::{references, unwinding};
 
-/// `accesses.rs` knows every instruction of these that touches memory.
+/// The WebAssembly features that a package may use. `accesses.rs` must know each of their instructions that touches memory.
 const SUPPORTED: WasmFeatures = WasmFeatures::WASM2.union(WasmFeatures::TAIL_CALL);
 
-/// The features that compilers are known to use, with what an author can do. The first that a module needs is named.
+/// The unsupported features that compilers are known to use, each with advice for the author. The error names the first one that a module
+/// needs.
 const REFUSED: [(WasmFeatures, &str); 6] = [
     (
         WasmFeatures::THREADS,
@@ -38,10 +39,10 @@ const REFUSED: [(WasmFeatures, &str); 6] = [
     (WasmFeatures::GC, "uses the garbage collector of WebAssembly"),
 ];
 
-/// The parameters or the results of a function that crosses to JavaScript. `webassembly.c` has as many slots.
+/// The most parameters, or results, of a function that is called from or calls JavaScript. `webassembly.c` has as many slots.
 pub(crate) const SLOTS_MAX: usize = 64;
 
-/// The elements of all tables together. A match has 100,000 by default.
+/// The most elements that a module's tables may have in total. A match's limit is 100,000 by default.
 const ELEMENTS_MAX: u64 = 90_000;
 
 #[derive(Default)]
@@ -57,11 +58,11 @@ pub(crate) struct Survey<'a> {
     pub(crate) start: Option<u32>,
     pub(crate) tables: Vec<Table>,
     pub(crate) data: Vec<(u32, &'a [u8])>,
-    /// Whether it uses `externref` anywhere.
+    /// Whether the module uses `externref` anywhere.
     pub(crate) has_references: bool,
-    /// See [`references::null_tests`].
+    /// The offsets of the `ref.is_null` instructions that test an `externref`. See [`references::null_tests`].
     pub(crate) null_tests: BTreeSet<u64>,
-    /// See [`unwinding::is_needed`].
+    /// Whether JavaScript exceptions must be able to propagate through the module. See [`unwinding::is_needed`].
     pub(crate) unwinds: bool,
     pub(crate) global_section: Option<GlobalSectionReader<'a>>,
     pub(crate) element_section: Option<ElementSectionReader<'a>>,
@@ -231,7 +232,7 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// Returns whether the module needs `externref`.
+/// Checks that the module is valid and uses only supported features. Returns whether it needs `externref`.
 fn validate(module: &[u8]) -> Result<bool, Unfit> {
     if !module.starts_with(b"\0asm\x01\0\0\0") {
         return Err(Unfit("is not a core module: it does not begin as one".into()));
@@ -250,7 +251,7 @@ fn validate(module: &[u8]) -> Result<bool, Unfit> {
     }))
 }
 
-/// Without imported globals, every valid offset is a constant.
+/// Evaluates the offset of a segment. Imported globals are refused, so every valid offset is a constant.
 fn offset(expression: &ConstExpr<'_>) -> Result<u32, Unfit> {
     match expression.get_operators_reader().read()? {
         Operator::I32Const { value } => Ok(value as u32),
@@ -269,7 +270,7 @@ fn is_number(ty: ValType) -> bool {
     matches!(ty, ValType::I32 | ValType::I64 | ValType::F32 | ValType::F64)
 }
 
-/// Whether JavaScript can call such a function, or be called as one.
+/// Whether a function of this type can be called from JavaScript, or be implemented in it.
 pub(crate) fn can_cross(ty: &FuncType) -> bool {
     let fits =
         |all: &[ValType]| all.len() <= SLOTS_MAX && all.iter().all(|ty| is_number(*ty) || *ty == ValType::EXTERNREF);

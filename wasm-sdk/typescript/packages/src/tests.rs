@@ -1,4 +1,5 @@
-//! A rewritten module beside the module as it was, and what is refused. Scripts that use packages are tested in `runtime`.
+//! Tests that a rewritten WebAssembly module behaves like the original, and which modules are refused. Scripts that use packages are tested
+//! in `runtime`.
 
 use proptest::prelude::*;
 use wasmtime::{Engine, Instance, Linker, Memory, MemoryType, Module, Store, Trap};
@@ -7,7 +8,8 @@ use super::*;
 
 const PAGE: usize = 1 << 16;
 
-/// In the engine's memory of four pages. The window has one.
+/// The offset of the value slots in the mock engine's memory of four pages. The window (the package's memory) starts at `BASE` and has one
+/// page.
 const SLOTS: usize = 64;
 const BASE: usize = PAGE + 48;
 

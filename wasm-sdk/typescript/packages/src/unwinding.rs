@@ -8,7 +8,7 @@ use wasmparser::{ExternalKind, FunctionBody, Operator, ValType};
 
 use crate::survey::Survey;
 
-/// Whether the module makes calls within a `try` of Emscripten's glue.
+/// Whether JavaScript exceptions must propagate through the module, because it makes calls within a `try` of Emscripten's glue code.
 pub(crate) fn is_needed(survey: &Survey<'_>) -> bool {
     if survey.imports.iter().any(|import| import.name.starts_with("invoke_")) {
         return true;
@@ -21,7 +21,7 @@ pub(crate) fn is_needed(survey: &Survey<'_>) -> bool {
         .any(|body| is_set_threw(&survey.bodies[body as usize]))
 }
 
-/// Recognises `if (!__THREW__) { __THREW__ = threw; __threwValue = value; }`.
+/// Whether the function is Emscripten's `setThrew`: `if (!__THREW__) { __THREW__ = threw; __threwValue = value; }`.
 fn is_set_threw(body: &FunctionBody<'_>) -> bool {
     use Operator::{End, I32Const, I32Eqz, I32Load, I32Store, If, LocalGet};
     let operators = body.get_operators_reader().into_iter().flatten().flatten();
@@ -32,7 +32,7 @@ fn is_set_threw(body: &FunctionBody<'_>) -> bool {
     )
 }
 
-/// Returns from a function with these results if the global is set.
+/// Emits code that returns from the function if `global` is set, with a zero or null for each of `results`.
 pub(crate) fn leave_if(code: &mut InstructionSink<'_>, global: u32, results: &[ValType]) {
     code.global_get(global).if_(BlockType::Empty);
     for result in results {

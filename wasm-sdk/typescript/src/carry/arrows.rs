@@ -1,8 +1,8 @@
-//! Rewrites the functions of a class that have captured nothing but `this` and the top level, so that `sdk/arrows.ts` can make them again
-//! for a loaded object without running its constructor.
+//! Rewrites the functions of a class that capture nothing but `this` and top-level variables, so that `sdk/arrows.ts` can recreate them for
+//! a loaded object without running its constructor.
 //!
-//! An arrow function that is put into a field moves to the end of the module, into a function that makes it for a given `this`. That maker
-//! is named after the class and the field, and so is found in the next version.
+//! An arrow function that is put into a field moves to the end of the module, into a maker function that creates it for a given `this`. The
+//! maker is named after the class and the field, so the next version can find it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,25 +17,26 @@ use oxc_span::Span;
 use super::{Declared, Lines, Value, is_top_level, name_of, symbol_of};
 use crate::files::quoted;
 
-/// `$rkb(this.m,this)` is as long as `this.m.bind(this)`, so the columns after it stay true.
+/// The import that is appended to a rewritten module. The alias `$rkb` makes `$rkb(this.m,this)` exactly as long as `this.m.bind(this)`, so
+/// the columns after such a call stay correct.
 const IMPORTS: &str = "\nimport { arrow as $rookery_arrow, bound as $rkb, declareFields as $rookery_fields } from \"rookery:arrows.ts\";\n";
 
-/// What is rewritten in one module.
+/// The arrow functions and `bind` calls that are rewritten in one module.
 #[derive(Default)]
 pub(super) struct Arrows {
     moved: Vec<Arrow>,
-    /// Each `this.method.bind(this)`, with its `this.method`.
+    /// The span of each `this.method.bind(this)`, with the span of its `this.method`.
     bound: Vec<(Span, Span)>,
-    /// Where each of them begins and ends.
+    /// The start and end offsets of all rewritten arrow functions and `bind` calls.
     spans: BTreeSet<(u32, u32)>,
 }
 
 struct Arrow {
     span: Span,
     key: String,
-    /// `Bot.think`, or `Bot.think in attack` if a method assigns it.
+    /// The name by which the next version finds the function: `Bot.think`, or `Bot.think in attack` if the method `attack` assigns it.
     name: String,
-    /// The variable of the class, if every object of it gets this function.
+    /// The name of the class's variable, if every object of the class gets this function.
     always_in: Option<String>,
 }
 
@@ -73,13 +74,13 @@ impl Arrows {
         self.spans.contains(&(span.start, span.end))
     }
 
-    /// The makers by their names, as properties in JavaScript.
+    /// Returns JavaScript object properties that map each moved arrow function's name to the function that creates it.
     pub(super) fn makers(&self) -> Vec<String> {
         let property = |(index, arrow): (usize, &Arrow)| format!("{}: $rookery_maker{index}", quoted(&arrow.name));
         self.moved.iter().enumerate().map(property).collect()
     }
 
-    /// The new code, and the places of the lines that were added to it.
+    /// Rewrites the module. Returns the new code, and the source positions of the lines that were appended to it.
     pub(super) fn rewrite(&self, code: &str, places: &[[u32; 4]]) -> (String, Vec<[u32; 4]>) {
         let arrows = self.moved.iter().enumerate().map(|(index, arrow)| {
             let lines = "\n".repeat(arrow.span.source_text(code).matches('\n').count());
@@ -140,11 +141,11 @@ pub(super) fn assigned_field<'e>(assignment: &'e AssignmentExpression<'_>) -> Op
     }
 }
 
-/// Goes through the code of a class in which `this` is an object of it.
+/// A visitor that finds the arrow functions and `bind` calls to rewrite, in those parts of a class where `this` is an instance.
 struct Search<'s> {
     scoping: &'s Scoping,
     variable: Option<&'s str>,
-    /// None in the constructor and in the initial values of fields.
+    /// The name of the method being visited. `None` in the constructor and in field initializers.
     method: Option<String>,
     found: &'s mut Arrows,
 }
@@ -183,7 +184,7 @@ impl Search<'_> {
         }
     }
 
-    /// Notes the value of a field if it is an arrow function that can move.
+    /// Records the value assigned to the field `key` if it is an arrow function that can be moved to the top level. Returns whether it is.
     fn takes(&mut self, key: &str, value: &Expression<'_>, is_always: bool) -> bool {
         let Expression::ArrowFunctionExpression(arrow) = value.without_parentheses() else {
             return false;
@@ -237,7 +238,8 @@ impl<'a> Visit<'a> for Search<'_> {
     }
 }
 
-/// Looks for what would mean something else, or nothing, at the top level.
+/// A visitor that checks whether an arrow function uses anything that would break if it were moved to the top level, such as an outer local
+/// variable or `super`.
 struct Captures<'s> {
     scoping: &'s Scoping,
     within: Span,

@@ -1,5 +1,5 @@
-//! Tells the SDK which variables each of the author's files has at its top level (`sdk/constants.ts`), so that saved fields can refer to
-//! what these hold, and where the fields of its classes are declared, for errors.
+//! Generates the code that tells the SDK which top-level variables each of the author's files has (`sdk/constants.ts`), so that saved
+//! fields can refer to their values. It also passes where the fields of the file's classes are declared, for error messages.
 
 use oxc_semantic::Scoping;
 
@@ -7,7 +7,8 @@ use super::is_top_level;
 use super::outline::Outline;
 use crate::files::quoted;
 
-/// What is appended to a module. `more` are further properties among its variables, in JavaScript.
+/// Returns the code to append to a module, which registers its top-level variables with the SDK. `more` are extra properties to register
+/// with them, as JavaScript source.
 pub(super) fn declaration(outline: &Outline, scoping: &Scoping, more: Vec<String>) -> String {
     let variables: Vec<&str> = scoping
         .symbol_ids()

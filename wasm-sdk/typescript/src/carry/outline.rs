@@ -1,6 +1,6 @@
-//! What `warnings` needs to know of one module: for each of its classes and functions, what it stores, returns, calls and mentions.
+//! Summarizes one module for the analysis in `warnings`: what each of its classes and functions stores, returns, calls and mentions.
 //!
-//! It knows no types and reads each body once, from top to bottom. Where that is not enough, it notes nothing.
+//! It has no type information, and reads each body once, from top to bottom. Where that is not enough to be sure, it records nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use crate::source::Source;
 
 pub(super) const CONSTRUCTOR: &str = "constructor";
 
-/// A variable of the top level, and the properties after it.
+/// A top-level variable, followed by the names of the properties accessed on it.
 pub(super) type Path = Vec<String>;
 
 /// A line and a column of the author's file, from 1.
@@ -29,20 +29,20 @@ pub(super) type Place = (u32, u32);
 #[derive(Default)]
 pub(super) struct Outline {
     pub(super) file: String,
-    /// By variable: the module, and its export. None stands for all of them.
+    /// Maps each imported variable to its module and the export's name. `None` means the module's whole namespace.
     pub(super) imports: BTreeMap<String, (String, Option<String>)>,
     pub(super) units: Vec<Unit>,
-    /// Their indices by variable, and by `default`.
+    /// Maps each top-level variable to its index in `units`. The default export is also under `default`.
     pub(super) named: BTreeMap<String, usize>,
-    /// The calls whose results may be stored.
+    /// The calls whose results may be stored, each with its callee and what its arguments may hold.
     pub(super) results: Vec<(Callee, Vec<Holds>)>,
-    /// Where the result of an `import *` is called.
+    /// The places where the namespace object of an `import *` is called as a function, each with its variable.
     pub(super) called_namespaces: Vec<(Place, String)>,
-    /// The classes that it passes to `defineSave`.
+    /// The classes that the module passes to `defineSave`.
     pub(super) with_defined_save: Vec<Path>,
 }
 
-/// A declaration of the top level. One that is no class has a single member, without a name.
+/// The summary of one top-level declaration. Anything other than a class has a single member, with an empty name.
 #[derive(Default)]
 pub(super) struct Unit {
     pub(super) variable: Option<String>,
@@ -53,7 +53,7 @@ pub(super) struct Unit {
     pub(super) private_at: Option<Place>,
     /// Where each field is declared, or else first assigned.
     pub(super) fields: BTreeMap<String, Place>,
-    /// The initial value of each field counts as a constructor.
+    /// The summaries of the class's methods. The initializer of each field counts as a constructor of its own.
     pub(super) members: Vec<Member>,
 }
 
@@ -61,46 +61,47 @@ pub(super) struct Unit {
 pub(super) struct Member {
     pub(super) name: String,
     pub(super) mentions: BTreeSet<Path>,
-    /// Calls and new `Refusal`s, each with whether something was awaited before it.
+    /// The calls that this member makes, each with whether an `await` precedes it. `refusals` has the same for its `new Refusal`
+    /// expressions.
     pub(super) calls: Vec<(Callee, bool)>,
     pub(super) refusals: Vec<(Place, bool)>,
     pub(super) timers: Vec<(Place, &'static str)>,
-    /// The variables of the top level that it assigns, each with whether that counts up or down.
+    /// The top-level variables that this member assigns, each with whether the assignment is arithmetic, as for a counter.
     pub(super) writes: Vec<(Place, String, bool)>,
-    /// It looks for the signal that follows a `load`.
+    /// Whether this member mentions `match.resumed`, the signal that follows a `load`.
     pub(super) knows_resuming: bool,
     pub(super) stored: Vec<Stored>,
     pub(super) returned: Holds,
 }
 
-/// What is put into a field of `this`, or somewhere below it.
+/// A value that code stores in a field of `this`, or in an object within that field.
 pub(super) struct Stored {
     pub(super) field: String,
-    /// The field itself gets something that may be a function.
+    /// Whether the field itself is assigned something that may be a function.
     pub(super) is_bare: bool,
-    /// By `??=` or `||=`.
+    /// Whether the assignment is lazy, with `??=` or `||=`.
     pub(super) is_on_demand: bool,
     pub(super) holds: Holds,
 }
 
 #[derive(Clone)]
 pub(super) enum Callee {
-    /// `this.method(…)`
+    /// A call of a method of the same object: `this.method(…)`.
     Own(String),
-    /// A method of something in a field.
+    /// A call of a method on an object that a field holds.
     Below(String),
     Function(Path),
     Class(Path),
 }
 
-/// What a value may be, or contain.
+/// The things that a value may be or contain, as far as they matter for saving.
 pub(super) type Holds = BTreeSet<Held>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Held {
-    /// With its kind, such as `function`.
+    /// A value that cannot be saved, with its source position and its kind, such as `function`.
     Unfit(Place, &'static str),
-    /// An index of [`Outline::results`].
+    /// The result of a call, as an index into [`Outline::results`].
     Result(usize),
     Parameter(usize),
 }
@@ -180,7 +181,7 @@ struct Reader<'r> {
     body: Body,
 }
 
-/// The member that is being read.
+/// The analysis state of the method or function that is being read.
 #[derive(Default)]
 struct Body {
     member: Member,
@@ -189,7 +190,7 @@ struct Body {
     is_nested: bool,
     has_awaited: bool,
     locals: BTreeMap<SymbolId, Holds>,
-    /// The local variables whose objects are in a field, with that field.
+    /// Maps each local variable whose object is also stored in a field to the name of that field.
     aliases: BTreeMap<SymbolId, String>,
 }
 
@@ -330,7 +331,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// Reads a function within a member, whose results and waits are its own.
+    /// Reads a function that is nested in a member. Its `return`s and `await`s do not count for the member.
     fn nested(&mut self, has_this: bool, read: impl FnOnce(&mut Self)) {
         let body = &mut self.body;
         let outer = (body.has_this, body.is_nested, body.has_awaited);
@@ -354,7 +355,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// The name of a global, also after `globalThis.`.
+    /// Returns the name of the global that an expression refers to, directly or through `globalThis.`.
     fn global<'e>(&self, expression: &'e Expression<'a>) -> Option<&'e str> {
         match expression {
             Expression::Identifier(name) if symbol_of(self.scoping, name).is_none() => Some(name.name.as_str()),
@@ -367,7 +368,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// The local variable in whose object an expression lies.
+    /// Returns the variable at the root of a chain of member accesses, such as `a` in `a.b.c`.
     fn local_around(&self, expression: &Expression<'a>) -> Option<SymbolId> {
         match expression.without_parentheses() {
             Expression::Identifier(name) => symbol_of(self.scoping, name),
@@ -375,7 +376,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// The field of `this` in which an expression lies.
+    /// Returns the field of `this` through which an expression's object is reached, such as `bots` in `this.bots.get(id)`.
     fn field_around(&self, expression: &Expression<'a>) -> Option<String> {
         match expression.without_parentheses() {
             Expression::Identifier(name) => self.body.aliases.get(&symbol_of(self.scoping, name)?).cloned(),
@@ -397,7 +398,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// Notes that a value has gone into a field, if it is a local variable.
+    /// If `value` is a local variable, records that its object is now also stored in `field`.
     fn alias(&mut self, value: &Expression<'a>, field: &str) {
         if let Expression::Identifier(name) = value {
             self.body
@@ -406,7 +407,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// Notes that the object of `holder` gets something.
+    /// Records that values are stored into the object `holder`, which belongs to a field or a local variable.
     fn put(&mut self, holder: &Expression<'a>, holds: Holds) {
         if let Some(field) = self.field_around(holder) {
             self.body.member.stored.push(Stored {
@@ -515,7 +516,7 @@ impl<'a> Reader<'_> {
         }
     }
 
-    /// Reads a branch, and returns whether the code after it may follow a wait because of it.
+    /// Reads one branch of an `if`. Returns whether the code after the `if` may run after an `await` by way of this branch.
     fn branch(&mut self, branch: &Statement<'a>) -> bool {
         let before = self.body.has_awaited;
         self.visit_statement(branch);

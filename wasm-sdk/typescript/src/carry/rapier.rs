@@ -1,11 +1,12 @@
-//! Hands the exports of each copy of Rapier to `sdk/rapier.ts`, which saves its worlds. A script without Rapier gets none of that code.
+//! Finds each copy of the Rapier physics engine in a script, and passes its exports to `sdk/rapier.ts`, which saves its worlds. A script
+//! without Rapier gets none of that code.
 
 use crate::files::{is_installed, quoted};
 use crate::graph::BUILT_IN;
 use crate::link::Linked;
 use crate::strip::Format;
 
-/// A statement for the entry, which brings the adapter into the graph and does not run it.
+/// A statement for the bundle's entry module, which adds the Rapier adapter to the module graph without running it.
 pub(crate) const MENTION: &str = r#"export const rapier = () => import("./rapier.ts");"#;
 
 /// The entry files of Rapier's builds since 0.12. A package may be installed under any name, so the SDK checks the exports.
@@ -41,7 +42,8 @@ pub(super) fn adapt(modules: &mut Vec<Linked>) {
     modules.retain(|module| is_used || !module.name.starts_with(&adapter));
 }
 
-/// Builds before 0.12 have other pointers, which the adapter would overlook. They count as any other package with WebAssembly.
+/// Whether the module `name` is the entry file of a supported Rapier build. Builds before 0.12 store their pointers differently, so the
+/// adapter would miss them. They are treated like any other package with WebAssembly.
 fn is_entry(name: &str, modules: &[Linked]) -> bool {
     let dir = ENTRIES.iter().find_map(|entry| name.strip_suffix(entry));
     dir.filter(|_| is_installed(name)).is_some_and(|dir| {

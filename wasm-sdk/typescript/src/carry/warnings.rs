@@ -1,26 +1,28 @@
-//! Warns of code that a new version would lose or be refused for, and of a `join` that refuses too late.
+//! Warns about code whose state an upgrade of the match would lose, or that would make an upgrade fail, and about a `join` that refuses too
+//! late.
 //!
-//! Only what the class of the match reaches counts, and only values that plainly end in its fields. What is missed here, `save` still names.
+//! It checks only code that the match's class reaches, and only values that clearly end up in its fields. `save` still reports what is
+//! missed here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::outline::{CONSTRUCTOR, Callee, Held, Holds, Member, Outline, Path, Place, Unit};
 
-/// Of each kind.
+/// The most warnings of each kind that are shown.
 const SHOWN_MAX: usize = 5;
 
-/// More classes in a chain are taken for a circle.
+/// The longest chain of base classes that is followed. A longer one is assumed to be a cycle.
 const BASES_MAX: usize = 32;
 
 const REFUSED: &str = "a match that holds it cannot be upgraded";
 
-/// The index of an outline, and that of a unit in it.
+/// Identifies a top-level declaration: the index of its module's outline, and its index among that outline's units.
 type UnitId = (usize, usize);
 
-/// A unit, and the index of a member in it.
+/// Identifies a member, such as a method: its top-level declaration, and its index in that declaration.
 type MemberId = (UnitId, usize);
 
-/// The lines for the author, for the match in the file `script`.
+/// Analyzes the match in the file `script`, and returns the warnings for its author, one line each.
 pub(super) fn of(outlines: &[Outline], script: &str) -> Vec<String> {
     let mut review = Review {
         outlines,
@@ -60,11 +62,13 @@ pub(super) fn of(outlines: &[Outline], script: &str) -> Vec<String> {
 
 struct Review<'o> {
     outlines: &'o [Outline],
-    /// By kind, file and place.
+    /// The warnings found so far, by kind and then by file and position.
     found: BTreeMap<&'static str, BTreeMap<(&'o str, Place), String>>,
-    /// The constructors and functions whose results are in the fields, each with the parameters that end there too.
+    /// The constructors and functions whose results end up in the match's fields, each with the indices of its parameters that end up there
+    /// too.
     kept: BTreeMap<MemberId, BTreeSet<usize>>,
-    /// The same parameters for a call, by outline and index.
+    /// For each call whose result ends up in the match's fields, the indices of the calling function's parameters that end up there with
+    /// it. The key is the index of the outline and that of the call.
     results: BTreeMap<(usize, usize), BTreeSet<usize>>,
 }
 
@@ -93,7 +97,7 @@ impl<'o> Review<'o> {
         (0..self.unit(unit).members.len()).map(move |member| (unit, member))
     }
 
-    /// The default export of the script, or if that is declared elsewhere, each class with a manifest.
+    /// Returns the match classes to check: the script's default export, or if that is declared in another file, each class with a manifest.
     fn matches(&self, script: &str) -> Vec<UnitId> {
         let has_manifest = |class: &UnitId| self.chain(*class).iter().any(|one| self.unit(*one).has_manifest);
         let all: Vec<UnitId> = self.units().filter(has_manifest).collect();
@@ -107,7 +111,8 @@ impl<'o> Review<'o> {
         )
     }
 
-    /// The unit that a path begins with, and the property after it.
+    /// Resolves a path in `module` to the top-level declaration that it starts with, following imports. Also returns the next property of
+    /// the path.
     fn resolve<'p>(&self, module: usize, path: &'p Path) -> Option<(UnitId, Option<&'p str>)> {
         let within = |module: usize, name: &str| Some((module, *self.outlines[module].named.get(name)?));
         let after = |index: usize| path.get(index + 1).map(String::as_str);
@@ -141,7 +146,7 @@ impl<'o> Review<'o> {
         all.filter(|member| self.member(*member).name == name).collect()
     }
 
-    /// What a call in `module` runs. `this` is of the class `own`.
+    /// Returns the members that a call in `module` may run. `own` is the class of `this`.
     fn called(&self, own: UnitId, module: usize, callee: &Callee) -> Vec<MemberId> {
         match callee {
             Callee::Own(name) => self.methods(own, name),
@@ -155,7 +160,8 @@ impl<'o> Review<'o> {
         }
     }
 
-    /// These members of the match, the methods that they call, and all of the other classes and functions that they mention.
+    /// Returns the members that are reachable from `waiting`: those members of the match, the methods that they call, and every member of
+    /// the other classes and functions that they mention.
     fn reached(&self, class: UnitId, mut waiting: Vec<MemberId>) -> BTreeSet<MemberId> {
         let (mut reached, own) = (BTreeSet::new(), self.chain(class));
         let mut units = BTreeSet::from_iter(own.clone());
@@ -181,7 +187,7 @@ impl<'o> Review<'o> {
         reached
     }
 
-    /// The methods that run after a `load`.
+    /// Returns the methods that run when a match is loaded: `load`, and `signal` if it handles `match.resumed`.
     fn resuming(&self, class: UnitId) -> Vec<MemberId> {
         let signals = self
             .methods(class, "signal")
@@ -215,7 +221,8 @@ impl<'o> Review<'o> {
         }
     }
 
-    /// A counter of ids that begins again hands them out twice. Other variables of the top level are mostly caches.
+    /// Warns about top-level counters, which restart after an upgrade and would then issue the same ids again. Other top-level variables
+    /// are mostly caches, and get no warning.
     fn counters(&mut self, class: UnitId) {
         let writes = |id: MemberId| self.member(id).writes.iter().map(move |write| (id.0.0, write));
         let set_again = self.reached(class, self.resuming(class)).into_iter().flat_map(writes);
@@ -289,7 +296,8 @@ impl<'o> Review<'o> {
         }
     }
 
-    /// Follows a value that ends in the fields, in a method of the class `own`. Returns the parameters that it is made of.
+    /// Traces a value that a method of the class `own` stores in the match's fields, and warns about parts that cannot be saved. Returns
+    /// the indices of the parameters that flow into the value.
     fn keep(&mut self, own: UnitId, module: usize, holds: &Holds) -> BTreeSet<usize> {
         let mut parameters = BTreeSet::new();
         for held in holds {
@@ -340,7 +348,8 @@ impl<'o> Review<'o> {
         parameters
     }
 
-    /// Follows all that the objects of a class store. Returns the parameters of `new` that are among it.
+    /// Traces everything that objects of `class` store, and warns about what cannot be saved. Returns the indices of the constructor's
+    /// parameters that are stored.
     fn keep_object(&mut self, class: UnitId) -> BTreeSet<usize> {
         let mut parameters = BTreeSet::new();
         if self.has_defined_save(class) {
@@ -392,7 +401,8 @@ impl<'o> Review<'o> {
         parameters
     }
 
-    /// The parameters that each of the author's methods of this name stores, as `on(name, listener)` does.
+    /// Returns the indices of the parameters that every method of this name in the author's code stores, as `on(name, listener)` stores its
+    /// listener.
     fn stored_by_every(&self, name: &str) -> BTreeSet<usize> {
         let members = self.units().flat_map(|unit| &self.unit(unit).members);
         let stored = members.filter(|member| member.name == name).map(|member| {

@@ -1,8 +1,8 @@
-//! Which files a `tsconfig.json` lists, by its `files`, `include` and `exclude`.
+//! Decides whether a `tsconfig.json` covers a file, by its `files`, `include` and `exclude`.
 
 use std::path::{Path, PathBuf};
 
-/// Absolute patterns. Each list is inherited by itself.
+/// The `files`, `include` and `exclude` of a `tsconfig.json`, as absolute patterns. Each list is inherited independently.
 #[derive(Default)]
 pub(super) struct Coverage {
     pub(super) files: Option<Vec<PathBuf>>,
@@ -11,7 +11,7 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    /// `home` is the directory of the configuration.
+    /// Whether the configuration covers `file`. `home` is the configuration's directory.
     pub(super) fn has(&self, home: &Path, file: &Path) -> bool {
         let is_in = |list: &Option<Vec<PathBuf>>| list.iter().flatten().any(|pattern| fits(pattern, file));
         let is_included = match (&self.files, &self.include) {
@@ -22,7 +22,7 @@ impl Coverage {
     }
 }
 
-/// A pattern that ends without a wildcard also means all below it.
+/// Whether `file` matches a glob pattern. A pattern whose last part has no wildcard also matches everything below it.
 fn fits(pattern: &Path, file: &Path) -> bool {
     let [mut pattern, file] =
         [pattern, file].map(|path| path.iter().map(|part| part.as_encoded_bytes()).collect::<Vec<_>>());
@@ -34,7 +34,7 @@ fn fits(pattern: &Path, file: &Path) -> bool {
     fits_all(&pattern, &file, b"**", fits_name)
 }
 
-/// `star` stands for any number of items.
+/// Matches `items` against a wildcard pattern, in which `star` matches any number of items. `fits` compares one item.
 fn fits_all<T: Copy + PartialEq>(pattern: &[T], items: &[T], star: T, fits: impl Fn(T, T) -> bool) -> bool {
     // The numbers of items that the pattern can have taken so far, in rising order.
     let ends = pattern.iter().fold(vec![0], |ends, part| match ends.first() {

@@ -1,4 +1,4 @@
-//! JSON whose objects keep the order of their keys, which decides among the conditions in a `package.json`.
+//! A JSON type whose objects keep the order of their keys. That order decides among the conditions in a `package.json`.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Json {
-    /// `null`, or nothing.
+    /// `null`, or a missing value.
     None,
     False,
     /// `true` or a number.
@@ -16,17 +16,17 @@ pub(super) enum Json {
     Object(Vec<(String, Json)>),
 }
 
-/// Which key wins among patterns with the same start.
+/// The rule that picks a key when several matching patterns have the same prefix.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tie {
-    /// In `exports` and `imports`.
+    /// The longest key wins, as in a package's `exports` and `imports`.
     Longest,
-    /// In `paths`.
+    /// The first key wins, as in the `paths` of a `tsconfig.json`.
     First,
 }
 
 impl Json {
-    /// Takes comments and trailing commas too, as in a `tsconfig.json`.
+    /// Parses JSON, allowing comments and trailing commas as in a `tsconfig.json`.
     pub(super) fn parse(text: &str) -> serde_json::Result<Self> {
         let mut plain = text.as_bytes().to_vec();
         let (mut at, mut comma) = (0, None);
@@ -69,7 +69,7 @@ impl Json {
         if let Self::Object(fields) = self { fields } else { &[] }
     }
 
-    /// The items of a list, or this alone.
+    /// Returns the items of a list. Any other value is treated as a list of one.
     pub(super) fn items(&self) -> &[Self] {
         if let Self::List(items) = self {
             items
@@ -82,7 +82,8 @@ impl Json {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// The value of the key that fits a name best, and what the key's `*` stands for. The longest start wins.
+    /// Finds the key pattern that best matches `name`, which is the one with the longest prefix. Returns its value, and the text that its
+    /// `*` matched.
     pub(super) fn matching<'n>(&self, name: &'n str, tie: Tie) -> Option<(&Self, &'n str)> {
         let fitting = self
             .fields()

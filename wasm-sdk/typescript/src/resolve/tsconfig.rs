@@ -1,5 +1,5 @@
-//! The `tsconfig.json` that a file belongs to: its `paths`, `baseUrl` and `rootDirs`, and the options that change what the file means.
-//! A build honours each of these, or warns of it.
+//! Finds and reads the `tsconfig.json` that a file belongs to: its `paths`, `baseUrl` and `rootDirs`, and the options that change the
+//! meaning of the file's code. A build honours each of these, or warns that it does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,21 +11,21 @@ use super::{Resolver, Verb, is_relative};
 use crate::files::{is_installed, joined, parent};
 use crate::strip::ClassFields;
 
-/// How many files one configuration may be made of. More are taken for a circle.
+/// The most files that one configuration may consist of through `extends`. More are assumed to be a cycle.
 const FILES_MAX: usize = 64;
 
-/// Options with which the compiler picks other files than a build does.
+/// The options that a build ignores, with which `tsc` may resolve imports to different files than the build.
 const IGNORED: [&str; 2] = ["customConditions", "moduleSuffixes"];
 
-/// What the options say about a file of TypeScript.
+/// The `tsconfig.json` options that change the meaning of a TypeScript file's code.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Meaning {
     pub(crate) fields: ClassFields,
-    /// The option that keeps an `import` of which no value is used.
+    /// The name of the option, if one is set, that makes `tsc` keep an `import` of which no value is used.
     pub(crate) keeps_imports: Option<&'static str>,
 }
 
-/// A configuration with those that it extends.
+/// A `tsconfig.json`, merged with the files that it extends.
 #[derive(Default)]
 pub(super) struct Config {
     file: PathBuf,
@@ -33,10 +33,10 @@ pub(super) struct Config {
     coverage: Coverage,
     /// The files of its own `references`, which are not inherited.
     references: Vec<PathBuf>,
-    /// A sentence for each file that is extended and not there.
+    /// A warning for each file that is extended but does not exist.
     missing: Vec<String>,
     roots: Vec<PathBuf>,
-    /// With the directory of the file that has them.
+    /// The option `paths`, with the directory of the file that sets it.
     paths: Option<(Json, PathBuf)>,
     base: Option<PathBuf>,
     files: usize,
@@ -81,7 +81,8 @@ impl Config {
 }
 
 impl Resolver<'_> {
-    /// A configuration that cannot be read gives a warning, and the defaults.
+    /// Returns the options that affect the meaning of a TypeScript file. If its configuration cannot be read, it warns and returns the
+    /// defaults.
     pub(crate) fn meaning(&mut self, file: &Path) -> Meaning {
         let config = match self.configs_of(file).as_deref() {
             Ok([config, ..]) => Rc::clone(config),
@@ -103,8 +104,9 @@ impl Resolver<'_> {
         config.meaning()
     }
 
-    /// The configuration that lists a file, among the nearest and its references. All of these follow, since a file that none lists may be
-    /// imported by any. One further up is not asked: `tsc` compiles what a project imports with that project's options.
+    /// Returns the configurations to try for a file. First is the one that lists the file, among the nearest `tsconfig.json` and its
+    /// references. Then come all of these, since any of them may import a file that none lists. Configurations further up are ignored,
+    /// because `tsc` compiles what a project imports with that project's options.
     fn configs_of(&mut self, file: &Path) -> Result<Vec<Rc<Config>>, String> {
         if is_installed(&self.files.name(file)) {
             return Ok(Vec::new());
@@ -125,14 +127,15 @@ impl Resolver<'_> {
         Ok(found)
     }
 
-    /// The configuration at `path` if it lists a file, but rather one that it refers to: Vite's projects have their options there.
+    /// Finds the configuration that lists `file`, among the one at `path` and its references. References are preferred, because Vite's
+    /// projects keep their options there.
     fn owner(&mut self, path: &Path, file: &Path, seen: &mut BTreeSet<PathBuf>) -> Option<Rc<Config>> {
         let config = self.config(path).ok().filter(|_| seen.insert(path.into()))?;
         let referred = config.references.iter().find_map(|path| self.owner(path, file, seen));
         referred.or_else(|| config.coverage.has(parent(path), file).then_some(config))
     }
 
-    /// The paths that a name may stand for in this file, in their order.
+    /// Returns the paths that the specifier `name` may mean in the file `from`, by `paths` and `baseUrl`, in the order to try them.
     pub(super) fn aliases(&mut self, from: &Path, name: &str) -> Result<Vec<PathBuf>, String> {
         let mut found = Vec::new();
         for config in self.configs_of(from)? {
@@ -143,7 +146,7 @@ impl Resolver<'_> {
         Ok(found)
     }
 
-    /// The paths that `rootDirs` makes one with this path.
+    /// Returns the paths that correspond to `path` in each of the `rootDirs`.
     pub(super) fn in_other_roots(&mut self, from: &Path, path: &Path) -> Vec<PathBuf> {
         let configs = self.configs_of(from).unwrap_or_default();
         let roots = configs.first().map_or(&[][..], |config| &config.roots);
@@ -152,7 +155,8 @@ impl Resolver<'_> {
         roots.iter().filter_map(|root| Some(root.join(rest?))).collect()
     }
 
-    /// Explains a name that was not found by what the configuration says of it. `otherwise` is the reason if it is no alias.
+    /// Builds the error message for a specifier that was not found, using what the `tsconfig.json` says about it. `otherwise` is the
+    /// message if it is not an alias.
     pub(super) fn explain_alias(&mut self, from: &Path, name: &str, otherwise: String) -> String {
         let configs = self.configs_of(from).unwrap_or_default();
         let aliased = configs.iter().find_map(|config| {
@@ -194,7 +198,8 @@ impl Resolver<'_> {
         Ok(Rc::clone(self.configs.entry(file.into()).or_insert(config.into())))
     }
 
-    /// A file that is extended and missing is passed over, and `.rookery` without a word: it is not committed.
+    /// Merges `file` and the files that it extends into `merged`. A missing extended file is skipped with a warning, or silently if it is
+    /// under `.rookery`, which is not committed.
     fn gather(&mut self, file: &Path, home: &Path, merged: &mut Config) -> Result<(), String> {
         merged.files += 1;
         if merged.files > FILES_MAX {
@@ -239,7 +244,7 @@ impl Resolver<'_> {
         Ok(())
     }
 
-    /// The file that an entry of `extends` means.
+    /// Resolves an entry of `extends` to a file.
     fn extended(&mut self, from: &Path, name: &str) -> Option<PathBuf> {
         let is_path = name.starts_with('.') || Path::new(name).has_root();
         let beside = is_path.then(|| self.config_at(parent(from), name)).flatten();
@@ -260,7 +265,8 @@ fn is_for_editors(path: &Path) -> bool {
     path.iter().any(|part| part == ".rookery") || [".d.ts", ".d.mts", ".d.cts"].into_iter().any(is_declaration)
 }
 
-/// `home` is the directory of the configuration that extends the others.
+/// Makes a path from a `tsconfig.json` absolute. It is relative to `dir`, or with the prefix `${configDir}` to `home`, the directory of the
+/// configuration that extends the others.
 fn placed(dir: &Path, home: &Path, path: &str) -> PathBuf {
     let path = path.replace('\\', "/");
     match path.strip_prefix("${configDir}") {

@@ -1,43 +1,43 @@
 //! Refuses a text that is nested too deeply, before oxc sees it. Its parser and all later passes recurse without a limit of their own.
 //!
-//! This is no parser. It splits the text into tokens, and charges each token that can add a level to the syntax tree. The charges of a
-//! statement are dropped at its end, those of an expression at a comma, and those within brackets when these close.
+//! This is not a parser. It splits the text into tokens, and adds a cost (a charge) for each token that can add a level to the syntax tree.
+//! The charges of a statement are dropped at its end, those of an expression at a comma, and those within brackets when these close.
 
 const BRACKETS_MAX: usize = 2_000;
 
-/// A bracket or a list of type arguments, for which the parser goes through all its levels of precedence.
+/// The nesting cost of a bracket or a list of type arguments, for which the parser recurses through all its precedence levels.
 const BRACKET: usize = 100;
-/// A token after which the parser recurses: `!`, `=`, `=>`, `new`, `if`.
+/// The nesting cost of a token after which the parser recurses: `!`, `=`, `=>`, `new`, `if`.
 const PREFIX: usize = 10;
-/// A token that the parser takes in a loop, and over which only the later passes recurse: `+`, `.`, a call.
+/// The nesting cost of a token that the parser handles in a loop, and over which only the later passes recurse: `+`, `.`, a call.
 const INFIX: usize = 2;
 
-/// What the parser's stack holds in a build without optimisation, whose frames are the largest.
+/// The highest nesting cost that is accepted. It is what the parser's stack can hold in an unoptimized build, whose frames are the largest.
 const CHARGE_MAX: usize = 2 * BRACKETS_MAX * BRACKET;
 
-/// The text between a pair of brackets.
+/// The nesting cost so far within one pair of brackets.
 #[derive(Default)]
 struct Level {
     statement: usize,
     expression: usize,
-    /// How many `<` wait for a `>`.
+    /// The number of `<` that no `>` has closed yet.
     angles: usize,
     kind: Kind,
 }
 
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Kind {
-    /// `{…}`, or the whole text: it may have statements.
+    /// `{…}`, or the whole text. It may contain statements.
     #[default]
     Braces,
     Plain,
-    /// `if (…)`: a statement follows.
+    /// The parentheses of `if (…)` and similar headers, after which a statement follows.
     Condition,
-    /// `${…}`: more of a template follows.
+    /// A `${…}` in a template literal, after which the template continues.
     Substitution,
 }
 
-/// What the last token was.
+/// The kind of the previous token.
 #[derive(Clone, Copy, PartialEq)]
 enum After {
     Operator,
@@ -54,13 +54,14 @@ struct Scanner<'a> {
     at: usize,
     outer: Vec<Level>,
     level: Level,
-    /// The charge of the outer levels.
+    /// The total nesting cost of the enclosing brackets.
     base: usize,
     after: After,
     is_new_line: bool,
 }
 
-/// Returns the highest charge and its offset, or else where the text is too deep and why.
+/// Checks the text's nesting depth. Returns the highest nesting cost and its offset, or an offset and a message if the text is nested too
+/// deeply.
 pub(super) fn check(text: &str) -> Result<(usize, usize), (usize, String)> {
     let mut deepest = (0, 0);
     let mut scanner = Scanner {
@@ -123,7 +124,7 @@ impl Scanner<'_> {
         Some(byte)
     }
 
-    /// Whether this byte began white space or a comment.
+    /// Skips the white space or comment that `byte` begins, and returns whether it began one.
     fn skip_space(&mut self, byte: u8) -> bool {
         match byte {
             b'\n' => self.is_new_line = true,
@@ -270,7 +271,7 @@ impl Scanner<'_> {
         inner.kind
     }
 
-    /// Up to the end of a template, or to its next substitution.
+    /// Skips to the end of a template literal, or to its next substitution.
     fn template(&mut self) -> After {
         while let Some(byte) = self.next().filter(|byte| *byte != b'`') {
             match byte {
@@ -282,7 +283,7 @@ impl Scanner<'_> {
         self.charge(INFIX, After::Value)
     }
 
-    /// Skips the rest of one, if it ends on this line.
+    /// Skips the rest of a regular expression literal, if it ends on this line. Returns whether it does.
     fn regular_expression(&mut self) -> bool {
         let (start, mut is_in_class) = (self.at, false);
         // Classes nest too, under the flag `v`.

@@ -1,5 +1,6 @@
 //! Looks for state that a package's file keeps in variables of its own, where no save reaches it: a counter of ids, a `WeakMap` of private
-//! data, an object that others are compared with. `sdk/classes.ts` does not take the classes of such a package on trust.
+//! data, an object that others are compared with. `sdk/classes.ts` refuses to save objects of such a package's classes, unless the author
+//! allows it.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +12,12 @@ use oxc_ast::ast::{
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{ScopeFlags, ScopeId, Scoping, SymbolId};
 
-/// Methods that change their object.
+/// The names of methods that mutate their object.
 const CHANGING: [&str; 11] = [
     "add", "clear", "delete", "fill", "pop", "push", "reverse", "set", "shift", "splice", "unshift",
 ];
 
-/// The offset and the name of such a variable, where it is used.
+/// Finds a variable in which a package's file keeps hidden state. Returns the offset of a use, and the variable's name.
 pub(super) fn state(program: &Program<'_>, scoping: &Scoping) -> Option<(usize, String)> {
     let root = scoping.root_scope_id();
     let mut search = Search {
@@ -52,9 +53,9 @@ pub(super) fn state(program: &Program<'_>, scoping: &Scoping) -> Option<(usize, 
 #[derive(Clone, Copy)]
 enum How {
     Assigned,
-    /// Something within its object is.
+    /// A property within the variable's object is modified.
     Changed,
-    /// A method of [`CHANGING`] is called on it.
+    /// A mutating method from [`CHANGING`] is called on the variable.
     Called,
     Compared,
 }
@@ -63,16 +64,16 @@ struct Use {
     symbol: SymbolId,
     how: How,
     at: u32,
-    /// The function that has it. None for the initial value of a field.
+    /// The scope of the function that contains this use. `None` in the initializer of a field.
     within: Option<ScopeId>,
 }
 
 struct Search<'s> {
     scoping: &'s Scoping,
     around: Vec<Option<ScopeId>>,
-    /// The top level, and the functions that stand for it: those that are called at once, and those that define a class.
+    /// The scopes that count as the file's top level: the real one, immediately invoked functions, and functions that define a class.
     loading: BTreeSet<ScopeId>,
-    /// The variables that begin with a primitive value, and those that begin with a function.
+    /// The variables that are initialized with a primitive value. `functions` has those initialized with a function.
     plain: BTreeSet<SymbolId>,
     functions: BTreeSet<SymbolId>,
     uses: Vec<Use>,
@@ -86,7 +87,7 @@ fn scope_of(function: &Expression<'_>) -> Option<ScopeId> {
     }
 }
 
-/// The function that an expression calls, also by `call` or `apply`.
+/// Returns the scope of the function expression that `call` invokes, directly or through `call` or `apply`.
 fn called(call: &CallExpression<'_>) -> Option<ScopeId> {
     scope_of(&call.callee).or_else(|| scope_of(call.callee.as_member_expression()?.object()))
 }
@@ -115,7 +116,7 @@ impl Search<'_> {
         }
     }
 
-    /// Notes the variable in whose object this one lies.
+    /// Records a mutation of `object` against the variable at its root, such as `a` in `a.b.c`.
     fn note_change(&mut self, object: &Expression<'_>) {
         match object.without_parentheses() {
             Expression::Identifier(name) => self.note(name, How::Changed),

@@ -1,4 +1,4 @@
-//! What a module imports and exports. Its statements that name other modules are taken out, and `link` writes them anew.
+//! Collects a module's imports and exports. The statements that name other modules are removed, and `link` generates them again.
 
 use std::collections::BTreeSet;
 
@@ -28,27 +28,27 @@ pub(crate) enum How {
     Export(Vec<Binding>),
     /// `export * from`
     ExportAll,
-    /// A `require` that runs whenever the module does.
+    /// A `require` that always runs when the module does.
     Require,
-    /// A `require` in a function, a branch or a `try`.
+    /// A `require` that may not run, because it is in a function, a branch or a `try`.
     RequirePerhaps,
-    /// `import()`, which has become a call of the function with this name.
+    /// A dynamic `import()`, which has been replaced by a call of the function with this name.
     Later(String),
 }
 
 #[derive(Debug)]
 pub(crate) struct Binding {
-    /// The export of the other module; none for all of them as one object.
+    /// The name of the other module's export. `None` for that module's whole namespace object.
     pub(crate) theirs: Option<String>,
     pub(crate) ours: String,
     pub(crate) at: usize,
 }
 
-/// An `import` that `verbatimModuleSyntax` would keep, for what its module does when it runs.
+/// An `import` that was removed with the types, but that `verbatimModuleSyntax` would keep for its module's side effects.
 #[derive(Debug)]
 pub(crate) struct Dropped {
     pub(crate) import: Import,
-    /// Each of its names is marked with `type`.
+    /// Whether every name in the import is marked with `type`.
     pub(crate) is_of_types: bool,
 }
 
@@ -74,7 +74,7 @@ impl Import {
     }
 }
 
-/// The values that a declaration names.
+/// Returns the identifiers of the values that a declaration introduces. Types are left out.
 pub(super) fn declared<'d, 'a>(declaration: &'d Declaration<'a>) -> Vec<&'d BindingIdentifier<'a>> {
     match declaration {
         Declaration::VariableDeclaration(variables) => {
@@ -86,7 +86,7 @@ pub(super) fn declared<'d, 'a>(declaration: &'d Declaration<'a>) -> Vec<&'d Bind
     }
 }
 
-/// Of a program with its types: the `import` statements that may be dropped.
+/// Lists the `import` statements that stripping the types may remove. The program must still have its types.
 pub(super) fn statements(program: &Program<'_>) -> Vec<Dropped> {
     let is_type = |one: &ImportDeclarationSpecifier<'_>| matches!(one, ImportDeclarationSpecifier::ImportSpecifier(named) if named.import_kind.is_type());
     let statements = program.body.iter().filter_map(|statement| match statement {
@@ -102,7 +102,8 @@ pub(super) fn statements(program: &Program<'_>) -> Vec<Dropped> {
     statements.collect()
 }
 
-/// Of a program without types: its imports, and the names that it exports, but for those of `export *`.
+/// Removes the import and re-export statements from a program whose types are stripped. Returns its imports, and the names that it exports,
+/// except through `export *`.
 pub(super) fn take(program: &mut Program<'_>) -> Result<(Vec<Import>, BTreeSet<String>), Fault> {
     let (mut imports, mut exports) = (Vec::new(), BTreeSet::new());
     let name = |name: &ModuleExportName<'_>| name.name().to_string();

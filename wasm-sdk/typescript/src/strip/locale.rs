@@ -1,4 +1,5 @@
-//! Finds the uses of `Intl`, and the calls of locale methods that have a locale or options. `sdk/locale.ts` judges them.
+//! Finds the uses of `Intl`, and the calls of locale methods that have a locale or options. `sdk/locale.ts` decides which of them need a
+//! warning.
 
 use oxc_ast::ast::{
     Argument, ArrowFunctionExpression, CallExpression, Expression, Function, IdentifierReference, Program,
@@ -8,7 +9,7 @@ use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{ScopeFlags, Scoping};
 use serde_json::{Map, Value};
 
-/// Each method, and how many arguments come before its locale.
+/// The locale methods, each with the number of arguments before its locale.
 const METHODS: [(&str, usize); 6] = [
     ("localeCompare", 1),
     ("toLocaleDateString", 0),
@@ -18,7 +19,7 @@ const METHODS: [(&str, usize); 6] = [
     ("toLocaleUpperCase", 0),
 ];
 
-/// An offset, and a `LocaleCall` of `sdk/facts.ts`.
+/// A use of `Intl` or of a locale method: its offset, and its description as a `LocaleCall` of `sdk/facts.ts`.
 pub(crate) type LocaleCall = (usize, [Value; 3]);
 
 pub(super) fn calls(program: &Program<'_>, scoping: &Scoping) -> Vec<LocaleCall> {
@@ -38,7 +39,7 @@ pub(super) fn calls(program: &Program<'_>, scoping: &Scoping) -> Vec<LocaleCall>
 
 struct Search<'s> {
     scoping: &'s Scoping,
-    /// This function, or one around it, has asked whether there is an `Intl` or catches its absence.
+    /// Whether the current function, or an enclosing one, has tested that `Intl` exists or catches the error if it does not.
     is_guarded: bool,
     found: Vec<LocaleCall>,
 }
@@ -68,7 +69,7 @@ impl Search<'_> {
     }
 }
 
-/// `null` for what is no literal.
+/// Returns the value of a string or boolean literal as JSON, and `null` for any other expression.
 fn literal(value: &Expression<'_>) -> Value {
     match value {
         Expression::StringLiteral(text) => text.value.as_str().into(),
@@ -78,7 +79,7 @@ fn literal(value: &Expression<'_>) -> Value {
     }
 }
 
-/// `false` if it is left out.
+/// Converts an argument to JSON with `read`. Returns `false` if the argument is omitted, and `null` if its value is not known.
 fn argument(argument: Option<&Argument<'_>>, read: fn(&Expression<'_>) -> Option<Value>) -> Value {
     match argument.map(Argument::as_expression) {
         Some(Some(value)) if !value.evaluate_to_undefined() => read(value).unwrap_or_default(),

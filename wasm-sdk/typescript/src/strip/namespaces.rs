@@ -15,12 +15,12 @@ use oxc_span::Span;
 use super::Fault;
 use super::imports::declared;
 
-/// For each such name in the text, its offset and the name of its namespace.
+/// Maps the offset of each identifier that refers to a namespace's property to the name of that namespace.
 pub(super) type Members = BTreeMap<u32, String>;
 
 /// One `namespace S { … }`.
 struct Block {
-    /// Names from the outermost namespace on. Blocks with the same path are one namespace.
+    /// The namespace's dotted path from the outermost namespace. Blocks with the same path are one namespace.
     path: String,
     name: String,
     symbol: SymbolId,
@@ -31,7 +31,7 @@ struct Block {
 
 struct Finder<'s> {
     scoping: &'s Scoping,
-    /// By path; complete after the first pass.
+    /// The names that each namespace exports, by its path. Complete after the first pass.
     exports: BTreeMap<String, BTreeSet<String>>,
     within: Vec<Block>,
     members: Members,

@@ -1,4 +1,5 @@
-//! The passes over a module's syntax tree that are ours: one refuses what no engine runs, and one does what bundlers do to a module.
+//! Our own two passes over a module's syntax tree. The first refuses syntax that the engine cannot run. The second does a bundler's work,
+//! such as finding `require` calls and replacing `process.env.NODE_ENV`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +21,7 @@ use super::namespaces::Members;
 use crate::data_type::DataType;
 use crate::urls::{self, FileUrl};
 
-/// What oxc would pass on, and the engine refuse without a line of the author's file.
+/// Refuses syntax that oxc would let through, and that the engine would then reject without naming a line of the author's file.
 pub(super) fn refuse_unsupported(program: &Program<'_>) -> Result<(), Fault> {
     let mut refusals = Refusals(None);
     refusals.visit_program(program);
@@ -54,23 +55,24 @@ impl<'a> Visit<'a> for Refusals {
     }
 }
 
-/// What the second pass finds.
+/// The results of `Scan`: the imports, file URLs, globals and CommonJS exports of a module.
 #[derive(Default)]
 pub(super) struct Found {
-    /// `require` and `import()` of a literal.
+    /// The `require` and `import()` calls whose specifier is a literal.
     pub(super) imports: Vec<Import>,
     pub(super) urls: Vec<FileUrl>,
     /// Names that nothing in the file declares, with the offset of their first use.
     pub(super) globals: BTreeMap<String, usize>,
-    /// Those of them that `typeof` is asked about.
+    /// The globals that the file tests with `typeof`.
     pub(super) tested: BTreeSet<String>,
-    /// What is visibly assigned to the exports of CommonJS.
+    /// The names that are visibly assigned to CommonJS's `exports`.
     pub(super) assigned: BTreeSet<String>,
     /// The offset of a `return` outside of all functions.
     pub(super) returns_at: Option<usize>,
 }
 
-/// The second pass, over a program without types.
+/// The pass that does a bundler's work on a program whose types are stripped: it finds imports and globals, and replaces
+/// `process.env.NODE_ENV`.
 pub(super) struct Scan<'a, 's> {
     pub(super) allocator: &'a Allocator,
     pub(super) ast: AstBuilder<'a>,
@@ -80,12 +82,13 @@ pub(super) struct Scan<'a, 's> {
     pub(super) environment: &'static str,
     pub(super) is_installed: bool,
     pub(super) found: Found,
-    /// How many functions are around this place, and how many functions, branches and `try`s.
+    /// How many functions enclose the current position. `conditions` counts the enclosing functions, branches and `try`s.
     pub(super) functions: usize,
     pub(super) conditions: usize,
 }
 
-/// The value of a comparison of two strings, as `process.env.NODE_ENV === "production"` has become.
+/// Evaluates a comparison of two string literals, such as `process.env.NODE_ENV === "production"` after substitution. `None` for any other
+/// expression.
 fn constant(test: &Expression<'_>) -> Option<bool> {
     let Expression::BinaryExpression(test) = test.without_parentheses() else {
         return None;
@@ -137,7 +140,7 @@ impl Scan<'_, '_> {
         symbol.is_none_or(|symbol| self.scoping.symbol_flags(symbol).is_ambient())
     }
 
-    /// Whether the expression is a global and these properties of it.
+    /// Whether the expression is the global `path[0]` followed by the other names as properties, such as `process.env`.
     fn is_path(&self, expression: &Expression<'_>, path: &[&str]) -> bool {
         match (expression.without_parentheses(), path) {
             (Expression::Identifier(name), [global]) => name.name == *global && self.is_free(name),
@@ -161,7 +164,8 @@ impl Scan<'_, '_> {
         self.is_path(expression, &["exports"]) || self.is_path(expression, &["module", "exports"])
     }
 
-    /// Visits code that runs always (`Some(true)`), never, or perhaps. What is never run imports nothing.
+    /// Visits code that always runs (`Some(true)`), never runs (`Some(false)`) or may run (`None`). Code that never runs is skipped, so it
+    /// imports nothing.
     fn branch(&mut self, runs: Option<bool>, visit: impl FnOnce(&mut Self)) {
         match runs {
             Some(true) => visit(self),

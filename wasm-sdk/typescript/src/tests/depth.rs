@@ -1,8 +1,9 @@
-//! No text makes the parser run out of stack, and no honest text is taken for a deep one.
+//! Tests that no source text overflows the parser's stack, and that ordinary code is not rejected as too deeply nested.
 
 use super::bundle;
 
-/// What begins a statement, what is repeated, what is in the middle, and what closes each repetition.
+/// Patterns for generating deeply nested code: the statement's prefix, the part that is repeated, the innermost part, and what closes each
+/// repetition.
 const NESTS: [[&str; 4]; 41] = [
     ["", "(", "a", ")"],
     ["", "[\")\",", "a", "]"],

@@ -1,4 +1,5 @@
-//! Which files imports mean. What they do when they run is in `node/runtime/src/matches/machine/scripts/packages.rs`.
+//! Tests which files of npm packages an import resolves to. Tests that run them are in
+//! `node/runtime/src/matches/machine/scripts/packages.rs`.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -16,7 +17,8 @@ fn names(bundle: &[u8]) -> Vec<String> {
         .collect()
 }
 
-/// What a line of `match.ts` brings of a package with this manifest, or the first line of the error.
+/// Bundles a `match.ts` that consists of `line`, with a package whose `package.json` is `manifest`. Returns the bundled files' names, or
+/// the first line of the error.
 fn resolved(line: &str, manifest: &str) -> String {
     let files =
         ["a.js", "b.js", "index.js", "lib/a.js", "lib/index.js", "a.node"].map(|file| format!("node_modules/p/{file}"));

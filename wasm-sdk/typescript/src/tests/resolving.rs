@@ -1,12 +1,12 @@
-//! Aliases and configurations, as `tsc` and `oxc_resolver` resolve them, and what is said when an import leads nowhere.
+//! Tests that path aliases and configurations resolve as in `tsc` and `oxc_resolver`, and the errors for imports that do not resolve.
 
 use std::os::unix::fs::symlink;
 
 use super::project;
 use crate::resolve::{Resolver, Verb};
 
-/// The file that an import in `src/main.ts` means, or the error. `@a` and `@b` in a file stand for options whose alias `~/*` leads to
-/// that directory.
+/// Returns the file that an import in `src/main.ts` resolves to, or the error. In a file's text, `@a` and `@b` stand for compiler options
+/// that map the alias `~/*` to the directory `a` or `b`.
 fn resolved(specifier: &str, files: &[(&str, &str)]) -> String {
     let options = |dir: &str| format!(r#""compilerOptions": {{"paths": {{"~/*": ["${{configDir}}/{dir}/*"]}}}}"#);
     let texts = files

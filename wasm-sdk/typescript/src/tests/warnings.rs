@@ -1,17 +1,18 @@
-//! What a build makes of a `tsconfig.json`, and what it warns of.
+//! Tests how a build applies a `tsconfig.json`, and which warnings it gives.
 
 use serde_json::Value;
 
 use super::*;
 
-/// The bundle as a text. The SDK is compiled once, and each change of a file or its options must be noticed.
+/// Builds the files, and returns the bundle as text. All calls share a cache, so the SDK is compiled once, and the cache must notice each
+/// change of a file or its options.
 fn built(files: &[(&str, &str)]) -> String {
     static CACHE: Cache = Cache::new();
     let (_dir, project) = project(files);
     String::from_utf8_lossy(&project.with_cache(&CACHE).match_logic("match.ts").unwrap()).into_owned()
 }
 
-/// A constant of `sdk/facts.ts`.
+/// Builds the files, and returns the value of the constant `name` of `sdk/facts.ts` in the bundle.
 fn fact(files: &[(&str, &str)], name: &str) -> Value {
     let text = built(files);
     let (_, rest) = text.split_once(&format!(", {name} = ")).unwrap();
@@ -26,7 +27,8 @@ fn warnings(files: &[(&str, &str)]) -> Vec<String> {
     serde_json::from_value(fact(files, "WARNINGS")).unwrap()
 }
 
-/// Exactly the lines with a `/*!*/` get a warning, each with these words; with either meaning of fields.
+/// Asserts that exactly the lines marked with `/*!*/` get a warning, and that each warning contains `words`. It checks both TypeScript
+/// semantics for class fields.
 fn check(words: &str, head: &str, members: &str) {
     let lib = format!("import {{ Refusal }} from 'rookery'; export const used = 1;\n{head}");
     let text = format!("import * as lib from './all';\nexport default class {{ static manifest = {{}};\n{members} }}");

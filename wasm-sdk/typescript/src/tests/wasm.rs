@@ -1,4 +1,4 @@
-//! WebAssembly among the files. It is run in `node/runtime/src/matches/machine/scripts/wasm.rs`.
+//! Tests bundling WebAssembly files. Tests that run them are in `node/runtime/src/matches/machine/scripts/wasm.rs`.
 
 use super::*;
 

@@ -7,7 +7,7 @@ import type { Controls } from "./shared/types.ts";
 const IDLE: Controls = { type: "fly", x: 0, y: 0, aim: 0, fire: false };
 const FIRE: Controls = { ...IDLE, fire: true };
 
-/** Two players without bots or orbs. Rook's gun points at Wren. */
+/** Sets up a match with two players and no bots or orbs. Rook's gun points at Wren. */
 function duel() {
   const host = new MockHost(Arena);
   Object.assign(host.game, { countBots() {}, growOrb() {} });

@@ -24,12 +24,15 @@ export const BOTS = 30;
 export const DAMAGE = 20;
 export const WRECK_MS = 2000;
 
-/** An orb is taken from this distance. It lies as far from the edges of its cell, so a ship looks into its own cell only. */
+/**
+ * The distance from which a ship picks up an orb. Orbs are at least this far from the edges of their cell, so a ship needs to check only
+ * its own cell.
+ */
 const REACH = 45;
 const SHOT_MS = 200;
 const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];
 
-/** Anyone may watch a match and replay it, as any pilot sees it. Without these nobody may. */
+/** Lets anyone watch and replay a match, from any pilot's view. Without these gates nobody may. */
 export const gates = {
   watch: () => ({ seats: "all" }),
   replay: () => ({ seats: "all" }),
@@ -56,7 +59,7 @@ export default class Arena implements Match<Types> {
 
   state = State.create();
   // The other fields stay on the server.
-  /** The seats that the match plays, each with that of its foe. */
+  /** Maps each bot's seat to the seat of the foe that it attacks. */
   bots = new Map<Seat, Seat>();
 
   start(ctx: Context<Types>): void {
@@ -90,7 +93,7 @@ export default class Arena implements Match<Types> {
     }
   }
 
-  /** A player's new ship is shielded until it fires. */
+  /** Spawns a new ship for a seat at a random position. A player's ship is shielded until it fires. */
   launch(ctx: Context<Types>, seat: Seat): void {
     const { pilots, ships } = this.state;
     if (!pilots.has(seat)) return;

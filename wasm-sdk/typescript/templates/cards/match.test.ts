@@ -3,7 +3,7 @@ import * as script from "./match.ts";
 import Eights, { HAND_SIZE, PRIZE, TURN_SECONDS } from "./match.ts";
 import { type Card, DECK } from "./shared/cards.ts";
 
-/** A round that has begun. `seats[0]` has the turn. */
+/** Sets up a match whose first round has been dealt. It is the turn of `seats[0]`. */
 function dealt({ seed = 1, names = ["Rook", "Wren"], backend = new MockBackend(script) } = {}) {
   const host = new MockHost(Eights, { seed, backend });
   const seats = names.map((name) => host.join(name));

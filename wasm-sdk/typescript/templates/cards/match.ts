@@ -20,7 +20,10 @@ export const leaderboards = {
 } satisfies Leaderboards;
 
 export const gates = {
-  /** Runs before a player is seated, and may wait for the database. The match's `join` gets this data in place of the client's. */
+  /**
+   * The gate that runs before a player is seated, and loads their rating and card back. It may wait for the database. The match's `join`
+   * gets the returned `data` in place of the client's.
+   */
   async join(ctx, { role }) {
     if (role === "spectator") return;
     const { id } = ctx.player;
@@ -44,13 +47,13 @@ export default class Eights implements Match<Types> {
   static schema = State;
   static inputs = Inputs;
 
-  /** Every client has a live copy of what it may see of this. The other fields stay on the server. */
+  /** The synced state. Every client has a live copy of the part that it may see. The match's other fields stay on the server. */
   state = State.create();
   stock: Card[] = [];
   pile: Card[] = [];
   round = 0;
   turnTimer = 0;
-  /** The players of this round, also those who have left it. */
+  /** The players who were dealt into this round, including those who have since left. */
   dealt: { seat: Seat; player: Seated }[] = [];
 
   join(ctx: Context<Types>, { seat, id, name, role }: Player, data: unknown): void {
@@ -78,13 +81,13 @@ export default class Eights implements Match<Types> {
     else this.show();
   }
 
-  /** When the time is up, the first card that fits is played, or one is drawn. */
+  /** Moves for a player whose time is up: plays the first card that fits, or else draws one. */
   timeUp(ctx: Context<Types>): void {
     const card = this.state.players.get(this.state.turn)?.hand.find((card) => this.fits(card));
     this.message(ctx, this.state.turn, card ? { type: "play", card, suit: suitOf(card) } : { type: "draw" });
   }
 
-  /** Applies an input, or returns why not. */
+  /** Applies a player's input, or returns the reason why it is not allowed. */
   private act(ctx: Context<Types>, seat: Seat, input: Input): string | undefined {
     const player = this.state.players.get(seat);
     if (!player) return "Spectators only watch";
@@ -120,7 +123,7 @@ export default class Eights implements Match<Types> {
     player.hand.push(...this.stock.splice(0, 1));
   }
 
-  /** The first round and each rematch begin when all players are ready. */
+  /** Deals a new round if there are at least two players and all are ready. */
   private dealIfReady(ctx: Context<Types>): void {
     const players = [...this.state.players.values()];
     if (players.length < 2 || !players.every(({ isReady }) => isReady)) return;
@@ -156,7 +159,10 @@ export default class Eights implements Match<Types> {
     this.reward(ctx, winner);
   }
 
-  /** Gold, scores and the webhook count together, and once for each round, even if the node dies in between. */
+  /**
+   * Commits the winner's gold, the scores and the webhook in one transaction. Its key makes it apply once per round, even if the node dies
+   * in between.
+   */
   private reward(ctx: Context<Types>, winner: Seated): void {
     const commit = ctx.commit(`round/${this.round}`);
     commit.add(winner.id, "gold", PRIZE, { reason: "won" }).submit("wins", winner.id, 1);
@@ -170,13 +176,13 @@ export default class Eights implements Match<Types> {
     commit.webhook("studio", "round.won", { winner: winner.id, players: this.dealt.map(({ player }) => player.id) });
   }
 
-  /** The lobby's list names a table after the player who has sat there longest. */
+  /** Sets the match's label, so that the lobby lists the table under the name of the player who has sat there longest. */
   private label(ctx: Context<Types>): void {
     const [first] = this.state.players.values();
     ctx.setLabel(first ? { host: first.name } : {});
   }
 
-  /** Puts into the state what everybody may know of the hidden cards. */
+  /** Copies the public facts about the hidden cards into the synced state: the hand sizes, the top card and the size of the stock. */
   private show(): void {
     for (const player of this.state.players.values()) player.cards = player.hand.length;
     this.state.top = this.pile.at(-1);

@@ -1,4 +1,5 @@
-// The functions: the shop, which the page calls by `game.call`, and a public list. They run on the server, outside of any match.
+// The game's backend functions: the shop, which the page calls with `game.call`, and a public list of the best players. They run on the
+// server, outside any match.
 
 import { type FunctionContext, type Functions, Refusal } from "rookery";
 import { BACKS, type Back, type Look, PRICES } from "./shared/backs.ts";
@@ -13,7 +14,7 @@ export const functions = {
     return { gold, ...look };
   },
 
-  /** Puts a back on, and pays for it the first time. Two calls at once cannot spend the same gold. */
+  /** Selects a card back for the player, and buys it first if they do not own it. Two concurrent calls cannot spend the same gold. */
   async wear(ctx, back: Back) {
     if (!BACKS.includes(back)) throw new Refusal("The shop has no such back");
     const { id } = ctx.player;

@@ -1,4 +1,4 @@
-// Prints steps of `drive`, which godot/tests/same_steps.gd then makes in GDScript too.
+// Prints sample steps of `drive`, which godot/tests/same_steps.gd then repeats in GDScript to compare the results.
 
 import { test } from "rookery/testing";
 import { autopilot, drive, onGrid } from "./shared/driving.ts";

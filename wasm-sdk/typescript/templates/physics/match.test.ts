@@ -5,7 +5,7 @@ import { run, STEP_HZ } from "./shared/running.ts";
 import { BALL } from "./shared/state.ts";
 import type { Controls } from "./shared/types.ts";
 
-/** A match of two, in which only the red one plays. */
+/** Sets up a match of two players, in which only the red one plays. */
 function begin() {
   const host = new MockHost(Football);
   const [rook, wren] = [host.join("Rook"), host.join("Wren")];

@@ -19,15 +19,18 @@ const CRATE_RETURNS_MS = 5000;
 const CRATES = [-1, 1].flatMap((side) => [-4.5, -1.5, 1.5, 4.5].map((y) => ({ x: side * (4 + Math.abs(y) / 2), y })));
 const BARS = [-4.5, 4.5].map((y) => ({ x: 0, y }));
 const ORIGIN = { x: 0, y: 0 };
-/** Collision groups: the upper 16 bits say what a collider is, and the lower ones what it meets. Runners pass through walls. */
+/**
+ * Rapier's collision groups: the upper 16 bits are the groups that a collider is in, and the lower 16 those that it collides with. Runners
+ * pass through walls.
+ */
 const [WALL, RUNNER] = [0x0001_ffff, 0x0002_fffe];
 
 const rounded = (metres: number): number => Math.round(metres / GRAIN) * GRAIN;
 
-/** A body's `userData`, which says what the ball has met: a team's target, or the thing with this key. */
+/** The `userData` of a body, which identifies what the ball has hit: a goal for the team `scorer`, or the object with this `key`. */
 type Tag = { scorer?: Team; key?: number };
 
-/** Anyone may watch a match and replay it. Without these nobody may. */
+/** Lets anyone watch and replay a match. Without these gates nobody may. */
 export const gates = {
   watch: () => true,
   replay: () => true,
@@ -48,14 +51,14 @@ export default class Football implements Match<Types> {
   static schema = State;
   static inputs = Inputs;
 
-  /** Every client has a live copy of this. */
+  /** The synced state, of which every client has a live copy. */
   state = State.create();
-  /** The pitch is seen from above, so it has no gravity. */
+  /** The physics world. The pitch is seen from above, so it has no gravity. */
   world = new RAPIER.World({ x: 0, y: 0 });
   events = new RAPIER.EventQueue(true);
   targets = { red: this.addTarget("red"), blue: this.addTarget("blue") };
   walls: RAPIER.Collider[] = [];
-  /** A key is never used twice, so a page does not take a new thing for one that has gone. */
+  /** The key for the next object in `state.things`. Keys are never reused, so a page cannot mistake a new object for a removed one. */
   nextKey = BALL;
 
   start(ctx: Context<Types>): void {
@@ -120,7 +123,10 @@ export default class Football implements Match<Types> {
     });
   }
 
-  /** A new version gets all fields, the world included. Only the constants in that world are still the old version's. */
+  /**
+   * Applies this version's constants to the physics world after an upgrade. All fields are carried over, including the world, but it still
+   * has the old version's sizes and materials.
+   */
   load(): void {
     this.layOut();
     for (const thing of this.state.things.values()) this.tune(thing);
@@ -185,13 +191,13 @@ export default class Football implements Match<Types> {
     return body;
   }
 
-  /** A sensor reports what enters it, and stops nothing. */
+  /** Adds the sensor that detects a goal for `scorer`. A sensor reports what enters it, and blocks nothing. */
   private addTarget(scorer: Team): RAPIER.Collider {
     const body = this.world.createRigidBody(RAPIER.RigidBodyDesc.fixed().setUserData({ scorer } satisfies Tag));
     return this.world.createCollider(RAPIER.ColliderDesc.cuboid(0.6, 20).setSensor(true), body);
   }
 
-  /** Gives a body the shape and the material of its kind. It keeps its place and its speed. */
+  /** Gives an object's body the shape and the material of its kind. The body keeps its position and velocity. */
   private tune(thing: Thing): void {
     const { size, mass, bounce, drag } = KINDS[thing.kind];
     const { body } = thing;

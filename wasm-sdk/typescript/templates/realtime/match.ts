@@ -1,4 +1,4 @@
-// A race. Clients send their controls; only the match says where a car is.
+// A racing game. Clients send only their controls, and the match decides where each car is.
 
 import type { Context, Gates, Manifest, Match, Player, Seat } from "rookery";
 import { drive, lapsOf, onGrid, STEP_HZ } from "./shared/driving.ts";
@@ -28,7 +28,7 @@ export default class Race implements Match<Types> {
   static schema = State;
   static inputs = Inputs;
 
-  /** Every client has a live copy of this. Any other field stays on the server. */
+  /** The synced state, of which every client has a live copy. Any other field stays on the server. */
   state = State.create();
 
   start(ctx: Context<Types>): void {

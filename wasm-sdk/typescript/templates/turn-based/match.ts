@@ -1,5 +1,5 @@
-// Dots and boxes for two to four. Nothing ticks: only moves and one timer wake the match. When everybody has gone it
-// sleeps in the database, and they can go on within three days.
+// Dots and boxes for two to four players. The match has no ticks: it runs only for moves and for one timer. When everybody has gone, it
+// sleeps in the database, and the players can continue within three days.
 
 import type { Context, Manifest, Match, Player, Seat, Signal } from "rookery";
 import { boxesAt, boxesOf, emptyBoard, freeLines } from "./shared/board.ts";
@@ -24,7 +24,7 @@ export default class Boxes implements Match<Types> {
   static schema = State;
   static inputs = Inputs;
 
-  /** Every client has a live copy of this. */
+  /** The synced state, of which every client has a live copy. */
   state = State.create({ board: emptyBoard() });
   /** The timer of the turn, or of the pause between two rounds. */
   clock = 0;
@@ -61,7 +61,7 @@ export default class Boxes implements Match<Types> {
     else this.draw(ctx, line);
   }
 
-  /** Chance moves for whoever takes too long. */
+  /** Draws a random free line for a player who takes too long. */
   drawAnyLine(ctx: Context<Types>): void {
     this.draw(ctx, ctx.random.shuffle(freeLines(this.state.board))[0]);
   }

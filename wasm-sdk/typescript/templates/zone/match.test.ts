@@ -2,7 +2,7 @@ import { assertEqual, MockBackend, MockHost, test } from "rookery/testing";
 import * as script from "./match.ts";
 import { COUNTER, FIRST_GOLD, type Kind, PRICES, ROAD, STEP_MS, WIDTH } from "./shared/world.ts";
 
-/** A zone with a backend, in which `arrive` seats a hero who comes from another zone. */
+/** Sets up a zone with a mock backend. The returned `arrive` seats a hero as if transferred from another zone. */
 function open(zone: string, backend = new MockBackend(script)) {
   const host = new MockHost(script.default, { name: `world/${zone}`, backend });
   const arrive = (name: string, x: number, ...kinds: Kind[]) => {

@@ -1,5 +1,5 @@
 // One zone of a world. A hero's bag travels in the transfer, is written in `leave`, and is loaded by the gate `enter`. With
-// `consistent = true` in world.toml, that is all it takes for each thing to exist once, whichever node fails.
+// `consistent = true` in world.toml, that is enough to ensure that no item is duplicated or lost, whichever node fails.
 
 import type { Context, Gates, Manifest, Match, Outcome, Player, Seat, Setup } from "rookery";
 import { type Offer, State, type Thing, Walker } from "./shared/state.ts";
@@ -12,10 +12,10 @@ const GEMS = 4;
 
 const BAG_MAX = 8;
 const PARTY_MS = 30_000;
-/** The number of requests whose answers do not matter. A transfer has the number of its seat. */
+/** The request number for requests whose answers do not matter. A transfer uses its seat as its request number. */
 const IGNORED = 0;
 
-/** All that a player owns but their gold, which is a counter. */
+/** A player's saved character: its zone, position and bag. Their gold is kept separately, in a counter. */
 interface Hero extends Tile {
   zone: string;
   bag: Thing[];
@@ -24,7 +24,7 @@ interface Hero extends Tile {
 const newcomer = (): Hero => ({ zone: "town", x: 5, y: ROAD, bag: [] });
 
 export const gates = {
-  /** Leads a player to where they left the world. What the client asks for is ignored. */
+  /** The gate that sends a player to where they last left the world. The zone and data that the client asks for are ignored. */
   async enter(ctx) {
     const { id } = ctx.player;
     const stored = await ctx.storageOf(id, "heroes").get<Hero>("hero");
@@ -46,7 +46,7 @@ export default class Zone implements Match<Types> {
   static schema = State;
   static inputs = Inputs;
 
-  /** Every client in the zone has a live copy of this. */
+  /** The synced state, of which every client in the zone has a live copy. */
   state = State.create({ zone: "town" });
   world = "";
   stepTimer = 0;
@@ -60,7 +60,10 @@ export default class Zone implements Match<Types> {
     this.spawn(ctx, "crown");
   }
 
-  /** `data` is from the gate or from another zone, never from a client. `accepts` keeps the matches of other games out. */
+  /**
+   * Places an arriving hero in the zone. `data` comes from the gate `enter` or from another zone, never from a client. The manifest's
+   * `accepts` refuses transfers from the matches of other games.
+   */
   join(ctx: Context<Types>, { seat, id, name }: Player, data: unknown): void {
     const { zone, x, y, bag } = (data as Hero | undefined) ?? newcomer();
     // A hero who was bound for another zone has been turned back.
@@ -97,7 +100,7 @@ export default class Zone implements Match<Types> {
     this.beyondUntilMs = ctx.nowMs + 3 * STEP_MS;
   }
 
-  /** The zone times the steps, so sending more inputs makes nobody faster. */
+  /** Advances the zone by one step. A timer of the zone drives the steps, so sending more inputs makes nobody faster. */
   step(ctx: Context<Types>): void {
     const { zone, walkers, ground } = this.state;
     if (zone === "meadow" && ground.filter(({ thing }) => thing.kind === "gem").length < GEMS) this.spawn(ctx, "gem");
@@ -126,7 +129,9 @@ export default class Zone implements Match<Types> {
     else ctx.mail.transfer(seat, seat, `${this.world}/${hero.zone}`, hero);
   }
 
-  /** Those who go down in the same half minute name the same zone, and so meet in it. */
+  /**
+   * Returns the name of the dungeon zone to enter now. Players who go down in the same half minute get the same name, and so meet there.
+   */
   protected dungeon(ctx: Context<Types>): string {
     return `dungeon-${Math.floor(ctx.unixMs / PARTY_MS)}`;
   }
@@ -135,7 +140,9 @@ export default class Zone implements Match<Types> {
     if (has(walker, kind)) this.state.ground.push({ x, y, thing: takeFrom(walker, kind) });
   }
 
-  /** Both bags change in one call, so a trade is never half done. */
+  /**
+   * Trades with another player who has the matching offer, if there is one. Both bags change in one call, so a trade is never half done.
+   */
   protected trade(walker: Walker, { give, take }: Offer): boolean {
     walker.offer = undefined;
     if (!has(walker, give)) return false;
@@ -150,7 +157,10 @@ export default class Zone implements Match<Types> {
     return true;
   }
 
-  /** The code after the `await` also runs if the node has died meanwhile, so each charge has its sword. */
+  /**
+   * Charges a player for a sword, and hands it over. The code after the `await` runs even if the node has died meanwhile, so nobody pays
+   * without getting the sword.
+   */
   private async buy(ctx: Context<Types>, seat: Seat, { id }: Walker): Promise<void> {
     const sword: Thing = { kind: "sword", id: crypto.randomUUID() };
     try {
@@ -173,14 +183,17 @@ export default class Zone implements Match<Types> {
     ctx.send(seat, { news: `You have sold a ${kind} for ${PRICES[kind]} gold` });
   }
 
-  /** A customer may have left while the shop waited. Their thing then lies on the counter. */
+  /**
+   * Puts an item into a player's bag. If the bag is full, or the player left while the shop waited, the item is put on the counter
+   * instead.
+   */
   private handOver(seat: Seat, thing: Thing): void {
     const bag = this.state.walkers.get(seat)?.bag;
     if (bag && bag.length < BAG_MAX) bag.push(thing);
     else this.state.ground.push({ ...COUNTER, thing });
   }
 
-  /** The ghost goes through walls, after whoever has a crown, and hides it again. */
+  /** Moves the ghost through walls towards whoever has a crown. When it catches them, it hides the crown again. */
   private haunt(ctx: Context<Types>): void {
     const thieves = [...this.state.walkers.values()].filter((walker) => has(walker, "crown"));
     if (!this.state.ghost || thieves.length === 0) return;
@@ -192,7 +205,10 @@ export default class Zone implements Match<Types> {
     ctx.send("everyone", { news: `The ghost took ${caught.name}'s crown` });
   }
 
-  /** Tells the next zone who stands near it. Lossy mail waits for no database, and the next letter makes up for a lost one. */
+  /**
+   * Tells the neighbouring zone which players stand near its border. It uses lossy mail, which waits for no database, since the next
+   * message replaces a lost one.
+   */
   private showBorder(ctx: Context<Types>): void {
     const { border } = placeOf(this.state.zone);
     if (!border) return;

@@ -1,4 +1,4 @@
-// Who gets a seat on the mock host: the gate `join`, and what a player has heard whom `join` turns away.
+// Tests who gets a seat on the mock host: the `join` gate, and what a player receives when the match's `join` refuses them.
 
 import { type Context, type Gates, type Match, type Player, Refusal, type Signal } from "rookery";
 import { assertEqual, assertThrows, MockBackend, MockHost, test } from "rookery/testing";

@@ -1,4 +1,4 @@
-// The cases that a node and both mocks answer alike, on the mock backend.
+// Runs the cases that a node and both mock hosts must answer alike against the TypeScript mock backend.
 
 import { Refusal } from "rookery";
 import { assertEqual, MockBackend, MockHost, test } from "rookery/testing";

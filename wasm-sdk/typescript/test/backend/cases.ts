@@ -8,7 +8,7 @@ type Json = any;
 
 export const leaderboards = suite.leaderboards as Leaderboards;
 
-/** The function of the cases of calls. */
+/** The backend function that the test cases for function calls invoke. */
 async function act(ctx: Pick<FunctionContext, "counter" | "commit">, { gold, once, ends }: Json): Promise<number> {
   const purse = await ctx.counter(null, "purse");
   ctx.commit.add(null, "purse", gold);
@@ -44,7 +44,7 @@ function repeated({ times = 1, ...op }: Json): Json[] {
   return Array.from({ length: times }, (_, at) => JSON.parse(JSON.stringify(op).replace("#", String(at))));
 }
 
-/** Puts in the texts that are bound, and for each player an id that sorts as the name does. */
+/** Substitutes a test case's placeholders: bound variables by their values, and each player's name by an id that sorts like the name. */
 function filled(value: Json, bound: Record<string, string>): Json {
   const idOf = (name: string): string => new TextEncoder().encode(name).toHex().padEnd(26, "0");
   const fill = (part: Json): Json => (typeof part !== "string" ? part : part[0] === "@" ? idOf(part) : (bound[part] ?? part));
@@ -61,7 +61,7 @@ function fits(answer: Json, expected: Json, bound: Record<string, string>): bool
   return Object.entries(expected).every(([key, part]) => fits(answer?.[key], part, bound));
 }
 
-/** Makes a request by the methods that authors use. */
+/** Makes a test case's request through the SDK methods that game authors use. */
 async function ask(ctx: Context, { op, owner, owners, board, view, collection, key, name, once, ops, ...options }: Json): Promise<Json> {
   if (op === "counter") return ctx.counter(owner, name);
   if (op === "counters") return ctx.counters(owner);

@@ -1,4 +1,4 @@
-// The Rust SDK has the same cases.
+// Tests the Elo rating calculation. The Rust SDK has the same cases.
 
 import { elo } from "rookery";
 import { assertEqual, assertThrows, test } from "rookery/testing";

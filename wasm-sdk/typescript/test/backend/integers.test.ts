@@ -1,4 +1,4 @@
-// Integers in JSON that a number cannot hold.
+// Tests integers in JSON that are too large for a JavaScript number.
 
 import type { Script } from "rookery";
 import { assertEqual, MockBackend, MockHost, test } from "rookery/testing";

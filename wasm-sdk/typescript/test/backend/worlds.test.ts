@@ -15,7 +15,7 @@ import {
 } from "rookery";
 import { assert, assertEqual, assertThrows, MockBackend, MockHost, type MockOptions, test } from "rookery/testing";
 
-/** Starts a zone with Ana in it. `run` calls a function in an input of hers. */
+/** Starts a zone with Ana in it. The returned `run` executes a callback while the zone handles an input from her. */
 function playing(options: MockOptions = {}) {
   let next: (ctx: Context, zone: Zone) => unknown;
   class Zone implements Match {

@@ -1,5 +1,6 @@
-// node in-node.js [ARGUMENTS]: prints the hashes of each probe's parts, for so many arguments of each function of `Math`.
-// Without a number it prints expected.json, which has the bits of Node.js 20 on x86-64. Node.js 26 needs `--no-use-std-math-pow` for those.
+// Usage: `node in-node.js [COUNT]`. Prints the result hashes of each probe's parts in Node.js, for COUNT arguments of each `Math`
+// function. Without COUNT it prints expected.json, which has the exact results of Node.js 20 on x86-64. Node.js 26 needs
+// `--no-use-std-math-pow` to reproduce them.
 
 import { language } from "./language.js";
 import { ARGUMENTS_IN_A_PART, math } from "./math.js";

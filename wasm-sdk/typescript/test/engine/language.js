@@ -5,7 +5,7 @@ import { generator, mixText, neighbour, ofWords } from "./tools.js";
 
 const shown = (_, value) => (typeof value === "bigint" || typeof value === "number" || value === undefined ? `<${String(value)}>` : value);
 
-/** What a function returns, or the kind of what it throws: engines have their own messages. */
+/** Calls `act`, and returns its result as JSON or the name of the error that it throws. Error messages differ between engines. */
 function outcome(act, ...given) {
   try {
     return JSON.stringify(act(...given), shown);
@@ -26,7 +26,10 @@ const SEARCHES = [
   (a, b) => [({ [a]: 1 })[b], b in { [a]: 1 }], (a, b) => { switch (a) { case b: return true; } },
 ];
 
-/** QuickJS keeps a sum of long strings as a rope. Each of these makes a new value, since reading a rope may flatten it. */
+/**
+ * Returns factories for long strings in several representations. QuickJS stores a concatenation of long strings as a rope. Each factory
+ * makes a new value, since reading a rope may flatten it.
+ */
 function longTexts() {
   const filler = " ".repeat(600);
   const forms = (text) => [

@@ -1,4 +1,5 @@
-// Probes of `Math`. Each takes the number of a part, and returns the hash of the results for that part's arguments.
+// Probes that compare `Math` across engines. Each takes the number of a part (a batch of arguments), and returns the hash of the results
+// for that batch.
 
 import { generator, mixNumber, neighbour, ofWords } from "./tools.js";
 
@@ -41,7 +42,7 @@ const EDGES = [
 ];
 const SPECIAL = [NaN, ...[...EDGES, Math.E, Math.PI, Math.PI / 2].flatMap((edge) => [edge, -edge])];
 
-/** From -1 to 1, with all bits in use. */
+/** Returns a random number from -1 to 1 that uses all bits of a float. */
 const unit = (next) => (next() + next() / 0x100000000) / 0x80000000 - 1;
 
 const RANGES = [

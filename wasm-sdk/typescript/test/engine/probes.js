@@ -1,4 +1,4 @@
-// The script that node/tools/src/script/tests/like_node.rs builds. It answers what in-node.js prints.
+// The script that node/tools/src/script/tests/like_node.rs builds. It returns the same probe hashes that in-node.js prints.
 
 import { language } from "./language.js";
 import { math } from "./math.js";

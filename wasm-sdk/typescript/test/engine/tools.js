@@ -3,7 +3,7 @@
 export const float = new Float64Array(1);
 export const words = new Uint32Array(float.buffer);
 
-/** Seeded numbers of 32 bits. */
+/** Returns a seeded generator of 32-bit random numbers. */
 export function generator(seed) {
   let state = Math.imul(seed + 1, 0x85ebca6b);
   return () => {
@@ -20,7 +20,7 @@ export function ofWords(high, low) {
   return float[0];
 }
 
-/** The float that is so many steps further from zero. */
+/** Returns the float that is `steps` representable values further from zero than `number`. */
 export function neighbour(number, steps) {
   float[0] = number;
   const low = words[0] + steps;
@@ -29,7 +29,7 @@ export function neighbour(number, steps) {
 
 const mix = (hash, word) => Math.imul(hash ^ (hash >>> 15) ^ word, 0x2c1b3c6d);
 
-/** All NaNs are one. */
+/** Mixes a number's bits into a hash. All NaNs hash alike. */
 export function mixNumber(hash, number) {
   float[0] = number;
   return Number.isNaN(number) ? mix(hash, 1) : mix(mix(hash, words[0]), words[1]);

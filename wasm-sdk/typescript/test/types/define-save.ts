@@ -1,4 +1,4 @@
-// `load` and `link` get the type that `save` returns.
+// Type tests: `load` and `link` receive the type that `save` returns.
 
 import { defineSave } from "rookery";
 

@@ -27,7 +27,7 @@ class Game implements Match<Types> {
   }
 }
 
-/** Its `inputs` are something else. */
+/** A match class with a static `inputs` field that is not an input schema. */
 class Other {
   static manifest = { name: "other" };
   private static inputs = ["left"];

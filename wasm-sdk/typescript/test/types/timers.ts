@@ -1,4 +1,4 @@
-// What the compiler accepts of `ctx.after` and `ctx.every`. Nothing runs this.
+// Type tests for the calls of `ctx.after` and `ctx.every` that the compiler accepts. This file is never run.
 
 import type { Context, Manifest, Match, MatchClass, Player, Seat, TypesOf } from "rookery";
 

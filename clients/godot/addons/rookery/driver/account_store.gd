@@ -1,9 +1,9 @@
 extends RefCounted
-## Keeps the account of one server and profile in `user://rookery`, in a browser's storage, or only in memory.
+## Stores the account of one server and profile: in [code]user://rookery[/code], in a browser's storage, or only in memory.
 ##
-## A refresh token works once, and several processes may share the file. So the file is read anew each time, and is
-## replaced in one step. In a browser the file counts only while the storage has no entry: the add-on of 0.4.0 has
-## written it, or the browser refuses to store.
+## A refresh token is single-use, and several processes may share the file. So the file is reread on each use, and is replaced atomically.
+## In a browser the file is used only while the storage has no entry: either the 0.4.0 add-on wrote the file, or the browser refuses to
+## store anything.
 
 const _BrowserStorage := preload("browser_storage.gd")
 const _Json := preload("json.gd")
@@ -12,7 +12,7 @@ const _FOLDER := "user://rookery"
 
 var _path := ""
 var _browser: _BrowserStorage
-## The account while no file has it.
+## The in-memory copy of the account, used while it is not saved in a file.
 var _held := {}
 
 
@@ -36,7 +36,7 @@ func read() -> Dictionary:
 	return {}
 
 
-## Keeps an account, or forgets the kept one if `account` is empty.
+## Stores an account, or deletes the stored one if [code]account[/code] is empty.
 func write(account: Dictionary) -> void:
 	_held = {}
 	if _path and account and _save(account):
@@ -51,7 +51,7 @@ func write(account: Dictionary) -> void:
 		_remove_file()
 
 
-## Replaces the kept account if it still has the tokens of `old`.
+## Replaces the stored account with [code]next[/code], but only if it still has the tokens of [code]old[/code].
 func swap(old: Dictionary, next: Dictionary) -> void:
 	if old.get("refresh_token") and read().get("refresh_token") == old.refresh_token:
 		write(next)

@@ -1,8 +1,8 @@
 extends RefCounted
-## Finds the address of a host that answers, while the engine waits for a silent one.
+## Finds a responsive IP address of a host while the engine is stuck connecting to an unresponsive one.
 ##
-## The engine tries a name's addresses one after the other, for 30 s each, and caches them for good. A search belongs
-## to one connection. It begins when that is slow, and races connections that carry nothing, as in RFC 8305.
+## The engine tries a name's addresses in sequence, for 30 s each, and caches them forever. A search belongs to one connection. It starts
+## when that connection is slow, and races empty TCP connections, as in Happy Eyeballs (RFC 8305).
 
 const _STAGGER_MS := 250
 
@@ -15,11 +15,12 @@ var _is_over: bool
 var _due_at := Time.get_ticks_msec() + _STAGGER_MS
 var _query := IP.RESOLVER_INVALID_ID
 var _untried := []
-## The connections by their addresses.
+## The racing TCP connections, by IP address.
 var _racing := {}
 
 
-## Call it before the engine connects, which then looks the name up anew. A browser does all this by itself.
+## Prepares a search and clears the host's DNS cache. Call it before the engine connects, so that the engine resolves the name again. In a
+## browser no search is needed.
 func _init(host: String, port: int) -> void:
 	_host = host
 	_port = port
@@ -33,7 +34,8 @@ func _notification(what: int) -> void:
 		IP.erase_resolve_item(_query)
 
 
-## Returns the address that has answered first, once, unless the engine begins with it. Otherwise returns an empty text.
+## Advances the search. Returns, once, the address that connected first, unless the engine tries that one first anyway. Otherwise returns
+## an empty string.
 func poll() -> String:
 	if _is_over:
 		return ""
@@ -70,7 +72,7 @@ func _resolve() -> void:
 		_untried = _by_turns(addresses)
 
 
-## IPv6 and IPv4 take turns, since a network that drops one address of a family mostly drops them all.
+## Interleaves the IPv6 and IPv4 addresses, since a network that drops one address of a family usually drops them all.
 static func _by_turns(all: Array) -> Array:
 	var families := [[], []]
 	for address: String in all:

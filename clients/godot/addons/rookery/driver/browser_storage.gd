@@ -1,8 +1,8 @@
 extends RefCounted
-## A text in the browser's `localStorage`, which all tabs share. Outside of a web export it holds and takes nothing.
+## Stores one string in the browser's [code]localStorage[/code], which all tabs share. Outside a web export it stores nothing.
 ##
-## A web export's `user://` is a copy in memory, which is read from IndexedDB only when the page loads. So a tab never
-## sees what another has written there since.
+## A web export's [code]user://[/code] is an in-memory copy that is read from IndexedDB only when the page loads. So a tab never sees what
+## another tab has written there since.
 
 const _Json := preload("json.gd")
 
@@ -20,7 +20,7 @@ func read() -> String:
 	return text if text is String else ""
 
 
-## Returns whether the browser has taken the text. If it has not, no older text is left.
+## Stores the text, and returns whether that succeeded. On failure the previous text is removed.
 func write(text: String) -> bool:
 	if _evaluate("localStorage.setItem(%s, %s); true" % [_key, _Json.write(text)]):
 		return true
@@ -28,7 +28,7 @@ func write(text: String) -> bool:
 	return false
 
 
-## A browser throws if its storage is blocked or full. Only `eval` can catch that: a `JavaScriptObject` makes it an
-## error of the script.
+## Evaluates JavaScript, and returns null if it throws, as it does when the browser's storage is blocked or full. Only [code]eval[/code]
+## can catch that: through a [code]JavaScriptObject[/code] it would be a script error.
 static func _evaluate(code: String) -> Variant:
 	return JavaScriptBridge.eval("try { %s } catch { null }" % code, true) if OS.has_feature("web") else null

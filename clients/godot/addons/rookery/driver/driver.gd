@@ -1,7 +1,7 @@
 extends RefCounted
-## Does what the session decides: opens sockets, writes frames and wakes it. It has no rules of its own.
+## Does the IO for the session's state machine: opens sockets, writes frames and runs its timers. It has no protocol rules of its own.
 ##
-## What concerns the game is queued, and told only by `poll`. So no handler runs within a step of the session.
+## Events for the game are queued, and emitted only by [code]poll[/code]. So no handler runs in the middle of a step of the session.
 
 signal link_changed(state: String, why: Dictionary)
 signal match_told(seat: int, event: Dictionary)
@@ -35,9 +35,9 @@ var receiver := _Receiver.new()
 var clock := _ServerClock.new()
 var session: _Session
 var tls: TLSOptions
-## The session's state, which may be ahead of `link_changed`.
+## The session's connection state. It may be newer than the last [code]link_changed[/code] signal.
 var link := "offline"
-## Why the session has gone offline last.
+## The error with which the session last went offline.
 var why_offline := {}
 ## The access token with which the session was opened last.
 var opened_with := ""
@@ -63,7 +63,7 @@ var _unreadable_at := -INF
 var _opened_at := -INF
 var _opening_with := ""
 var _young_breaks := 0
-## The session is not woken before this time.
+## The time before which the session's timers are not run. It delays reconnecting after several sockets have broken right after opening.
 var _held_until := 0.0
 
 
@@ -88,7 +88,7 @@ func begin(places: _Places, token: String) -> void:
 		feed(input)
 
 
-## Resumes the session on a new socket, with this access token, whose sign-in it then belongs to.
+## Reconnects and resumes the session with this access token. The session then belongs to that token's sign-in.
 func reopen(token: String) -> void:
 	feed({"type": "token", "token": token})
 	# A session opens anew whenever it is told of synced state.
@@ -119,7 +119,8 @@ func feed(input: Dictionary) -> void:
 		_inputs.pop_front()
 
 
-## Feeds a call. `then` gets its answer, which has `seat_key` if it gives a seat, or the message `error`.
+## Passes a call to the session. [code]then[/code] later gets the answer (with [code]seat_key[/code] if it grants a seat), or an
+## [code]error[/code] message.
 func ask(then: Callable, input: Dictionary) -> void:
 	_last_call += 1
 	_calls[_last_call] = then
@@ -130,12 +131,12 @@ func ask(then: Callable, input: Dictionary) -> void:
 		_news.append({"do": "refuse", "call": _last_call, "refusal": _Refusal.make("offline", "sign in first")})
 
 
-## Feeds a call, and returns what `ask` would give to its callable.
+## Awaitable form of [code]ask[/code]: passes a call to the session, and returns its answer or an [code]error[/code] message.
 func outcome_of(input: Dictionary) -> Dictionary:
 	return await waits.outcome_of(ask.bind(input))
 
 
-## Sends a copy of a request once no sign-in is under way. Returns the answer, or the message `error`.
+## Sends a request, with its fields copied, once no sign-in is in progress. Returns the answer, or an [code]error[/code] message.
 func request(type: String, fields := {}) -> Dictionary:
 	var message := {"type": type}
 	for field: Variant in fields:
@@ -154,7 +155,8 @@ func report(refusal: Dictionary) -> void:
 	_news.append({"do": "push", "message": _Refusal.as_error(refusal)})
 
 
-## Reads the sockets before it wakes the session, so that a pause of the game is not taken for silence of the server.
+## Reads the sockets, runs the session's timers, and emits the queued events. Reading comes first, so that a pause of the game is not
+## mistaken for a silent server.
 func poll() -> void:
 	_tell()
 	for number: int in _sockets.keys():
@@ -205,7 +207,8 @@ func _perform(effect: Dictionary) -> void:
 			_news.append(effect)
 
 
-## Tells what has been queued so far. What the handlers cause waits, so that a call that keeps failing cannot spin.
+## Emits the events that are queued so far. Events that the handlers cause wait for the next call, so that a call that keeps failing cannot
+## loop forever.
 func _tell() -> void:
 	for _each in _news.size():
 		if _news.is_empty():
@@ -303,7 +306,7 @@ func _read(number: int) -> void:
 		feed(_end_of(number, socket))
 
 
-## Gives up the connection for a frame that cannot be read, or the session if such frames keep coming.
+## Handles an unreadable frame: drops the connection, or ends the session if such frames keep coming.
 func _fail(fault: String) -> void:
 	_unreadable = _unreadable + 1 if now() < _unreadable_at + _UNREADABLE_MS else 1
 	_unreadable_at = now()
@@ -319,8 +322,8 @@ func _note_break(socket: _Socket) -> void:
 		_held_until = now() + minf(_HOLD_MS * pow(2.0, _young_breaks), _HOLD_MAX_MS) * randf_range(0.5, 1.0)
 
 
-## The engine discards the messages that arrive together with the closing of a socket, such as the push that says why.
-## The reason of the closing stands in for that push.
+## Builds the session's input for a closed socket. The engine discards messages that arrive together with the close, such as the push that
+## explains it, so that push is reconstructed from the close reason.
 func _end_of(number: int, socket: _Socket) -> Dictionary:
 	var why := socket.close_reason
 	var push := {}
@@ -333,7 +336,7 @@ func _end_of(number: int, socket: _Socket) -> Dictionary:
 	return {"type": "closed", "socket": number, "code": socket.close_code, "reason": why}
 
 
-## Returns what is wrong with the frame, or an empty text.
+## Handles a received frame. Returns a description of the problem if it is unreadable, otherwise an empty string.
 func _hear(number: int, frame: Variant) -> String:
 	if frame is PackedByteArray:
 		var is_state: bool = number == _current and not frame.is_empty() and frame[0] == _STATE_FRAME

@@ -1,10 +1,10 @@
 extends RefCounted
-## Who the player is: signs in, starts the session, and renews its tokens.
+## Manages the player's identity: signs in, starts the session, and renews its tokens.
 ##
-## Sign-ins take turns, so the last one wins. Each returns when the session is open, with the message `error` if it
+## Sign-ins run one at a time, so the last one wins. Each returns when the session is open, or with an [code]error[/code] message if it
 ## cannot be opened.
 
-## The session is about to end for that of another sign-in.
+## Emitted just before a new sign-in ends the current session and starts its own.
 signal replacing
 
 const _AccountCalls := preload("account_calls.gd")
@@ -18,25 +18,26 @@ const _SPARE_ATTEMPTS := 2
 # A player whose socket does not come back can still change their password.
 const _REOPEN_MS := 10_000
 
-## `player`, `name`, `access_token`, `refresh_token`, and in `guest` how a guest was made: with `name`, and with the
-## game's `device` or one that was `drawn`.
+## The signed-in account: [code]player[/code], [code]name[/code], [code]access_token[/code] and [code]refresh_token[/code]. For a guest,
+## [code]guest[/code] records how it was created: its [code]name[/code], and either the game's [code]device[/code] id or a random one in
+## [code]drawn[/code].
 var account := {}
 var calls: _AccountCalls
 var store: _AccountStore
 
 var _driver: _Driver
-## Gives an access token of another issuer, if the player has signed in with one.
+## The game's function that supplies access tokens from an external issuer, if the player signed in that way.
 var _token_source := Callable()
-## Grows with each `close`, which ends the sign-ins that are under way.
+## Counts the calls of [code]close[/code]. A sign-in in progress aborts when it sees the count change.
 var _closes := 0
 var _has_turn := false
 var _is_renewing := false
-## Whether a new guest may take the place of one whose account is gone: only until the session is open.
+## Whether a new guest may be created if the current guest's account no longer exists. True only until the session has opened.
 var _may_replace := false
-## Whether the tokens are of a later sign-in than the session's socket, as after a claim.
+## Whether the current tokens come from a later sign-in than the one that opened the socket, as after a guest claims their account.
 var _has_newer_sign_in := false
 var _guest_name := ""
-## What waits for `_token_source`.
+## The callbacks that are waiting for [code]_token_source[/code] to return a token.
 var _asking: Array[Callable] = []
 
 
@@ -55,7 +56,7 @@ func as_remembered() -> Dictionary:
 	return await _in_turn(_find_remembered)
 
 
-## Signs in by the call `register`, `login` or `provider`.
+## Signs in through one of the account endpoints [code]register[/code], [code]login[/code] or [code]provider[/code].
 func by_call(path: String, body: Dictionary) -> Dictionary:
 	return await _in_turn(_find_by_call.bind(path, body))
 
@@ -137,8 +138,8 @@ func sign_out() -> Dictionary:
 	return {"type": "answer"}
 
 
-## A change of the password revokes all sign-ins but the caller's. So the call, the store and the session must have the
-## same.
+## Posts one account request, without renewing the token. Changing the password revokes every sign-in but the caller's, so before that
+## request it makes sure that the request, the store and the session use the same sign-in.
 func _post_once(path: String, body: Dictionary) -> Dictionary:
 	if path == "password":
 		account = _newest()
@@ -154,7 +155,8 @@ func _post_once(path: String, body: Dictionary) -> Dictionary:
 	return await calls.post(path, body, account.access_token)
 
 
-## `find` returns the message `error`, or an `account` and perhaps more for the caller.
+## Runs a sign-in once the earlier ones have finished, and opens its session. [code]find[/code] obtains the account: it returns an
+## [code]error[/code] message, or an [code]account[/code] and perhaps more fields for the caller.
 func _in_turn(find: Callable) -> Dictionary:
 	var closes := _closes
 	_driver.sign_ins += 1
@@ -230,7 +232,8 @@ func _find_guest(who: Dictionary) -> Dictionary:
 	return found
 
 
-## A device gets the guest back when the answer to a refresh is lost, as when the game quits just then.
+## Signs in as a guest, with a random device id if none is given. The device id recovers the guest if the answer to a token refresh is
+## lost, as when the game quits at that moment.
 func _make_guest(given: Dictionary) -> Dictionary:
 	var who := given.duplicate()
 	if not who.has("device"):
@@ -243,7 +246,8 @@ func _make_guest(given: Dictionary) -> Dictionary:
 	return {"type": "answer", "is_new": true, "account": _account_of(answer, {"name": who.get("name"), "guest": who})}
 
 
-## The stored name is not sent, since it may be that of an erased player. Only a new guest gets the sign-in's name.
+## Signs a guest whose tokens are invalid in again by device id. The stored name is not sent, since it may belong to an erased player. Only
+## a new guest gets the name passed to the sign-in.
 func _recover_guest(old: Dictionary) -> Dictionary:
 	var who: Dictionary = old.guest.duplicate()
 	who.erase("name")
@@ -352,7 +356,8 @@ func _renew() -> Dictionary:
 	return answer
 
 
-## Returns the player's account as another process may have renewed it.
+## Returns the stored account if it is this player's, since another process may have renewed its tokens. Otherwise returns the one in
+## memory.
 func _newest() -> Dictionary:
 	var kept := store.read()
 	return kept if kept.get("player") == account.player else account

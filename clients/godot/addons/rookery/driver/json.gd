@@ -1,6 +1,6 @@
 extends RefCounted
-## JSON as the server means it. The engine's own reads every number as a float, writes `5.0` and rounds fractions,
-## leaves control characters unescaped, and writes values such as a `Vector2` as text.
+## Reads and writes JSON the way the server expects. The engine's own JSON class reads every number as a float, writes [code]5.0[/code],
+## rounds fractions, leaves control characters unescaped, and writes values such as a [code]Vector2[/code] as strings.
 
 ## The types that are written as a list.
 const LISTS: Array[int] = [
@@ -26,9 +26,9 @@ static func parse(text: String) -> Variant:
 	return _with_integers(parse_with_floats(text))
 
 
-## Returns what `parse` does, but with every number as a `float`. U+FFFD stands for what no String holds: a NUL, and
-## half of an emoji, for which the engine refuses the whole text. If a text is too deep for the engine, null stands
-## for the arrays and dictionaries below the 128th level.
+## Parses JSON like [code]parse[/code], but leaves every number a [code]float[/code]. U+FFFD replaces what a String cannot hold: NUL, and a
+## lone surrogate, for which the engine would reject the whole text. If the text is nested too deeply for the engine, arrays and
+## dictionaries below level 128 become null.
 static func parse_with_floats(text: String) -> Variant:
 	var mended := RegEx.create_from_string(_UNREADABLE).sub(text, "\uFFFD", true) if text.contains("\\u") else text
 	var json := JSON.new()
@@ -57,7 +57,8 @@ static func write(value: Variant) -> String:
 	return "[" + ",".join(parts) + "]" if typeof(value) in LISTS else "null"
 
 
-## Returns why a payload cannot be sent, or an empty text. Bytes may be the whole payload, but no part of one.
+## Returns why a payload cannot be sent, or an empty string if it can. A byte array is allowed as the whole payload, but not nested inside
+## one.
 static func objection(value: Variant, depth := 0) -> String:
 	var type := typeof(value)
 	if type in _SCALARS or (type == TYPE_PACKED_BYTE_ARRAY and depth == 0):

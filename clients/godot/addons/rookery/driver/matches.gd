@@ -1,5 +1,5 @@
 extends RefCounted
-## The matches that the player has joined: makes their objects, and gives them their events.
+## Tracks the matches that the player has joined: creates their [code]RookeryMatch[/code] objects, and delivers their events.
 
 signal current_changed
 
@@ -13,7 +13,7 @@ var current: RookeryMatch
 var _driver: _Driver
 ## The matches that are not over, by the key of their seat.
 var _seated := {}
-## The matches that the game has got, the latest at the end, until their last signal is out.
+## The matches that were returned to the game, the latest last. Each stays until it has emitted its last signal.
 var _given: Array[RookeryMatch] = []
 
 
@@ -22,8 +22,8 @@ func _init(driver: _Driver) -> void:
 	driver.match_told.connect(_hear)
 
 
-## Sends a request that gives a seat. Returns the answer with its `game_match`, or the message `error`.
-## A match with synced state is returned with its first view.
+## Sends a request that grants a seat. Returns the answer with its [code]game_match[/code], or an [code]error[/code] message. For a match
+## with synced state, it waits for the first full snapshot.
 func join(type: String, fields: Dictionary, code := "") -> Dictionary:
 	var answer := await _driver.request(type, fields)
 	if answer.type == "error":
@@ -52,7 +52,7 @@ func join(type: String, fields: Dictionary, code := "") -> Dictionary:
 	return {"type": answer.type, "game_match": game_match}
 
 
-## Emits the signals that were held back for the code that awaited a join.
+## Emits the signals that were held back so that the code that awaited a join could connect its handlers first.
 func poll() -> void:
 	for game_match: RookeryMatch in _given.duplicate():
 		game_match._release()
@@ -60,7 +60,7 @@ func poll() -> void:
 			_given.erase(game_match)
 
 
-## Ends all matches for this client, without a word to the server.
+## Ends all matches for this client without notifying the server. [code]is_told[/code] decides whether signals are emitted.
 func abandon(is_told: bool) -> void:
 	set_block_signals(not is_told)
 	for game_match: RookeryMatch in _seated.values():

@@ -1,5 +1,5 @@
 extends RefCounted
-## Turns the client's properties and the command line into a server, a trust for TLS and a place for the account.
+## Resolves the client's properties and command-line arguments into the server's URL, the TLS trust settings and the account store.
 
 const _AccountCalls := preload("account_calls.gd")
 const _AccountStore := preload("account_store.gd")
@@ -23,7 +23,8 @@ static func argument(name: String, otherwise: String) -> String:
 	return otherwise
 
 
-## Makes the next sign-in use the client's settings. Returns the message `error` if they are wrong, or nothing.
+## Applies the client's settings for the next sign-in. Returns an [code]error[/code] message if they are invalid, otherwise an empty
+## dictionary.
 func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 	var typed := argument("url", client.url)
 	var place := _Places.normalize(typed)

@@ -24,7 +24,7 @@ var _peer: WebSocketPeer
 var _url: String
 var _tls: TLSOptions
 var _search: _AddressSearch
-## The addresses that the engine is to pass over, in its order.
+## The host's unresponsive IP addresses that the engine should skip, in the order in which it tries them.
 var _silent := []
 
 
@@ -69,7 +69,7 @@ func poll() -> Array:
 	return frames
 
 
-## Returns whether the engine has closed the socket because of a frame. A browser does not tell.
+## Returns whether the engine closed the socket because it rejected a frame. Browsers do not report this.
 func has_refused_frame() -> bool:
 	return close_reason in _REFUSALS
 
@@ -101,7 +101,7 @@ func _connect() -> void:
 	is_closed = _hurried(_peer.connect_to_url.bind(_url, _tls)) != OK
 
 
-## Starts over if another address answers than the one for which the engine waits.
+## Restarts the connection if the address search finds that a later address responds than the one that the engine is waiting on.
 func _follow_search() -> void:
 	var found := _search.poll()
 	if found and _search.addresses.find(_peer.get_connected_host()) < _search.addresses.find(found):
@@ -109,10 +109,10 @@ func _follow_search() -> void:
 		_connect()
 
 
-## Makes a call in which the engine may go on to the host's next address, and gives a silent one no time.
+## Runs [code]step[/code] with the TCP connect timeout set to zero, so that the engine skips the host's unresponsive addresses.
 ##
-## A `WebSocketPeer` takes the header `Host` from its URL, so the URL must keep the name. What is left to choose an
-## address with is the project's timeout, which the engine reads whenever it begins with one.
+## A [code]WebSocketPeer[/code] takes the [code]Host[/code] header from its URL, so the URL must keep the host name. That leaves only the
+## project's timeout setting to select an address with. The engine reads it each time it starts on an address.
 func _hurried(step: Callable) -> Variant:
 	if _silent.is_empty():
 		return step.call()

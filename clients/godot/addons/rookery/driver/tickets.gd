@@ -1,5 +1,5 @@
 extends RefCounted
-## The player's tickets in queues. A player has one in each queue, so a second call for a queue replaces the first.
+## Tracks the player's matchmaking tickets. A player has at most one per queue, so a second call for a queue replaces the first.
 
 const _Driver := preload("driver.gd")
 const _Matches := preload("matches.gd")
@@ -16,9 +16,9 @@ var _entries: Array[_Entry] = []
 
 class _Entry:
 	var queue: String
-	## The fields of the join.
+	## Extra fields for the request that joins the formed match, such as [code]ctx[/code].
 	var how := {}
-	## Empty until the server has answered, and when the ticket is used up.
+	## The ticket's id. Empty until the server has answered, and again once the ticket is used.
 	var ticket := ""
 	## The match that was formed.
 	var match_id := ""
@@ -65,7 +65,7 @@ func close() -> void:
 	cancel("")
 
 
-## Takes a push of a queue. Returns whether a call waits for its ticket.
+## Handles a matchmaking push. Returns whether a call is waiting for its ticket.
 func hear(push: Dictionary) -> bool:
 	for entry in _entries:
 		if entry.ticket != push.get("ticket"):
@@ -85,7 +85,8 @@ func _hear_link(_state: String, why: Dictionary) -> void:
 			entry.end(_Refusal.as_error(why))
 
 
-## Calls `then` as soon as the outcome is known, even while a request for the ticket has no answer.
+## Queues, waits for a match and joins it. Calls [code]then[/code] as soon as the outcome is known, even if a request for the ticket is
+## still unanswered.
 func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 	_keep_ticket(entry, fields)
 	while await _driver.waits.frame() and entry.outcome.is_empty():
@@ -97,8 +98,8 @@ func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 		then.call(_Waits.aborted() if _driver.waits.is_closed else entry.outcome)
 
 
-## Takes a ticket, and gives it up unless it was used. The server may answer a queue's requests in any order, so the
-## entries of a queue take turns.
+## Obtains a ticket, and withdraws it at the end unless it was used. The server may answer a queue's requests in any order, so entries for
+## the same queue run one at a time.
 func _keep_ticket(entry: _Entry, fields: Dictionary) -> void:
 	while _entries.filter(func(other: _Entry) -> bool: return other.queue == entry.queue)[0] != entry:
 		if not await _driver.waits.frame():
@@ -142,7 +143,7 @@ func _join(entry: _Entry) -> void:
 		entry.end(outcome)
 
 
-## A match that is lost before the player comes puts the ticket back into the queue.
+## Asks the server whether the ticket is still valid. If a match is lost before the player joins, its ticket goes back into the queue.
 func _is_waiting(entry: _Entry) -> bool:
 	var status := await _driver.request("queue.status", {"ticket": entry.ticket})
 	return status.type != "error" and status.state != "expired"

@@ -1,6 +1,6 @@
 extends RefCounted
-## Everything that the client's coroutines wait for. When the client leaves the tree all waits end here, so that no
-## call hangs. That holds when the game quits too, because the engine leaks the variables of a suspended coroutine.
+## Provides all the waits that the client's coroutines use, so that they can be aborted together. When the client leaves the tree all waits
+## end, so no call hangs. They also end when the game quits, because the engine leaks the variables of a suspended coroutine.
 
 signal _polled
 
@@ -31,7 +31,7 @@ func frame() -> bool:
 	return not is_closed
 
 
-## Waits so long by the real clock. Returns false if the client has left the tree.
+## Sleeps for [code]ms[/code] milliseconds of real time. Returns false if the client has left the tree.
 func sleep(ms: float) -> bool:
 	var until := Time.get_ticks_msec() + ms
 	while Time.get_ticks_msec() < until and not is_closed:
@@ -39,7 +39,8 @@ func sleep(ms: float) -> bool:
 	return not is_closed
 
 
-## Calls `begin` with a callable, and returns the dictionary with which that is called later.
+## Makes a callback-style operation awaitable: passes a callback to [code]begin[/code], and returns the dictionary with which that callback
+## is later called.
 func outcome_of(begin: Callable) -> Dictionary:
 	if is_closed:
 		return aborted()

@@ -3,19 +3,17 @@ class_name RookeryPredictor
 extends RookeryFollower
 ## Sends the player's inputs at the match's pace, and moves their own row at once instead of a round trip later.
 ##
-## Its [member controller] has two functions. [code]read_input(row)[/code] returns the input for one step, or null for
-## none. [code]step(row, input)[/code] changes the row exactly as the match logic does. A [RookeryBinder] then shows the
-## predicted row, and hides what the server corrects.
-## [codeblock]
-## func read_input(_row: Dictionary) -> Variant:
-##     return {"type": "move", "dx": Input.get_axis("ui_left", "ui_right")}
+## Its [member controller] has two functions. [code]read_input(row)[/code] returns the input for one step, or null for none.
+## [code]step(row, input)[/code] changes the row exactly as the match logic does. A [RookeryBinder] then shows the predicted row, and
+## smooths out the server's corrections. [codeblock] func read_input(_row: Dictionary) -> Variant: return {"type": "move", "dx":
+## Input.get_axis("ui_left", "ui_right")}
 ##
 ## func step(row: Dictionary, input: Dictionary) -> void:
 ##     row.x += 5.0 * input.dx
 ## [/codeblock]
 ## Compute with [float]. A [Vector2] has only 32 bits, and would differ from the server.
 
-## The node that has the two functions. Without one it is the predictor's parent.
+## The node that implements the input function and the step function. Default: the predictor's parent.
 @export var controller: Node:
 	set(node):
 		controller = node
@@ -30,10 +28,10 @@ extends RookeryFollower
 	set(function):
 		step_function = function
 		update_configuration_warnings()
-## How many inputs a second are made. With 0 they are as many as the match has ticks, which a paced match needs.
+## How many inputs are sent per second. 0 means the match's tick rate, which a paced match requires.
 @export_range(0.0, 240.0) var inputs_per_second := 0.0
 
-## The running prediction with its counts, or null.
+## The active prediction, which also counts predictions and mispredictions, or null.
 var prediction: RookeryPrediction
 
 var _read_input: Callable

@@ -1,6 +1,6 @@
 @tool
 extends RefCounted
-## What the editor knows of the game's state: the schemas in the classes that `rookery sdk --lang gdscript` writes.
+## Gives the editor the schemas of the game's synced state, read from the classes that [code]rookery sdk --lang gdscript[/code] generates.
 
 const _Layout := preload("../state/layout.gd")
 const _Table := preload("../state/table.gd")
@@ -41,7 +41,8 @@ static func fields(all: Array[_Table], name: String) -> PackedStringArray:
 	return found
 
 
-## Returns the only one of `known` that is `name` but for letter case, spaces and underscores, or else `name`.
+## Corrects the spelling of [code]name[/code]: returns the entry of [code]known[/code] that differs only in letter case, spaces and
+## underscores, if there is exactly one. Otherwise returns [code]name[/code].
 static func spelled(name: String, known: PackedStringArray) -> String:
 	if name in known:
 		return name

@@ -16,7 +16,7 @@ signal despawned(node: Node, row: Dictionary, key: Variant)
 	set(packed):
 		scene = packed
 		update_configuration_warnings()
-## The scene of the player's own row, if that is another one.
+## The scene for the player's own row, if it should differ from [code]scene[/code].
 @export var own_scene: PackedScene
 ## The parent of the scenes. Without one it is the spawner's parent.
 @export var container: Node
@@ -36,7 +36,7 @@ func _init() -> void:
 	process_priority = -200
 
 
-## Returns the scene of a row, or null. For a table within rows, give an array of all keys from the outermost on.
+## Returns the scene instance of a row, or null. For a nested table, pass an array of all keys, outermost first.
 func node_of(key: Variant) -> Node:
 	var node: Variant = _spawned.get(key if key is Array else _within + [key], [null])[0]
 	return node if is_instance_valid(node) else null

@@ -1,15 +1,15 @@
 extends RefCounted
-## What the session follows beside its seats, and asks for again on each connection: channels, presence, tickets, and
-## the results of matches that are not settled yet.
+## Tracks the session's subscriptions other than seats, and restores them on each new connection: chat channels, presence, matchmaking
+## tickets, and match results that are not settled yet.
 
 const _Outbox := preload("outbox.gd")
 
-## The number of the last line that was heard, by channel.
+## The number of the last chat line received, by channel.
 var channels := {}
-## The receipts of unsettled results, by match.
+## The receipts of match results that the server has announced but not yet confirmed as written, by match id.
 var unconfirmed := {}
-## Whether the previous connection delivered lines while this one was opened. The client may then be ahead of
-## `channel.joined`.
+## Whether the previous connection still delivered chat lines while this one was opening. The client may then have newer lines than
+## [code]channel.joined[/code] reports.
 var has_overlapped := false
 
 var _out: _Outbox
@@ -22,7 +22,7 @@ func _init(out: _Outbox) -> void:
 	_out = out
 
 
-## Notes what an answered request has begun or ended.
+## Updates the tracked subscriptions after a request has succeeded.
 func follow(asked: Dictionary, answer: Dictionary) -> void:
 	match asked.type:
 		"channel.join":
@@ -42,7 +42,7 @@ func follow(asked: Dictionary, answer: Dictionary) -> void:
 			_tickets.erase(answer.ticket)
 
 
-## Notes a push, and returns whether it is news.
+## Updates the tracked subscriptions from a push. Returns false if the push is a duplicate.
 func hear(push: Dictionary) -> bool:
 	match push.type:
 		"channel.joined" when not has_overlapped:
@@ -67,7 +67,7 @@ func hear(push: Dictionary) -> bool:
 	return true
 
 
-## Asks a new connection for what `session.open` does not restore.
+## Restores on a new connection what [code]session.open[/code] does not: the player's status, watched players, and the state of tickets.
 func ask_again() -> void:
 	if _status != null:
 		_out.ask({"type": "presence.set", "status": _status})
@@ -91,7 +91,8 @@ func _answered_watch(answer: Dictionary) -> void:
 			_out.report(player.merged({"type": "presence.changed"}))
 
 
-## A ticket may have expired while nobody could hear it.
+## Handles a [code]queue.status[/code] answer after a reconnect: reports [code]queue.expired[/code] if the ticket expired while the client
+## was disconnected.
 func _answered_status(answer: Dictionary, ticket: String) -> void:
 	if (answer.get("state") == "expired" or answer.get("code") == "queue.unknown") and _tickets.erase(ticket):
 		_out.report({"type": "queue.expired", "ticket": ticket})

@@ -1,6 +1,6 @@
 extends RefCounted
-## Which socket the session has, whether its other end lives, and when to try another one. It knows nothing of what
-## is said over the socket.
+## The connection state machine: tracks the session's socket, detects a dead peer, and decides when to reconnect. It knows nothing about
+## the messages on the socket.
 
 ## `WAITING` is the pause before an attempt. `CONNECTING` lasts until the session is open. During `RENEWING` the
 ## driver fetches a new access token.
@@ -24,14 +24,14 @@ const _PROBE_MS := 1500.0
 const _LATE_MS := 1200.0
 
 var phase := _Phase.STOPPED
-## The number of the current socket. What is heard of others is old.
+## The number of the current socket. Events from sockets with other numbers are stale.
 var socket := 0
 var places: _Places
 var lookout: _Lookout
 var is_open: bool:
 	get:
 		return phase == _Phase.OPEN
-## Whether a node has drained and no other has taken the session: the server has stopped, and parked its matches.
+## Whether the server is assumed to have stopped and parked its matches: a node drained, and no other node accepted the session.
 var is_parked: bool:
 	get:
 		return _attempts_left <= 0.0
@@ -84,13 +84,13 @@ func connecting(now: float) -> int:
 	return socket
 
 
-## Returns a number that no socket has had.
+## Allocates a new, unique socket number.
 func number() -> int:
 	_last_socket += 1
 	return _last_socket
 
 
-## Goes on with a socket that was opened beside the current one.
+## Makes a socket that was opened alongside the current one the session's socket.
 func adopt(now: float, other: int, url: String) -> void:
 	places.prefer(url)
 	connecting(now)
@@ -118,14 +118,15 @@ func heard(now: float) -> void:
 		_due_at = now + _heartbeat_ms / 3.0
 
 
-## Notes that an answer is due, so that silence tells more than it does at rest.
+## Records that a request was sent. While an answer is expected, a silent connection is pinged sooner than an idle one.
 func asked(now: float) -> void:
 	lookout.asked(now)
 	if is_open and _pings == 0:
 		_due_at = minf(_due_at, now + _every_ms)
 
 
-## Gives the socket up. A session that was open is tried again where it was, and a failed attempt elsewhere.
+## Abandons the socket and schedules a reconnect, with backoff. An open session retries the same node; a failed attempt moves on to the
+## next node.
 func lost(now: float, at_least_ms := 0.0) -> void:
 	var was_open := is_open
 	socket = number()
@@ -139,7 +140,7 @@ func lost(now: float, at_least_ms := 0.0) -> void:
 	_enter(_Phase.WAITING, now + maxf(at_least_ms, pause * (_chance() if was_open else 0.5 + _chance() / 2.0)))
 
 
-## Finds out at once how things are, because the network may have changed or the game has slept.
+## Checks the connection, or retries, without the usual delay. Called when the network may have changed or the game was suspended.
 func hint(now: float) -> void:
 	if phase == _Phase.WAITING:
 		_attempts = 0
@@ -152,7 +153,8 @@ func hint(now: float) -> void:
 		_due_at = now
 
 
-## Returns what is due: `connect`, `ping`, `move`, `dead` if nobody answers, or an empty text.
+## Runs the link's timers, and returns the action that is due: [code]connect[/code], [code]ping[/code], [code]move[/code] (switch nodes),
+## [code]dead[/code] (timed out), or an empty string.
 func wake(now: float, is_seated: bool) -> String:
 	var early := lookout.wake(now, is_seated)
 	var duty := early if early == "move" else _due(now)

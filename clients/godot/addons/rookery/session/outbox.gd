@@ -1,6 +1,6 @@
 extends RefCounted
-## What the parts of a session share: the time of the step, its effects, and the requests that await an answer on the
-## current connection.
+## State shared by the parts of a session: the time of the current step, the effects that it produces, and the requests that await an
+## answer on the current connection.
 
 const _Link := preload("link.gd")
 const _ServerClock := preload("server_clock.gd")
@@ -10,9 +10,10 @@ var effects: Array[Dictionary] = []
 var link: _Link
 var clock: _ServerClock
 var last_id := 0
-## By id: the `message`, its `sent_at`, the callable `hear`, and the `asker` that it keeps alive.
+## The unanswered requests by id. Each has its [code]message[/code], [code]sent_at[/code], the callback [code]hear[/code], and
+## [code]asker[/code], a reference that keeps the callback's object alive.
 var asked := {}
-## When the session is opened again, because the server has not decided where a player goes.
+## When to reopen the session because the server has not yet decided the outcome of a player's transfer. INF if not scheduled.
 var open_again_at := INF
 
 
@@ -31,7 +32,7 @@ func ask(message: Dictionary, hear := Callable(), asker: RefCounted = null) -> v
 	effects.append({"do": "say", "socket": link.socket, "message": message.merged({"id": last_id}, true)})
 
 
-## Gives an answer to the part that has asked.
+## Passes an answer to the callback of the request with this id.
 func answered(id: int, answer: Dictionary) -> void:
 	var request: Dictionary = asked.get(id, {})
 	if not asked.erase(id):
@@ -44,13 +45,13 @@ func answered(id: int, answer: Dictionary) -> void:
 		request.hear.call(answer)
 
 
-## Sends a compact input, which nothing answers.
+## Sends a compact (binary) input frame, which gets no response.
 func write(frame: PackedByteArray) -> void:
 	link.asked(now)
 	effects.append({"do": "write", "frame": frame})
 
 
-## Ends a call of the game, with a refusal if there is one.
+## Completes one of the game's calls: successfully, or with the error [code]refusal[/code].
 func settle(call_id: int, refusal := {}) -> void:
 	if refusal:
 		effects.append({"do": "refuse", "call": call_id, "refusal": refusal})
@@ -58,12 +59,12 @@ func settle(call_id: int, refusal := {}) -> void:
 		effects.append({"do": "answer", "call": call_id, "answer": null})
 
 
-## Tells the game something that belongs to no call.
+## Passes a message to the game as a push, unrelated to any call.
 func report(message: Dictionary) -> void:
 	effects.append({"do": "push", "message": message})
 
 
-## Closes the current socket, whose answers will not come.
+## Closes the current socket, and forgets its unanswered requests.
 func hang_up() -> void:
 	effects.append({"do": "close", "socket": link.socket})
 	asked.clear()

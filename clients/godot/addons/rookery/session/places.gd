@@ -1,30 +1,31 @@
 extends RefCounted
-## Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as
-## `https://host/game`, to which `/v1/...` is appended.
+## Keeps the list of node URLs that the client can connect to, and picks the next to try. A place is a base URL (origin and path), such as
+## [code]https://host/game[/code], to which [code]/v1/...[/code] is appended.
 
-## Whether addresses that the server tells are used.
+## Whether the client uses the node addresses that the server advertises.
 var learns: bool
 var current: String:
 	get:
 		return _order[_at]
 
 var _first: String
-## The places are tried in this order, round and round.
+## The node URLs, in the order in which they are tried, round-robin.
 var _order: Array[String]
 var _at := 0
 ## The nodes that have failed or gone away since a session was last opened, the latest at the end.
 var _failed: Array[String] = []
 
 
-## `url` is a result of `normalize`. It stays in the list for good, because it may be a load balancer's.
+## Creates the list from the game's [code]url[/code], which must come from [code]normalize[/code]. That URL is never dropped, because it
+## may be a load balancer's.
 func _init(url: String, learns_nodes := true) -> void:
 	learns = learns_nodes
 	_first = url
 	_order = [url]
 
 
-## Returns the place for an address that a person has typed, or an empty text if it is none.
-## Without a scheme, a domain with no port gets TLS, and anything else does not.
+## Turns a hand-typed address into a base URL, or returns an empty string if it is invalid. Without a scheme, a domain with no port gets
+## TLS, and anything else does not.
 static func normalize(typed: String) -> String:
 	var url := typed.strip_edges()
 	if not url.contains("://"):
@@ -54,7 +55,7 @@ static func split(url: String) -> Dictionary:
 	}
 
 
-## Returns the `host` of a place without brackets, and its `port` as a number.
+## Returns a base URL's [code]host[/code], without IPv6 brackets, and its [code]port[/code] as a number.
 static func endpoint(place: String) -> Dictionary:
 	var url := split(place)
 	var usual := 443 if url.scheme == "https" else 80
@@ -71,8 +72,8 @@ func upcoming() -> Array[String]:
 	return _unique(_order.slice(_at + 1) + _order)
 
 
-## Takes the cluster's list of nodes. `chance`, from 0 to 1, decides which comes after the current one, so that the
-## players of a node that dies spread over the others.
+## Replaces the list of the cluster's nodes. [code]chance[/code], from 0 to 1, picks the node to try after the current one, so that the
+## players of a failed node spread over the others.
 func learn(nodes: Array, chance := 0.0) -> void:
 	_failed = []
 	var here := current
@@ -94,7 +95,8 @@ func prefer(node: String) -> void:
 	_at = _order.find(node)
 
 
-## Leaves the node `here` for `nodes`. Those that have failed come last, or a dead one would always be next.
+## Reorders the list when the node [code]here[/code] shuts down, so that [code]nodes[/code] are tried first. Nodes that have failed go
+## last, or a dead one would always be next.
 func leave(nodes: Array, here: String) -> void:
 	_fail(here)
 	var known := _unique(reachable(nodes) + all())
@@ -104,7 +106,7 @@ func leave(nodes: Array, here: String) -> void:
 	_order.append(here)
 
 
-## Returns the nodes' URLs as this client must write them, without those that it may not use.
+## Rewrites the URLs that nodes advertise into URLs that this client can use, and drops those that it must not use.
 func reachable(nodes: Array) -> Array[String]:
 	var found: Array[String] = []
 	var given := split(_first)
@@ -124,8 +126,8 @@ func _fail(node: String) -> void:
 	_failed.append(node)
 
 
-## The first URL has its turn after each of `others`: nodes may tell addresses that only they can reach, and each of
-## those takes seconds to fail.
+## Sets the order of attempts: [code]begin[/code], then [code]others[/code] with the game's own URL after each. Nodes may advertise
+## addresses that only other nodes can reach, and each of those takes seconds to fail.
 func _line(begin: Array, others: Array) -> void:
 	_order.assign(begin)
 	for node: String in others:

@@ -1,5 +1,6 @@
 extends RefCounted
-## Why something was not done: a dictionary with `code`, `message` and `details`, as in the server's errors.
+## Helpers for refusals. A refusal is an error dictionary with [code]code[/code], [code]message[/code] and [code]details[/code], like the
+## server's errors.
 
 # For refusals without `retry`, such as the client's own.
 const _TEMPORARY: Array[String] = [
@@ -21,12 +22,12 @@ static func make(code: String, message: String, details := {}) -> Dictionary:
 	return {"code": code, "message": message, "details": details}
 
 
-## Returns a refusal as the message `error`.
+## Converts a refusal to a message of the type [code]error[/code].
 static func as_error(refusal: Dictionary) -> Dictionary:
 	return refusal.merged({"type": "error"})
 
 
-## Returns a new refusal as the message `error`.
+## Builds a message of the type [code]error[/code].
 static func error(code: String, message: String, details := {}) -> Dictionary:
 	return as_error(make(code, message, details))
 

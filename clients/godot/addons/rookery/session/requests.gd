@@ -1,6 +1,6 @@
 extends RefCounted
-## The game's requests that have no answer yet, and the seats that they have led to. After a lost connection a request
-## is sent again, unless it could then happen twice.
+## Tracks the game's unanswered requests, and the seats that its joins have obtained. After a lost connection a request is resent, unless
+## it could then take effect twice.
 
 const _Interests := preload("interests.gd")
 const _Outbox := preload("outbox.gd")
@@ -37,17 +37,17 @@ var _match_id := RegEx.create_from_string("^[0-7][0-9a-hjkmnp-tv-z]{25}$")
 
 
 class _Request:
-	## The game's number, or 0 when it does not wait any more.
+	## The id of the game's call, or 0 if the game no longer waits for the answer.
 	var call_id: int
 	var message: Dictionary
-	## When the answer is late or the pause is over; never while the request is not sent.
+	## When the request times out, or when its retry delay ends. INF while it is waiting to be sent.
 	var due_at := INF
 	var was_sent := false
 	var id := 0
 	var pauses := 0
 	var is_paused := false
 
-	## Returns whether this is a call of a function that counts once however often it is sent.
+	## Returns whether this is a function call with an idempotency key, which makes it safe to resend.
 	func is_keyed() -> bool:
 		return message.type == "function.call" and message.get("key") != null
 
@@ -81,7 +81,7 @@ func wake() -> void:
 			_refuse(request, _Refusal.make("timeout", "the server did not answer"))
 
 
-## Returns whether something is under way whose answer would be lost with the connection.
+## Returns whether a request or leave is in flight, whose answer would be lost with the connection.
 func is_busy() -> bool:
 	var is_sent := func(request: _Request) -> bool: return request.due_at != INF
 	return _waiting.any(is_sent) or seats.values().any(func(seat: _Seat) -> bool: return seat.is_leaving)
@@ -110,8 +110,8 @@ func cancel(call_id: int) -> void:
 			_out.ask({"type": "match.abort", "request": request.id})
 
 
-## Sends the leaves and requests that wait. A leave and a join that may concern the same match are never under way
-## together, because the leave would take the seat from the join.
+## Sends the pending leaves and requests. A leave and a join that may concern the same match are never in flight together, because the
+## leave would give up the seat that the join obtains.
 func send_waiting() -> void:
 	var leaving: Array[_Seat] = []
 	for key: int in seats:
@@ -144,7 +144,7 @@ func stop(why: Dictionary) -> void:
 		_refuse(request, why)
 
 
-## Only a join by another match's id is known not to lead to the seat.
+## Returns whether the request is a join that might return this seat. Only a join by another match's id is known not to.
 func _may_join(seat: _Seat, request: _Request) -> bool:
 	var id := str(request.message.get("match"))
 	return request.message.type in _JOINS and (id == seat.match_id or not _match_id.search(id))
@@ -183,7 +183,8 @@ func _answered(answer: Dictionary, request: _Request, is_repeat: bool) -> void:
 		_refuse(request, answer)
 
 
-## Only a function's own errors say that an earlier attempt has not counted either.
+## Handles an error of a function call that has an idempotency key: retries with backoff, or fails the call. Only an error from the
+## function itself proves that no earlier attempt took effect.
 func _call_failed(request: _Request, why: Dictionary, is_repeat: bool) -> void:
 	var is_temporary := _Refusal.is_temporary(why)
 	# A key that the game has chosen may have been sent before.

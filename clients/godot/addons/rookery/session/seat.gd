@@ -1,11 +1,11 @@
 extends RefCounted
-## One seat in a match, over all connections: which outputs were heard, and how the seat comes back.
-## An output without a key is told once and in order, or a reset is.
+## Tracks one seat in a match across reconnects: which outputs were received, and how to rejoin. Each output without a key is delivered
+## once and in order, or else the game gets a reset.
 
-## The session has nothing to do with the match any more.
+## Emitted when the session no longer follows the match, so that the seat can be removed.
 signal forgotten(key: int)
 
-## `AWAY`: the connection is lost, or the seat is being asked for again.
+## The seat's status. [code]AWAY[/code] means that the connection is lost, or that a rejoin is in progress.
 enum _Status { SEATED, AWAY, OVER }
 
 const _Json := preload("../driver/json.gd")
@@ -25,7 +25,7 @@ const _TRAILING: Array[String] = ["match.data", "match.players", "match.ack", "m
 
 var key: int
 var match_id: String
-## The highest `seq` that was heard without a key.
+## The highest [code]seq[/code] received among the match's ordered outputs. Keyed values do not count.
 var seq: int
 var inputs: _SeatInputs
 var is_leaving: bool:
@@ -43,23 +43,25 @@ var _status := _Status.SEATED:
 	set(status):
 		_status = status
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
-## The call that gives the seat up: 0 if nobody waits for it, and `_NOBODY` if the player stays.
+## The id of the call that is giving up the seat: 0 if no caller waits for the result, and [code]_NOBODY[/code] if the player is not
+## leaving.
 var _leaving := _NOBODY:
 	set(call_id):
 		_leaving = call_id
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
-## How many joins of the game have this seat and have not left it.
+## A reference count: how many of the game's joins hold this seat and have not left it.
 var _holders := 1
-## When `match.leave` or `match.detach` may be sent; never while it is under way.
+## The earliest time at which [code]match.leave[/code] or [code]match.detach[/code] may be sent. INF while one is in flight.
 var _leave_at := INF
-## Whether the detach waits for inputs. The node answers it at once, and would acknowledge none of them afterwards.
+## Whether a detach is waiting for the pending inputs to be acknowledged. The node answers a detach immediately, and would not acknowledge
+## them afterwards.
 var _drains := false
 var _waits_for := ""
-## Whether the answer to a join has reset the seat, and nothing has come since.
+## Whether the answer to a join has just reset the seat, with no push since. Used to ignore a duplicate [code]match.reset[/code].
 var _is_reset := false
 ## The `seq` of each key's value.
 var _values := {}
-## The keys that the server has not named since the seat came back.
+## The keys of published values that the server has not resent since the seat was resumed. Those that remain were removed in the meantime.
 var _unconfirmed := {}
 var _join_at := INF
 
@@ -85,7 +87,7 @@ func wake() -> void:
 	inputs.wake()
 
 
-## Counts another join of the game. A leave that still waits is then done without giving the seat up.
+## Adds a holder: another join by the game now shares this seat. A pending leave then completes without giving up the seat.
 func hold() -> void:
 	_holders += 1
 	if is_leaving:
@@ -108,7 +110,8 @@ func leave(call_id: int, detach: bool) -> void:
 	_leave_at = _out.now + _DRAIN_MS if _drains else 0.0
 
 
-## Sends the leave that waits. The session calls this when no join is under way that may lead to this seat.
+## Sends the pending leave or detach request, if it is due. The session calls this only while no join that might return this seat is in
+## flight.
 func send_leave() -> void:
 	if _drains and inputs.is_empty():
 		_leave_at = 0.0
@@ -125,13 +128,14 @@ func away() -> void:
 	_join_at = INF
 
 
-## Notes that the server has stopped. A node that has sent its players on could not tell them of the pause.
+## Tells the game that the match is parked because the server has stopped. A node that redirected its players could not notify them of the
+## pause itself.
 func park() -> void:
 	if _waits_for != "parked":
 		hear({"type": "match.waiting", "why": "parked"})
 
 
-## Notes that there will be no other connection, unless the game asks for one.
+## Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting automatically.
 func stop() -> void:
 	away()
 	inputs.abandon()
@@ -139,7 +143,7 @@ func stop() -> void:
 		left()
 
 
-## Takes what a session that is open again says of the match, which may be nothing.
+## Restores the seat after the session has reopened. [code]found[/code] is the server's entry for this match, and may be empty.
 func resume(found: Dictionary) -> void:
 	var why: Variant = found.get("why")
 	if found.has("seat") and found.seat == _seat:
@@ -160,7 +164,7 @@ func resume(found: Dictionary) -> void:
 		_join(found.to if why == "moved" and found.get("to") else match_id)
 
 
-## Takes the answer to another join of this match, by the game or by this seat.
+## Handles the answer to a repeated join, whether the game requested it or this seat rejoined by itself.
 func joined(answer: Dictionary) -> void:
 	if _status == _Status.OVER:
 		return
@@ -318,7 +322,7 @@ func _answered_leave(answer: Dictionary) -> void:
 		inputs.flush()
 
 
-## Notes that the connection has the seat, and that `n` of its inputs are applied.
+## Marks the seat as active on the current connection, where the match has applied its inputs up to number [code]n[/code].
 func _sit(seat: int, n: int) -> void:
 	_status = _Status.SEATED
 	_go_on()

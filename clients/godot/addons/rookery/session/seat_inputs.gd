@@ -1,5 +1,5 @@
 extends RefCounted
-## The inputs of one seat that the match has not applied yet. Each is applied once and in order, over all connections.
+## Queues and resends one seat's inputs until the match has applied them. Each is applied once and in order, across reconnects.
 
 const _Outbox := preload("outbox.gd")
 const _Refusal := preload("refusal.gd")
@@ -12,22 +12,22 @@ const _RESEND_MS := 10_000.0
 const _RETRY_MS := 1000.0
 
 var match_id: String
-## Whether the connection has the seat, and the player is not leaving it.
+## Whether inputs may be sent: the seat is active on the current connection, and the player is not leaving it.
 var may_send := true
 
 var _out: _Outbox
 var _open: Array[_Entry] = []
 var _last: int
-## Inputs up to this number are under way on this connection.
+## The number of the last input that was sent on the current connection.
 var _sent: int
-## The values that supersede earlier ones, by name.
+## The pending latest-wins inputs, by name. Each replaces the previous one with that name.
 var _latest := {}
 var _held_until := 0.0
 var _resend_at := INF
 
 
 class _Entry:
-	## The sender's dictionary, which follows each change of the number.
+	## The input dictionary that the caller passed. Its [code]n[/code] is updated whenever the input is renumbered.
 	var given: Dictionary
 	var call_id: int
 	var was_sent := false
@@ -84,7 +84,7 @@ func forget_latest() -> void:
 	_latest.clear()
 
 
-## Starts over on a connection that has the seat, where `n` inputs are applied.
+## Resynchronizes the inputs when the seat becomes active on a connection. The match has applied them up to number [code]n[/code].
 func sit(n: int) -> void:
 	_held_until = 0.0
 	for value: Dictionary in _latest.values():
@@ -100,7 +100,8 @@ func acknowledge(n: int) -> void:
 	flush()
 
 
-## Settles the compact inputs that a frame of synced state confirms. The answer to any other may still be a failure.
+## Completes the compact inputs up to [code]n[/code], which a frame of synced state has confirmed. Other inputs wait for their own answers,
+## which may still be errors.
 func confirm(n: int) -> void:
 	var at := 0
 	while at < _open.size() and _open[at].n <= n:
@@ -120,7 +121,7 @@ func send_from(n: int) -> void:
 	flush()
 
 
-## Refuses all inputs, because the seat is another one now.
+## Fails all pending inputs, because the seat that they were meant for was given up or replaced.
 func abandon() -> void:
 	for entry in _open:
 		if entry.was_sent:
@@ -138,8 +139,8 @@ func close() -> void:
 	_latest.clear()
 
 
-## Sends what waits. Only `fresh` may leave as a compact frame: an input that has waited or is repeated needs the
-## answer that says why it is refused.
+## Sends the pending inputs. Only [code]fresh[/code], the one just submitted, may go as a compact frame: a delayed or resent input is sent
+## as a request, because it needs the answer that explains a refusal.
 func flush(fresh: _Entry = null) -> void:
 	if not may_send or _out.now < _held_until:
 		return
@@ -172,7 +173,8 @@ func _settle_up_to(n: int) -> void:
 	_last = maxi(_last, n)
 
 
-## Makes `n` the next number. A gap before the open inputs would hold the seat up for good.
+## Renumbers the pending inputs to start at [code]n[/code], if they start later. A gap in the numbers would block the seat's inputs
+## forever.
 func _renumber(n: int) -> void:
 	if (_open[0].n if _open else _last + 1) <= n:
 		return
@@ -210,14 +212,14 @@ func _answered_latest(answer: Dictionary, name: String, value: Dictionary) -> vo
 		_latest.erase(name)
 
 
-## Settles an input whose number is used up.
+## Completes and removes an input whose sequence number the server has consumed, with the error [code]refusal[/code] if it failed.
 func _take(entry: _Entry, refusal := {}) -> void:
 	_open.erase(entry)
 	_out.settle(entry.call_id, refusal)
 	flush()
 
 
-## Refuses an input that the server does not take. Its number goes to the next one.
+## Fails an input that the server rejected, and renumbers the later inputs to close the gap.
 func _discard(entry: _Entry, refusal: Dictionary) -> void:
 	var at := _open.find(entry)
 	_open.remove_at(at)
@@ -228,6 +230,6 @@ func _discard(entry: _Entry, refusal: Dictionary) -> void:
 	send_from(entry.n)
 
 
-## Sends nothing for so long, and then everything that is open.
+## Pauses sending for [code]ms[/code] milliseconds, after which all pending inputs are resent.
 func _hold(ms: float) -> void:
 	_held_until = maxf(_held_until, _out.now + ms)

@@ -1,8 +1,8 @@
 extends RefCounted
-## The player's session over all of its connections: a machine without a clock, sockets or timers of its own.
+## The state machine of the player's session, across reconnects. It has no clock, sockets or timers of its own.
 ##
-## `step` takes the time and one input, and returns effects. Both are dictionaries as in the transcripts that all
-## clients replay, except that a `send` has the seat input in `input`.
+## [code]step[/code] takes the time and one input, and returns effects. Inputs and effects are dictionaries as in the test transcripts that
+## all clients replay, except that a [code]send[/code] has the seat input in [code]input[/code].
 
 const _Interests := preload("interests.gd")
 const _Json := preload("../driver/json.gd")
@@ -22,7 +22,7 @@ const _FRAME_MIN := 1024
 const _REACH_MS := 6000.0
 const _OPEN_MS := 2000.0
 
-## What the server said when the session was opened last.
+## The server's answer to the most recent [code]session.open[/code].
 var opened := {}
 ## The largest frame that the server takes, in bytes, as far as it is known.
 var frame_max := INF
@@ -33,11 +33,12 @@ var _interests: _Interests
 var _requests: _Requests
 var _token := ""
 var _renewed_at := -INF
-## The state that the game was told last, or nothing if it is to be told the next one in any case.
+## The connection state that was last reported to the game. Empty forces the next state to be reported, even if it is the same.
 var _state := "offline"
 var _abilities := {}
-## A second socket, to the node that owns the session's matches: `socket`, `url`, `due_at`, `is_open`, and the `id` of
-## its `session.open`. Only an open session there ends the first socket.
+## A second socket, used to move the session to the node that owns its matches: [code]socket[/code], [code]url[/code], [code]due_at[/code],
+## [code]is_open[/code], and the [code]id[/code] of its [code]session.open[/code]. The first socket is closed only once the session has
+## opened there.
 var _shortcut := {}
 
 
@@ -70,7 +71,7 @@ func step(now: float, input: Dictionary) -> Array[Dictionary]:
 	return _out.effects
 
 
-## Returns when the input `wake` is due if nothing else happens first.
+## Returns the time at which the driver should next feed a [code]wake[/code] input, unless something else happens first.
 func next_wake() -> float:
 	var at := minf(link.next_wake(not _requests.seats.is_empty()), _requests.next_wake())
 	return minf(at, minf(_out.open_again_at, _shortcut.get("due_at", INF)))
@@ -168,7 +169,7 @@ func _wake() -> void:
 		_requests.wake()
 
 
-## Goes on with a new connection at once.
+## Drops the current connection, and reconnects immediately.
 func _move() -> void:
 	_lose()
 	link.retry(_out.now)
@@ -266,7 +267,7 @@ func _lose(at_least_ms := 0.0) -> void:
 			seat.park()
 
 
-## Ends the session, so that there is nothing to come back to.
+## Ends the session for good, so that it cannot be resumed.
 func _close() -> void:
 	if link.is_open:
 		# The end of the session would give up a seat whose detach still waits.
@@ -318,7 +319,7 @@ func _offer_shortcut(nodes: Array) -> void:
 		_out.effects.append({"do": "branch", "socket": _shortcut.socket, "url": urls[0]})
 
 
-## Opens the session on the second socket once no answer can be lost by that. Gives up when the time is over.
+## Opens the session on the second socket once no request is in flight, whose answer would be lost. Gives up at the deadline.
 func _advance_shortcut() -> void:
 	if _out.now >= _shortcut.due_at:
 		_drop_shortcut()
@@ -330,7 +331,7 @@ func _advance_shortcut() -> void:
 		_out.effects.append({"do": "say", "socket": _shortcut.socket, "message": message})
 
 
-## Makes the second socket the session's, if the session is being opened on it. Returns whether it did.
+## Makes the second socket the session's current one, if [code]session.open[/code] was sent on it. Returns whether it switched.
 func _switch() -> bool:
 	if not _shortcut.has("id"):
 		return false
@@ -384,8 +385,8 @@ func _going_away(message: Dictionary) -> void:
 	_lose()
 
 
-## Refuses the largest request, and later ones of its size, after a node or proxy has closed the socket for a frame's
-## size without having told its limit.
+## Fails the largest unanswered request, and later ones of that size. Called when a node or proxy has closed the socket because a frame was
+## too large, without having announced its limit.
 func _drop_largest() -> void:
 	var largest := 0
 	var size_max := -1

@@ -1,5 +1,5 @@
 extends RefCounted
-## What one frame has done to the entities.
+## The changes that one frame of synced state made to the entities (rows).
 
 const _Entity := preload("entity.gd")
 const _Field := preload("field.gd")
@@ -7,14 +7,16 @@ const _Table := preload("table.gd")
 
 ## The match time of the frame.
 var time := 0
-## Removals with children before their parents, and then additions and changes of schema with parents first.
+## The frame's structural changes, in order: removals with children before parents, then additions and schema changes with parents first.
 var steps: Array[_Step] = []
-## The changes of rows that stay as they are in the schema. They are the bulk of a frame, and so make no object each.
+## The frame's value changes to existing rows whose schema is unchanged. They are the bulk of a frame, so they are batched instead of
+## taking one object each.
 var updates: Array[_Updates] = []
 
 
 class _Step:
-	## `DROP` removes a row together with its parent. `RESHAPE` gives it all values anew, perhaps of another schema.
+	## The kind of structural change. [code]DROP[/code] removes a row together with its parent. [code]RESHAPE[/code] replaces all of a
+	## row's values, possibly with another schema.
 	enum _Kind { ADD, RESHAPE, REMOVE, DROP }
 
 	var kind: _Kind
@@ -30,14 +32,15 @@ class _Step:
 			values = of.values()
 
 
-## New values of some fields, in some rows of one table. They are kept by field, since a loop over rows is then short.
+## A batch of new values for some fields of some rows of one table. They are stored column by column, which keeps the loop over rows short.
 class _Updates:
 	var table: _Table
 	var entities := []
 	var fields: Array[_Field] = []
-	## For each field, an array or a packed one with each entity's value.
+	## For each field, an array or packed array with the new value of each entity.
 	var values := []
-	## For smooth fields: the values before, and the match time at which the rows begin to move away from those.
+	## For smooth (interpolated) fields: the previous values, by field and row. [code]begin[/code] is the match time at which interpolation
+	## from them starts.
 	var befores: Array[PackedFloat64Array] = []
 	var begin := INF
 

@@ -1,5 +1,6 @@
 extends RefCounted
-## One match's frames on one connection: its copy, what the node knows to have arrived, and the frames that answer.
+## The synced-state channel of one match on one connection: holds the decoded state, tracks what was acknowledged to the node, and builds
+## acknowledgement and input frames.
 
 const _Copy := preload("copy.gd")
 const _Packer := preload("packer.gd")
@@ -13,13 +14,13 @@ const CONFIRM_BYTES := 64 * 1024
 var number: int
 var match_id: String
 var copy: _Copy
-## None until the node offers a schema of inputs.
+## The encoder of bit-packed inputs; null until the node offers an input schema.
 var packer: _Packer
-## Whether the seat has joined anew since the schema, so that another schema and view are on their way.
+## Whether the seat has rejoined since this channel's schema arrived, so that a new schema and full snapshot are on their way.
 var is_stale := false
-## The bytes of the frames that are not confirmed.
+## The total size in bytes of the received frames that are not acknowledged yet.
 var bytes := 0
-## How fast the node wants paced inputs to be made, and up to which match time.
+## The factor by which the node wants the input rate scaled. It applies until the match time [code]pace_until[/code].
 var pace := 1.0
 var pace_until := 0
 
@@ -32,12 +33,13 @@ func _init(channel: int, id: String, rows: _Copy) -> void:
 	copy = rows
 
 
-## Confirming the first view tells the node that this client confirms.
+## Returns whether an acknowledgement is due: after enough frames or bytes, and after the first frame, which tells the node that this
+## client sends acknowledgements.
 func is_confirmation_due() -> bool:
 	return copy.frames == 1 or copy.frames - _confirmed >= CONFIRM_FRAMES or bytes >= CONFIRM_BYTES
 
 
-## Returns a frame that confirms all that has arrived.
+## Builds a frame that acknowledges everything received so far.
 func confirmation() -> PackedByteArray:
 	return _head(0).bytes
 

@@ -1,33 +1,34 @@
 extends RefCounted
-## The match time to show: two ticks and the observed jitter behind the frames.
+## The render clock: computes the match time to display, which trails the frames by two ticks plus the observed jitter.
 ##
-## It never runs backwards or beyond the newest frame, and follows a change of the network by running up to a tenth
-## faster or slower.
+## It never runs backwards or past the newest frame, and adapts to network changes by running up to 10% faster or slower.
 
-## The fastest frame of so long a time says how the two clocks differ. A take-over changes the difference at once.
+## The window whose fastest frame gives the offset between match time and local time. It is short because a take-over by another node
+## changes the offset abruptly.
 const LEAD_MS := 500.0
 const JITTER_MS := 3000.0
 const ARRIVALS_MAX := 200
-## A frame that is later than this was stalled. Waiting for such frames would cost more than holding still does.
+## A frame delayed by more than this counts as a stall, not as jitter. Buffering for such frames would cost more than a brief freeze does.
 const STALL_MS := 250.0
 const COVERED := 0.95
 const CATCH_UP_MS := 400.0
 const SLEW_MAX := 0.1
 
-## When the last frames arrived, and each one's match time less that: the higher, the faster it came.
+## The arrival times of recent frames. [code]_leads[/code] has each frame's match time minus its arrival time: the higher, the faster it
+## came.
 var _arrivals := PackedFloat64Array()
 var _leads := PackedFloat64Array()
-## The wanted offset of the time shown from the local time. The first reading after a frame finds it.
+## The target offset of the displayed match time from local time. It is recomputed at the first read after a frame.
 var _offset := 0.0
 var _tick_ms := 0.0
 var _newest := 0.0
 var _shown := -INF
-## Whether the last reading was held at the newest frame, or there was none.
+## Whether the last read of the clock was clamped to the newest frame's time, or there has been no read yet.
 var _is_held := true
 var _read_at := 0.0
 
 
-## A frame of this match time has arrived.
+## Records that a frame with the match time [code]time[/code] arrived at [code]now[/code].
 func hear(now: float, time: float, tick_ms: float) -> void:
 	_arrivals.append(now)
 	_leads.append(time - now)

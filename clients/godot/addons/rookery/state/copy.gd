@@ -1,7 +1,7 @@
 extends RefCounted
-## The decoder: a channel's tables as lists of rows, to which it applies frames. It knows nothing of the game's objects.
+## Decodes frames of synced state and applies them to a channel's tables, which are lists of rows. It knows nothing of the game's objects.
 ##
-## After a frame that it refuses, the copy is of no use.
+## After it rejects a frame, its state is unusable.
 
 const _Field := preload("field.gd")
 const _Layout := preload("layout.gd")
@@ -13,24 +13,26 @@ const CATCH_UP := 2
 const VIEW := 3
 const ROWS_MAX := 65536
 const CODE_BITS := 13
-## A negative number cannot be shifted.
+## The bias added to the values in the lookup table [code]_codes[/code] to keep them non-negative, because a negative number cannot be
+## shifted.
 const CODE_BIAS := 256
 const NO_ROW := "it names a row that is not there"
 
-## The numbers of up to `CODE_BITS` bits, by those bits: the biased value times 16, plus the length. Longer ones have 0.
+## A lookup table for decoding variable-length numbers, indexed by the next [code]CODE_BITS[/code] bits. An entry is the biased value times
+## 16 plus the code's length, or 0 for a longer code.
 static var _codes := PackedInt32Array()
 
 var layout: _Layout
 var tables: Array[_Rows] = []
 ## The match time of the last frame, in milliseconds.
 var time := 0
-## The last input that the rows show.
+## The number of the last input whose effect the rows include.
 var n := 0
-## How many frames were applied. The first is a view.
+## How many frames have been applied. The first is always a view (a full snapshot).
 var frames := 0
-## Whether the last frame was a view, which does not say what was removed.
+## Whether the last frame was a view (a full snapshot), which does not list the removed rows.
 var was_view := false
-## Whether the last frame was a catch-up, whose changed rows come whole.
+## Whether the last frame was a catch-up frame, which carries changed rows in full instead of as deltas.
 var was_catch_up := false
 
 var _size := 0
@@ -39,12 +41,12 @@ var _size := 0
 class _Row:
 	var parent: _Row
 	var key: Variant
-	## The columns, and after them the last movement of each smooth one.
+	## The row's raw column values, followed by the last delta of each smooth (interpolated) column.
 	var words := PackedInt32Array()
 	var blobs := {}
 	## The last frame in which the row had a change.
 	var moved_in := -1
-	## The mirror keeps the row's entity here.
+	## The entity that [code]mirror.gd[/code] has assigned to this row. The decoder itself does not use it.
 	var entity: RefCounted
 
 
@@ -53,7 +55,8 @@ class _Rows:
 	var all: Array[_Row] = []
 	var removed: Array[_Row] = []
 	var changed := []
-	## By each column that is not smooth, the changed rows in which it differs. A catch-up does not say.
+	## For each column that is not smooth (interpolated), the rows in which the last frame changed it. A catch-up frame does not provide
+	## this.
 	var edited := {}
 	var added: Array[_Row] = []
 
@@ -73,7 +76,8 @@ func _init(schema: _Layout) -> void:
 				_codes[bits] = (((zigzag >> 1) ^ -(zigzag & 1)) + CODE_BIAS) * 16 + length
 
 
-## Applies the body of a frame of kind 0 to 3. The reader notes any damage.
+## Applies the body of a state frame (kinds 0 to 3: step, rest, catch-up, view). If it is corrupt, the error is recorded in
+## [code]reader.damage[/code].
 func apply(kind: int, reader: _Reader) -> void:
 	was_view = kind == VIEW
 	was_catch_up = kind == CATCH_UP

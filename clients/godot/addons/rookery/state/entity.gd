@@ -1,5 +1,5 @@
 extends RefCounted
-## A row with an identity that outlasts connections and schemas.
+## An entity: a row of synced state whose identity survives reconnects and schema changes.
 
 const _Entity := preload("entity.gd")
 const _Table := preload("table.gd")
@@ -7,7 +7,7 @@ const _Table := preload("table.gd")
 var parent: _Entity
 var key: Variant
 var table: _Table
-## The columns of its row, which the decoder changes in place.
+## The raw column values of the entity's row, which the decoder changes in place.
 var words: PackedInt32Array
 var blobs: Dictionary
 ## The match time of the last change.

@@ -7,21 +7,21 @@ const TYPES: PackedStringArray = ["bool", "int", "enum", "fixed", "angle", "floa
 const FLOAT_MAX := 3.4028234663852886e38
 
 var path: Array
-## The path's only name, or nothing for a field that is a whole row or lies in a struct.
+## The field's name if its path has exactly one element. Empty for a field that is the whole row or is nested in a struct.
 var name := ""
 var type: _Type
 var is_optional: bool
 var is_smooth: bool
-## A smooth field is not blended over a longer way.
+## The largest change of a smooth field that is still interpolated. A larger one snaps.
 var jump: float
-## Words for one unit.
+## The quantization scale: how many steps of the encoded integer make one unit of the value.
 var scale := 1.0
-## The largest word of an angle, or all bits.
+## The bit mask at which the encoded value wraps: an angle's largest encoded value, or all bits for other fields.
 var mask := -1
 var names: Array
-## The field's place in its table.
+## The field's index in its table.
 var index: int
-## The field's first own column. That of an optional field's flag is the one before.
+## The index of the first column that holds the field's value. An optional field's presence flag is in the column before it.
 var column: int
 
 
@@ -46,7 +46,7 @@ static func is_path(given: Variant) -> bool:
 	return given is Array and given.all(func(part: Variant) -> bool: return part is String)
 
 
-## Returns the nearest number of 32 bits.
+## Rounds a number to the nearest 32-bit float.
 static func single(value: float) -> float:
 	return PackedFloat32Array([value])[0]
 
@@ -67,7 +67,7 @@ func _init(given: Dictionary) -> void:
 		scale = (mask + 1) / TAU
 
 
-## Returns the field's value in a row with these columns.
+## Decodes the field's value from a row's raw columns.
 func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	if is_optional and not words[column - 1]:
 		return null
@@ -93,7 +93,8 @@ func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	return value
 
 
-## Returns a smooth field's values in rows with these words. `befores` gets those before the movement in column `last`.
+## Decodes a smooth field's values for many rows, each given as its raw columns. [code]befores[/code] gets the previous values, computed
+## from the delta in column [code]last[/code].
 func read_smooth(rows: Array, last: int, befores: PackedFloat64Array) -> Variant:
 	var values := PackedFloat64Array()
 	var at := column
@@ -119,14 +120,14 @@ func read_smooth(rows: Array, last: int, befores: PackedFloat64Array) -> Variant
 	return exact
 
 
-## Returns the value of a field that nobody has set.
+## Returns the field's default value, or null if it is optional.
 func blank() -> Variant:
 	if is_optional:
 		return null
 	return [false, 0, names[0] if names else null, 0.0, 0.0, 0.0, 0.0, "", PackedByteArray()][type]
 
 
-## Returns a value as the node will send it.
+## Quantizes a value the way the node does when it sends this field.
 func rounded(value: Variant) -> Variant:
 	if type in [_Type.BOOL, _Type.ENUM, _Type.TEXT, _Type.BYTES]:
 		return blank() if value == null else str(value) if value is StringName else value
@@ -143,7 +144,7 @@ func rounded(value: Variant) -> Variant:
 	return type_convert(word / scale, TYPE_INT if type == _Type.INT else TYPE_FLOAT)
 
 
-## Returns how far a smooth field moves from one value to another: an angle by the shorter arc.
+## Returns the signed distance between two values of an interpolated field. An angle takes the shorter arc.
 func distance(from: float, to: float) -> float:
 	if mask < 0:
 		return to - from
@@ -152,7 +153,7 @@ func distance(from: float, to: float) -> float:
 	return (((floori((to - from) * scale + 0.5) + half) & mask) - half) / scale
 
 
-## Returns the movement between two values, or NAN if it is not blended.
+## Returns the signed distance between two values, or NAN if the change is not to be interpolated.
 func way(from: Variant, to: Variant) -> float:
 	if not (is_smooth and (from is float or from is int) and (to is float or to is int)):
 		return NAN

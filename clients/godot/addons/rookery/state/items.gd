@@ -1,14 +1,14 @@
 extends RefCounted
-## Which item of a list is which after a frame. Frames have lists by place, so items are known by their values.
+## Matches a list's items before and after a frame. Frames address lists by index, so items are recognized by their values.
 ##
-## docs/reference/clients.md has the rules. Items are given by their places, in ascending order. Each is an array: all
-## that is in the item, and then a struct's own fields that are not smooth.
+## docs/reference/clients.md has the rules. Items are passed by index, in ascending order. Each is an array: the item's whole content,
+## followed by a struct's own fields that are not smooth.
 
 const _Paths := preload("paths.gd")
 
 
-## Returns, for places after the frame, the places that their items had before. `id` is where an item has its field
-## `id`, or 0.
+## Maps each list index after the frame to the index that its item had before. [code]id[/code] is the position of the field [code]id[/code]
+## in an item's array, or 0 if there is none.
 static func origins_of(before: Dictionary, after: Dictionary, id: int) -> Dictionary:
 	var origins := _pairs(before, after, {}, 0)
 	if after.is_empty() or after.values()[0].size() == 1:
@@ -30,7 +30,7 @@ static func origins_of(before: Dictionary, after: Dictionary, id: int) -> Dictio
 	return origins
 
 
-## Gives each struct that is still unknown the origin of its own place, if that is free.
+## Matches each struct that is still unmatched to the old item at the same index, unless that item is already matched.
 static func keep_places(before: Dictionary, after: Dictionary, origins: Dictionary) -> void:
 	var taken := set_of(origins.values())
 	for place: int in after:

@@ -1,5 +1,5 @@
 extends RefCounted
-## The schema of docs/reference/state-tables.md, checked: the tables that clients get, parents first.
+## Parses and validates a schema of synced state (docs/reference/state-tables.md) into the tables that clients get, parents first.
 
 const _Field := preload("field.gd")
 const _Json := preload("../driver/json.gd")
@@ -10,7 +10,7 @@ const FIELDS_MAX := 256
 const KEYS := ["none", "int", "seat", "text", "index"]
 
 var text: String
-## Empty if the text is no schema.
+## The schema's tables, parents first. Empty if the text is not a valid schema.
 var tables: Array[_Table] = []
 
 
@@ -21,7 +21,8 @@ func _init(schema: String) -> void:
 		tables.clear()
 
 
-## Returns the table of a name such as `cars` or `cars.hand`, or null. A list of lists is the outer one.
+## Returns the table with a name such as [code]cars[/code] or [code]cars.hand[/code], or null. For nested lists, which share a name, it
+## returns the outer one.
 func find(name: String) -> _Table:
 	for table in tables:
 		if table.name == name:

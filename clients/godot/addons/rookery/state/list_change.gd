@@ -1,7 +1,7 @@
 extends RefCounted
-## What a frame has done to a list, in terms of its items.
+## Turns one frame's changes to a list into signals about its items.
 ##
-## Only items that came and went are added and removed, and a struct stays the same dictionary wherever it moves. Each
+## Only items that really entered or left the list are added or removed, and a struct stays the same dictionary wherever it moves. Each
 ## signal is an exact operation on a copy of the list that grows and shrinks at its end.
 
 const _Entity := preload("entity.gd")
@@ -12,20 +12,20 @@ const _StateTree := preload("tree.gd")
 const _Table := preload("table.gd")
 
 var table: _Table
-## The entities of the places that the frame touches, as a set.
+## The set of entities at the list indexes that the frame changes.
 var entities := {}
-## Their slots, before and after the frame.
+## The tree slots of the list's changed items, from both before and after the frame.
 var slots: Array[_Slot] = []
 
 var _tree: _StateTree
 var _parent: _Entity
 var _array: Array
 var _length: int
-## By touched place: the item as the game knows it, and a copy of its values before the frame.
+## By changed index: the item object that the game holds. [code]_copies[/code] has a copy of its values from before the frame.
 var _items := {}
 var _copies := {}
 var _places := []
-## The places from which items have left the list, and those that new ones have.
+## The old indexes of the items that left the list. [code]_came[/code] has the indexes of the new items.
 var _gone := []
 var _came := []
 
@@ -38,7 +38,7 @@ func _init(tree: _StateTree, parent: _Entity, of: _Table, array: Array) -> void:
 	_length = array.size()
 
 
-## Copies the items that are about to change. Returns false if places say all there is to say.
+## Snapshots the list items that are about to change. Returns false if per-index changes are enough, so that items need no tracking.
 func keep() -> bool:
 	var sorted := entities.keys()
 	sorted.sort_custom(func(one: _Entity, other: _Entity) -> bool: return one.key < other.key)
@@ -58,7 +58,8 @@ func keep() -> bool:
 	return true
 
 
-## Finds the items after the frame was applied, and moves the structs with them. Returns false if that cannot be done.
+## Matches the old and new items after the frame was applied, and moves each struct's dictionary to its new index. Returns false if they
+## cannot be matched.
 func settle() -> bool:
 	var present := []
 	for entity: _Entity in entities:

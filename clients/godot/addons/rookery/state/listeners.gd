@@ -1,5 +1,6 @@
 extends RefCounted
-## The signals of `world.rows`. It applies a frame to the live tree and emits afterwards, so the game sees whole frames.
+## Emits the signals of [code]world.rows[/code]. It applies a whole frame to the live state first, so that handlers never see a partial
+## frame.
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
@@ -11,7 +12,7 @@ const _Table := preload("table.gd")
 
 var _tree: _StateTree
 var _all: Array[RookeryRows] = []
-## These have not heard of the rows that are there.
+## New listeners that have not yet got [code]added[/code] for the existing rows.
 var _new: Array[RookeryRows] = []
 
 
@@ -23,7 +24,7 @@ func add(rows: RookeryRows) -> void:
 	_new.append(rows)
 
 
-## Tells new listeners of the rows that are there.
+## Emits [code]added[/code] to new listeners for the rows that already exist.
 func announce() -> void:
 	while _new:
 		var rows: RookeryRows = _new.pop_front()

@@ -1,8 +1,8 @@
 extends RefCounted
-## Finds what has really changed in a copy, and gives each row an entity.
+## Works out what actually changed in the decoded state, and gives each row a stable identity (an entity).
 ##
-## A row is the same one as long as its table's path, its parent and its key are, unless one frame removes it from a map
-## and adds it again. The mirror makes no objects for the game; a tree does that from its changes.
+## A row keeps its identity as long as its table's path, its parent and its key stay the same, unless one frame removes it from a map and
+## adds it again. The mirror creates no objects for the game; [code]tree.gd[/code] does that from its changes.
 
 const _Changes := preload("changes.gd")
 const _Copy := preload("copy.gd")
@@ -12,24 +12,24 @@ const _Layout := preload("layout.gd")
 const _Paths := preload("paths.gd")
 const _Table := preload("table.gd")
 
-## The root is there from the first view on.
+## The root entity of the state; null until the first view (full snapshot) arrives.
 var root: _Entity
 var layout: _Layout
 
 var _copy: _Copy
 var _frames := 0
-## Whether a frame that was not read, such as a damaged one, has changed the words that entities share with the copy.
+## Whether a frame that the mirror has not read, such as a corrupt one, has modified the raw columns that entities share with the decoder.
 var _has_missed := false
-## By each entity, those below it by their tables' ids and their keys. In the entity they would make a cycle.
+## Each entity's children, by table id and then by key. Storing them in the entity would create a reference cycle.
 var _below := {}
 
 
-## Returns whether the copy has a frame that was not read.
+## Returns whether the decoded state [code]copy[/code] contains a frame that this mirror has not read yet.
 func is_behind(copy: _Copy) -> bool:
 	return copy != _copy or copy.frames != _frames
 
 
-## Returns the changes since the last call. The rows of another match are other rows whatever their keys.
+## Returns the changes since the last call. If [code]is_another_match[/code] is set, rows count as new even if their keys are the same.
 func read(copy: _Copy, is_another_match: bool, tick_ms: float) -> _Changes:
 	var is_step := copy == _copy and copy.frames == _frames + 1 and not copy.was_view
 	# A resume brings the same schema again, whose tables then stay the same objects.

@@ -1,8 +1,8 @@
 extends RefCounted
-## How a predicted row is drawn: between its last two steps, and with what is left of its corrections.
+## Computes how a predicted row is drawn: interpolated between its last two steps, and offset by the remaining corrections.
 ##
-## A motion lasts as long as its row is predicted, from its spawning through the server's first frame of it. So it is
-## also that row's identity on the screen.
+## A motion lasts as long as its row is predicted: from when the client spawns the row, and on after the server's version arrives. So it
+## also identifies the row for rendering.
 
 const _Entity := preload("entity.gd")
 const _Part := preload("part.gd")
@@ -13,7 +13,8 @@ const FADE_MS := 100.0
 var body: _Body
 var drawn := {}
 
-## For each field: its movement in the last step, and how far from the prediction it is still drawn.
+## How far each field moved in the last prediction step. [code]_errors[/code] has each field's remaining correction: how far from the
+## prediction it is still drawn.
 var _strides := PackedFloat64Array()
 var _errors := PackedFloat64Array()
 
@@ -23,22 +24,24 @@ class _Body:
 	var part: _Part
 	var key: Variant
 	var row: Dictionary
-	## The server's row. A spawned row has none until a frame shows it.
+	## The server's version of the row. A row that the client spawned has none until a frame contains it.
 	var entity: _Entity
 	var values: Array
 
 
-## Returns the share of a correction that is left after some time. `since` is NAN before the first drawing.
+## Returns the fraction of a correction that remains after decaying exponentially from [code]since[/code] to [code]now[/code].
+## [code]since[/code] is NAN before the first draw.
 static func fade_of(since: float, now: float) -> float:
 	return 1.0 if is_nan(since) else exp(minf(0.0, since - now) / FADE_MS)
 
 
-## The row has made a step from these values. Without any it stands still.
+## Records how far the row moved in a prediction step, from the values [code]before[/code]. If that is empty, the row did not move.
 func step(before: Array) -> void:
 	_strides = body.part.ways(before, body.values)
 
 
-## A frame has changed the row, which had these values.
+## Records the correction that a server frame made to the row, so that it can be smoothed out. [code]before[/code] has the row's previous
+## values.
 func correct(before: Array) -> void:
 	var fields := body.part.fields
 	if _errors.size() != fields.size() or _strides.size() != fields.size():
@@ -53,7 +56,7 @@ func correct(before: Array) -> void:
 			_errors[at] += error
 
 
-## Renews `drawn`. `ahead` is the share of the last step that is not shown yet.
+## Updates [code]drawn[/code], the row to render. [code]ahead[/code] is the fraction of the last step that is not shown yet.
 func draw(fade: float, ahead: float) -> void:
 	var part := body.part
 	_Paths.assign_structs(drawn, body.row, part.table.shape)

@@ -1,7 +1,7 @@
 extends RefCounted
-## Packs a channel's inputs by the schema that its node has offered (docs/reference/protocol.md).
+## Bit-packs a channel's inputs using the input schema that its node has offered (docs/reference/protocol.md).
 ##
-## Each frame builds on the one before, so every frame that is made must be sent.
+## Each frame is delta-encoded against the previous one, so every frame that is built must be sent.
 
 const _Field := preload("field.gd")
 const _Writer := preload("writer.gd")
@@ -13,7 +13,8 @@ const DOUBLE := 7
 const DECIMALS: PackedFloat64Array = [1.0, 10.0, 100.0, 1e3, 1e4, 1e5]
 const NUMBER_LIMIT := 1e15
 const STEPS_LIMIT := 1 << 30
-## A match takes a fraction that misses a bound by so much, or by this part of a bound beyond 1.
+## The tolerance by which a non-integer input may exceed a bound and still be accepted by the match. It is absolute for bounds up to 1, and
+## relative beyond that.
 const MARGIN := 2.4e-7
 const INT_LIMIT := 2147483648.0
 
@@ -36,15 +37,16 @@ class _Part:
 	var parts: Array
 	var low: float
 	var high: float
-	## The bounds of what the match takes, which may be more than can be packed.
+	## The lower bound of the values that the match accepts; [code]most[/code] is the upper. The range may be wider than what can be
+	## packed.
 	var least: float
 	var most: float
-	## The field's grid has `scale` steps in a `unit`.
+	## The field's quantization: [code]scale[/code] steps per [code]unit[/code].
 	var scale: float
 	var unit: float
-	## "grid", "float" or nothing.
+	## How the client rounds the value before sending: "grid" (to the field's steps), "float" (to 32 bits), or empty for not at all.
 	var rounding: String
-	## The value that was sent last; of an enum its position.
+	## The value last sent for this field; for an enum, its index.
 	var last := 0.0
 
 	static func all_of(struct: Dictionary) -> Array:
@@ -78,7 +80,8 @@ func _init(channel: int, offer: int, types: Array) -> void:
 		_types.append(_Part.all_of(type))
 
 
-## Rounds the input's `rounded()` fields in place, and returns whether `pack` takes it. Any other input travels as JSON.
+## Rounds the input's [code]rounded()[/code] fields in place, and returns whether [code]pack[/code] can encode it. Any other input is sent
+## as JSON.
 func prepare(input: Variant) -> bool:
 	return knows(input) and _prepare(_types[_place_of(input.type, _tags)], input, 1)
 
@@ -88,13 +91,14 @@ func knows(input: Variant) -> bool:
 	return input is Dictionary and _place_of(input.get("type"), _tags) >= 0
 
 
-## Returns the first number that the match will not take, which `pack` takes all the same: its `field`, and in `why`
-## the rest of a sentence. Returns nothing if there is none.
+## Finds the input's first number that the match will reject although [code]pack[/code] can encode it. Returns its [code]field[/code], and
+## in [code]why[/code] the end of an error sentence. Returns an empty dictionary if there is none.
 func stray_number(input: Variant) -> Dictionary:
 	return _stray_number(_types[_place_of(input.type, _tags)], input, str(input.type)) if knows(input) else {}
 
 
-## Returns the frame of a prepared input. `received` counts the channel's frames, and `shown` is a match time or -1.
+## Encodes an input that passed [code]prepare[/code] as a binary frame. [code]received[/code] is the number of frames to acknowledge, and
+## [code]shown[/code] the match time on screen, or -1.
 func pack(input: Dictionary, received: int, n: int, shown: int) -> PackedByteArray:
 	var writer := _Writer.new()
 	writer.varint(_channel * 8 + PACKED + (FIRST if _is_first else 0))

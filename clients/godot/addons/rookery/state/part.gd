@@ -1,5 +1,5 @@
 extends RefCounted
-## The predicted rows of one table. Those of the root are some of its fields. A part is made for one schema and seat.
+## Describes the predicted rows of one table, or the predicted fields of the root. A part is valid for one schema and one seat.
 
 const _Field := preload("field.gd")
 const _Part := preload("part.gd")
@@ -16,12 +16,12 @@ var stepped: Array[bool] = []
 ## The key of the only predicted row, or null.
 var only_key: Variant
 
-## The field that has the seat in a predicted row, or nothing.
+## The path of the field that marks a row as predicted when it holds the player's seat. Empty if rows are not selected by a field.
 var _owner := []
 var _seat: int
 
 
-## Returns what a name of `predict_rows` means, or null if the schema lacks it.
+## Resolves a name given to [code]predict_rows[/code] against a schema. Returns null if the schema has no such name.
 static func named(root: _Table, wanted: String, seat: int) -> _Part:
 	for child in root.children:
 		if child.key == "index" or not child.is_struct or not (wanted + ".").begins_with(child.name + "."):
@@ -58,7 +58,7 @@ func owns(row: Variant, key: Variant) -> bool:
 	return only_key == null or _Paths.is_equal(key, only_key)
 
 
-## Returns the keys among these that may be those of predicted rows.
+## Returns the keys in [code]rows[/code] that may belong to predicted rows.
 func candidates(rows: Dictionary) -> Array:
 	if only_key == null:
 		return rows.keys()
@@ -82,7 +82,8 @@ func values_of(row: Variant) -> Array:
 	return paths.map(func(path: Array) -> Variant: return _Paths.read(row, path))
 
 
-## Rounds the table's rows in a state as the node will. Those that are still as in `truth` need nothing.
+## Rounds the table's rows in [code]state[/code] the way the node will. Rows that still equal the server's, in [code]truth[/code], are
+## skipped.
 func round_in(state: Dictionary, truth: Dictionary) -> void:
 	if table.parent < 0:
 		for at in paths.size():
@@ -95,7 +96,7 @@ func round_in(state: Dictionary, truth: Dictionary) -> void:
 			table.rounded(rows[key])
 
 
-## Returns how far each field moves between two lists of values. What is not blended does not move.
+## Returns how far each field moves between two lists of values, with 0 for a change that is not interpolated.
 func ways(from: Array, to: Array) -> PackedFloat64Array:
 	var found := PackedFloat64Array()
 	for at in fields.size():
@@ -104,7 +105,7 @@ func ways(from: Array, to: Array) -> PackedFloat64Array:
 	return found
 
 
-## Moves the smooth fields of a row by a multiple of these ways.
+## Moves each smooth field of a row by its entry in [code]by[/code], multiplied by [code]times[/code].
 func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
 	for at in by.size():
 		var value: Variant = _Paths.read(row, paths[at]) if by[at] else null
@@ -112,7 +113,8 @@ func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
 			_Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
 
 
-## Shrinks errors in place. One of a hundredth of the field's step is gone.
+## Multiplies the remaining corrections by [code]fade[/code], in place. One below a hundredth of the field's quantization step becomes
+## zero.
 func fade_out(errors: PackedFloat64Array, fade: float) -> void:
 	for at in errors.size():
 		errors[at] *= fade

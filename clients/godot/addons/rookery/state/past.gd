@@ -1,25 +1,25 @@
 extends RefCounted
-## The state as it was a moment ago. Changes wait here until their time is shown, and smooth fields are blended as
-## docs/reference/protocol.md says.
+## The interpolation buffer: holds the slightly delayed state that is rendered. Changes wait here until their time is displayed, and smooth
+## fields are interpolated as docs/reference/protocol.md specifies.
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
 const _Field := preload("field.gd")
 const _StateTree := preload("tree.gd")
 
-## While nothing is drawn, frames wait no longer than this beyond the two ticks. The clock is never so far behind.
+## How long frames stay buffered, beyond the two ticks of delay, while nothing is drawn. The render clock never lags that far.
 const KEPT_MS := 1000.0
 const FRAMES_MAX := 1000
 
 var tree := _StateTree.new()
 
 var _frames: Array[_Changes] = []
-## What the last drawing has found out about the updates that it blended.
+## Caches the interpolation deltas computed in the last draw, by batch of updates.
 var _blends := {}
 
 
 class _Blend:
-	## For each field, each row's way from the value before.
+	## For each field, each row's delta from its previous value.
 	var ways: Array[PackedFloat64Array] = []
 
 	func _init(updates: _Changes._Updates) -> void:
@@ -38,7 +38,7 @@ class _Blend:
 			ways.append(way)
 
 
-## Begins with these entities, parents first.
+## Creates the delayed state from these entities. Parents must come first.
 func _init(entities: Array[_Entity]) -> void:
 	for entity in entities:
 		tree.add(entity, entity.table, entity.values())
@@ -56,7 +56,7 @@ func reach(time: float) -> void:
 		tree.apply(_frames.pop_front())
 
 
-## Makes the tree show a match time that is no earlier than the last one.
+## Advances the delayed state to this match time, interpolating smooth fields. The time must not go backwards.
 func show(time: float, tick_ms: float) -> void:
 	if _frames.size() > 1 and _frames[0].time <= time and time < _frames[1].time:
 		_drop_continued(_frames[0], _frames[1], tick_ms)

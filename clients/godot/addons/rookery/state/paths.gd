@@ -11,7 +11,7 @@ static func read(value: Variant, path: Array) -> Variant:
 	return value
 
 
-## Sets what is at a path that is not empty, and makes the structs on the way.
+## Sets the value at a non-empty path, creating any missing structs along it.
 static func write(struct: Dictionary, path: Array, value: Variant) -> void:
 	for at in path.size() - 1:
 		if struct.get(path[at]) is not Dictionary:
@@ -25,7 +25,7 @@ static func keys_of(rows: Variant) -> Array:
 	return rows.keys() if rows is Dictionary else range(rows.size()) if rows is Array else []
 
 
-## Compares two values of any types. For `==` that would be an error.
+## Compares two values that may have different types, which would be an error with [code]==[/code].
 static func is_equal(one: Variant, other: Variant) -> bool:
 	return typeof(one) == typeof(other) and one == other
 
@@ -34,7 +34,7 @@ static func snapshot(value: Variant) -> Variant:
 	return value.duplicate(true) if value is Dictionary or value is Array else value
 
 
-## Copies a row and the structs of its table's `shape`. The copy shares the row's collections.
+## Copies a row and its nested structs, which [code]shape[/code] lists. The copy shares the row's maps and lists.
 static func copy_structs(row: Variant, shape: Dictionary) -> Variant:
 	if row is not Dictionary:
 		return row
@@ -45,7 +45,8 @@ static func copy_structs(row: Variant, shape: Dictionary) -> Variant:
 	return copy
 
 
-## Makes `to` equal to `from`, and returns it. It keeps its own structs, and shares the collections of `from`.
+## Copies [code]from[/code] into [code]to[/code], and returns [code]to[/code]. Its nested structs are updated in place, while maps and
+## lists are shared with [code]from[/code].
 static func assign_structs(to: Dictionary, from: Dictionary, shape: Dictionary) -> Dictionary:
 	_keep_keys_of(to, from)
 	for name: String in from:
@@ -56,7 +57,8 @@ static func assign_structs(to: Dictionary, from: Dictionary, shape: Dictionary) 
 	return to
 
 
-## Returns `to` made equal to `from`. The two share nothing, and what is in `to` stays the same object where it can.
+## Deep-copies [code]from[/code] into [code]to[/code], and returns the result. Objects already in [code]to[/code] are updated in place
+## where possible.
 static func assign_all(to: Variant, from: Variant) -> Variant:
 	if to is Dictionary and from is Dictionary:
 		_keep_keys_of(to, from)

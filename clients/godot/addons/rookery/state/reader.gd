@@ -5,14 +5,15 @@ extends RefCounted
 
 const WIDTHS: PackedInt32Array = [0, 2, 5, 9, 13, 18, 32]
 const ENDS_EARLY := "it ends too early"
-## Zeros after the frame. A row of 256 fields can be read from its last bit on without a check.
+## How many zero bytes are appended to the frame, so that a row of 256 fields can be read without bounds checks, even starting at the
+## frame's last bit.
 const PADDING := 4096
 
 ## How many bits have been read.
 var at := 0
 var end: int
 var bytes: PackedByteArray
-## Why the frame is refused, or nothing.
+## Why the frame is corrupt, or an empty string if it is not.
 var damage := ""
 
 
@@ -24,7 +25,7 @@ func _init(frame: PackedByteArray) -> void:
 	bytes = frame + zeros
 
 
-## Returns UTF-8 as text. A mark of byte order belongs to the text, and U+FFFD stands for NUL, which no String holds.
+## Decodes UTF-8. A byte order mark is kept as part of the text. NUL, which a String cannot hold, becomes U+FFFD.
 static func text_of(utf8: PackedByteArray) -> String:
 	var parts := PackedStringArray()
 	var from := 0
@@ -74,7 +75,7 @@ func count() -> int:
 	return (1 << zeros) + bits(zeros) - 1 if zeros else 0
 
 
-## Reads a signed word, whose width is given by up to six ones.
+## Reads a zigzag-encoded signed integer, whose bit width is selected by a prefix of up to six 1 bits.
 func number() -> int:
 	var head := bytes.decode_u16(at >> 3) >> (at & 7)
 	var ones := 0

@@ -1,13 +1,13 @@
 extends RefCounted
-## A session's frames of synced state. It keeps a copy for each match, confirms frames, and makes compact inputs.
+## Receives a session's frames of synced state: keeps the decoded state of each match, acknowledges frames, and builds compact inputs.
 ##
 ## It has no clock and no socket of its own.
 
 ## A frame is to be sent on the current connection.
 signal wrote(frame: PackedByteArray)
-## A frame shows the inputs up to `n`.
+## Emitted when a frame of synced state includes the effects of the inputs up to number [code]n[/code].
 signal counted(match_id: String, n: int)
-## A frame has been applied to the match's copy.
+## Emitted when a frame has been applied to the match's decoded state.
 signal updated(match_id: String)
 
 const _Channel := preload("channel.gd")
@@ -22,7 +22,8 @@ const PACE := 5
 const OFFER := 6
 const PACE_HOLDS_MS := 1000
 const MATCH_ID_LENGTH := 26
-## No node refuses a frame of 1,024 bytes. A larger input travels as a request, whose size the session checks.
+## The largest payload of a compact input, so that its frame stays within the 1,024 bytes that every node accepts. A larger input is sent
+## as a request, whose size the session checks.
 const COMPACT_MAX := 990
 const ENDS := [
 	"match.left", "match.detached", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"
@@ -30,11 +31,11 @@ const ENDS := [
 
 ## The channels of the current connection, by their numbers.
 var _channels := {}
-## The channel of the match that has ended last. Its join may be answered only after that.
+## The channel of the match that ended last. It is kept because that match's join may complete only after the end.
 var _ended: _Channel
 
 
-## A new connection begins.
+## Drops all channels. Called when a new connection begins.
 func reset() -> void:
 	_channels.clear()
 
@@ -50,7 +51,8 @@ func hear_message(message: Dictionary) -> void:
 		channel.is_stale = true
 
 
-## Returns false for a damaged frame. The session then resumes on a new connection, which brings a new view.
+## Applies a frame of synced state. Returns false if it is corrupt; the session then resumes on a new connection, which starts with a full
+## snapshot.
 func hear_frame(frame: PackedByteArray) -> bool:
 	var reader := _Reader.new(frame)
 	reader.bits(8)
@@ -75,7 +77,7 @@ func has(match_id: String) -> bool:
 	return _find(match_id) != null
 
 
-## Returns the match's channel once it has a view, or null.
+## Returns the match's state channel, or null until it has received a view (a full snapshot).
 func channel_of(match_id: String) -> _Channel:
 	var channel := _find(match_id)
 	if not channel and _ended and _ended.match_id == match_id:
@@ -83,13 +85,14 @@ func channel_of(match_id: String) -> _Channel:
 	return channel if channel and channel.copy.frames > 0 and not channel.is_stale else null
 
 
-## Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.
+## Returns the factor by which to scale the seat's input rate, so that inputs reach a paced match just in time. 1 is the normal rate.
 func pace_of(match_id: String) -> float:
 	var channel := _find(match_id)
 	return channel.pace if channel and channel.copy.time <= channel.pace_until else 1.0
 
 
-## Returns an input for the seat, and rounds `data` in place. `shown` is the match time on the player's screen, or -1.
+## Builds a seat input from [code]data[/code], which it rounds in place. [code]shown[/code] is the match time on the player's screen, or
+## -1.
 func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	var channel := channel_of(match_id)
 	if not channel:
@@ -107,7 +110,8 @@ func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	return made
 
 
-## Returns why the match will drop an input for one of its numbers, as `Packer.stray_number` does.
+## Checks whether the match will drop an input because one of its numbers is invalid. Returns the same dictionary as
+## [code]Packer.stray_number[/code].
 func stray_number(match_id: String, data: Variant) -> Dictionary:
 	var channel := _find(match_id)
 	return channel.packer.stray_number(data) if channel and channel.packer else {}

@@ -1,7 +1,7 @@
 extends RefCounted
-## What a prediction covers: one row, or the player's rows of several tables. It is made for one schema and seat.
+## Defines what a prediction covers: one row, or the player's rows in several tables. A scope is valid for one schema and one seat.
 ##
-## A scope copies and rounds the state that the step function works on, and lists the predicted rows in it.
+## It copies and rounds the state that the step function works on, and lists the predicted rows in it.
 
 const _Mirror := preload("mirror.gd")
 const _Motion := preload("motion.gd")
@@ -10,7 +10,7 @@ const _Paths := preload("paths.gd")
 const _Table := preload("table.gd")
 
 var parts: Array[_Part] = []
-## The names that the schema lacks.
+## The names given for prediction that the schema does not have.
 var unknown := PackedStringArray()
 
 var _mirror: _Mirror
@@ -20,7 +20,8 @@ var _seat: int
 var _is_one_row: bool
 
 
-## With `is_one_row`, `names` is one table, and the row is that of the seat.
+## Creates the scope for the predicted [code]names[/code]. With [code]is_one_row[/code], [code]names[/code] holds one table, and only the
+## seat's row in it is predicted.
 func _init(mirror: _Mirror, truth: Dictionary, names: PackedStringArray, seat: int, is_one_row: bool) -> void:
 	_mirror = mirror
 	_truth = truth
@@ -41,7 +42,7 @@ func is_for(seat: int) -> bool:
 	return seat == _seat and _root == _mirror.root.table
 
 
-## Returns a copy of the server's state that the step function may change. For one row it has nothing else.
+## Returns a copy of the server's state that the step function may change. When a single row is predicted, the copy contains only that row.
 func copy() -> Dictionary:
 	if not _is_one_row:
 		return _truth.duplicate(true)
@@ -52,7 +53,8 @@ func copy() -> Dictionary:
 	return state
 
 
-## Returns what the step function gets of a copy: the row, which may be null, or the state.
+## Returns the step function's argument, taken from a copy of the state: the predicted row (which may be null), or the whole state if
+## several rows are predicted.
 func subject(state: Dictionary) -> Variant:
 	if not _is_one_row:
 		return state
@@ -71,7 +73,7 @@ func round_in(state: Dictionary) -> void:
 		part.round_in(state, _truth)
 
 
-## Returns the predicted rows in a state, by ids that outlast the schema.
+## Returns the predicted rows in a state, keyed by ids that stay the same across schema changes.
 func bodies(state: Dictionary) -> Dictionary:
 	var found := {}
 	for part in parts:
@@ -89,7 +91,7 @@ func bodies(state: Dictionary) -> Dictionary:
 	return found
 
 
-## Returns a copy of each part's rows. A step may make any of them a predicted one.
+## Returns a copy of all rows of each predicted table, since a step may turn any of them into a predicted row.
 func snapshot(state: Dictionary) -> Dictionary:
 	var copies := {}
 	for part in parts:

@@ -1,8 +1,8 @@
 extends RefCounted
-## Puts predicted rows into the past that is shown.
+## Overlays predicted rows on the delayed, interpolated state that is rendered.
 ##
-## A row keeps one dictionary for as long as it is shown, whether its values come from the past or from a prediction.
-## The screen takes that dictionary over, and the past goes on with another that nobody sees.
+## A row keeps one dictionary for as long as it is shown, whether its values are interpolated or predicted. The screen takes that
+## dictionary over, and the delayed state continues with a hidden copy.
 
 const _Entity := preload("entity.gd")
 const _Motion := preload("motion.gd")
@@ -12,31 +12,31 @@ const _Slot := preload("slot.gd")
 const _StateTree := preload("tree.gd")
 
 var _tree: _StateTree
-## The dictionaries that are shown for entities of the past.
+## The dictionaries that the screen has taken over from the delayed state, by entity.
 var _objects := {}
-## The entities of the past whose place a prediction has filled or emptied in this drawing.
+## The entities of the delayed state that a prediction has replaced or hidden in the current draw.
 var _covered := {}
-## By the prediction, and then by the name of the part.
+## The render state of the predicted rows ([code]_Stands[/code]), by prediction and then by the name of the predicted table or field.
 var _stands := {}
 var _drawn_at := NAN
 var _fade := 1.0
 
 
-## A row that is predicted, or has just been.
+## The render state of a row that is predicted, or is being blended back from a prediction.
 class _Stand:
 	var object := {}
-	## None once the row follows the past again.
+	## The row's prediction state; null once the row follows the server's delayed state again.
 	var motion: _Motion
 	var entity: _Entity
-	## How far from its place each field is still drawn, after the row has passed from the past to the prediction or back.
+	## Each field's remaining visual offset, which fades out after the row switches between interpolation and prediction.
 	var offsets := PackedFloat64Array()
 
 
-## The rows that the screen draws for one part.
+## The rows that the screen draws for one predicted table or field.
 class _Stands:
 	var part: _Part
 	var rows := {}
-	## The keys of the rows of the past that are hidden.
+	## The keys of the rows of the delayed state that are hidden because the prediction no longer has them.
 	var hidden := {}
 
 
@@ -44,7 +44,8 @@ func _init(tree: _StateTree) -> void:
 	_tree = tree
 
 
-## Begins a drawing, before the past is blended. The past is shown in the place of predictions that are not `going`.
+## Begins rendering a frame; call it before the delayed state is interpolated. Rows of predictions that are not in [code]going[/code] go
+## back to showing the delayed state.
 func begin(now: float, going: Array) -> void:
 	_fade = _Motion.fade_of(_drawn_at, now)
 	_drawn_at = now
@@ -56,7 +57,7 @@ func begin(now: float, going: Array) -> void:
 			_stands.erase(prediction)
 
 
-## Shows the rows of a prediction. `state` is its state after all inputs.
+## Overlays a prediction's rows on the rendered state. [code]state[/code] is the predicted state after all inputs.
 func cover(prediction: Object, parts: Array[_Part], state: Dictionary, motions: Array) -> void:
 	var all: Dictionary = _stands.get_or_add(prediction, {})
 	for stands: _Stands in all.values():
@@ -83,7 +84,7 @@ func cover(prediction: Object, parts: Array[_Part], state: Dictionary, motions: 
 			_tree.root_slot.place(path, _Paths.read(ahead[null].drawn, path))
 
 
-## Ends a drawing: the dictionaries that no prediction has filled follow the past.
+## Finishes rendering a frame: dictionaries that no prediction has written to get their values from the delayed state.
 func end() -> void:
 	for entity: _Entity in _objects.keys():
 		var slot: _Slot = _tree.slots.get(entity)

@@ -1,34 +1,36 @@
 extends RefCounted
-## The signals of `world.shown_rows`. It compares each drawing with the one before, and knows nothing of frames.
+## Emits the signals of [code]world.shown_rows[/code] by comparing each rendered state with the previous one. It knows nothing of server
+## frames.
 ##
-## So the game hears of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
+## So the game is told of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
 
 const _Paths := preload("paths.gd")
 const _StateTree := preload("tree.gd")
 const _Table := preload("table.gd")
 
-## Whether signals are being emitted. The drawing must not change meanwhile.
+## Whether signals are being emitted. The rendered state must not change while they are.
 var is_telling := false
 
-## Outer tables come first.
+## All listeners, sorted so that those of outer tables come first.
 var _all: Array[RookeryRows] = []
 var _has_new := false
-## The signals that a drawing causes, each as the arguments of `_emit`.
+## The pending [code]removed[/code] signals of the current draw, each as the arguments of [code]_emit[/code]. [code]_added[/code] and
+## [code]_changed[/code] hold the other two kinds.
 var _removed: Array[Array] = []
 var _added: Array[Array] = []
 var _changed: Array[Array] = []
 
 
-## A row of the drawing before: one that the listener has heard of, or one on the way to those.
+## A row from the previous draw: one that was reported to the listener, or an ancestor of such rows.
 class _Known:
 	var row: Variant
 	var key: Variant
 	var parents: Array
 	var is_told := false
-	## Its fields, if somebody listens to changes.
+	## A copy of the row's fields from the previous draw, kept only if [code]changed[/code] has a handler.
 	var before: Variant
 	var below := {}
-	## Of the root: the version of the tree in the drawing before.
+	## For the root only: the tree's [code]version[/code] at the previous draw, used to skip unchanged trees.
 	var version := -1
 
 
@@ -39,8 +41,8 @@ func add(rows: RookeryRows) -> void:
 	_has_new = true
 
 
-## Emits removals with children before their parents, then additions with parents first, then changes. Listeners that
-## a handler adds hear of the same drawing.
+## Emits the signals for the current draw: removals with children before parents, then additions with parents first, then changes.
+## Listeners that a handler adds get signals for the same draw.
 func tell(tree: _StateTree) -> void:
 	RookeryRows._prune(_all)
 	_has_new = true

@@ -1,5 +1,5 @@
 extends RefCounted
-## An entity's place in a tree, and the game's object for it.
+## A slot: holds the game's object for one entity, and knows its position in a state tree.
 
 const _Paths := preload("paths.gd")
 const _Slot := preload("slot.gd")
@@ -24,7 +24,7 @@ func write(values: Array) -> void:
 		place(field.path, values[field.index])
 
 
-## Sets what is at a path of the row. The empty path is the row itself.
+## Sets the value at a path within the row. The empty path replaces the row itself.
 func place(path: Array, part: Variant) -> void:
 	if path:
 		_Paths.write(value, path, part)
@@ -33,7 +33,7 @@ func place(path: Array, part: Variant) -> void:
 		show(part)
 
 
-## Puts a row into the slot's place in its parent. The slot's own value stays as it is.
+## Writes [code]row[/code] into the parent's object at this slot's position. The slot's own [code]value[/code] is unchanged.
 func show(row: Variant) -> void:
 	if not parent:
 		return
@@ -49,7 +49,7 @@ func show(row: Variant) -> void:
 		rows[key] = row
 
 
-## Empties the slot's place in its parent.
+## Removes the row from the parent's object at this slot's position.
 func hide() -> void:
 	var rows: Variant = _Paths.read(parent.value, table.path)
 	if table.key == "none":
@@ -66,7 +66,7 @@ func hide() -> void:
 			rows.pop_back()
 
 
-## Returns the keys of the rows above, from the outermost on.
+## Returns the keys of the ancestor rows, outermost first.
 func parent_keys() -> Array:
 	var keys := []
 	var above := parent

@@ -11,21 +11,21 @@ var index: int
 ## The number of the parent table, or -1 for the root.
 var parent := -1
 var path: Array
-## The path from the root, with dots.
+## The table's dotted path from the root of the state.
 var name := ""
-## Tables of two schemas with the same `id` have the same rows.
+## Identifies the table across schema versions: tables with the same [code]id[/code] hold the same rows.
 var id: String
-## "none", "int", "seat", "text" or "index".
+## The type of the table's keys: "none", "int", "seat", "text" or "index".
 var key: String
-## Whether a row is one value, and whether it is a struct. Otherwise it is a collection.
+## Whether each row is a single plain value. [code]is_struct[/code] says whether it is a struct. If neither, it is a collection.
 var is_plain: bool
 var is_struct := true
 var fields: Array[_Field] = []
 var smooth: Array[_Field] = []
 var children: Array[_Table] = []
-## The structs within a row: by each one's name, those within it.
+## The tree of structs nested in a row: maps each struct's name to the same kind of dictionary for the structs inside it.
 var shape := {}
-## For each column: 0 for a word, or the type of a field of text or bytes.
+## Each column's kind: 0 for an integer, or the field's type for text or bytes.
 var kinds := PackedInt32Array()
 ## For each column, the number of its field.
 var owners := PackedInt32Array()
@@ -50,7 +50,7 @@ func _init(given: Dictionary, number: int, above: _Table) -> void:
 		above.is_struct = above.is_struct and not path.is_empty()
 
 
-## Finds `shape`, once the children have theirs.
+## Computes [code]shape[/code]. The child tables must have computed theirs first.
 func find_shape() -> void:
 	for field in fields:
 		_struct_at(field.path.slice(0, -1))
@@ -61,7 +61,7 @@ func find_shape() -> void:
 			_struct_at(child.path.slice(0, -1))
 
 
-## Returns what stands in the table's place while it has no rows.
+## Returns the value that represents the table when it has no rows: null, [code][][/code] or [code]{}[/code].
 func empty() -> Variant:
 	if key == "none":
 		return null
@@ -70,7 +70,8 @@ func empty() -> Variant:
 	return {}
 
 
-## Returns each field of a row with its path, as `[Field, Array]`. A field with a rule of its own is a child table.
+## Returns each field of a row with its path, as [code][Field, Array][/code]. That includes fields with their own visibility rule, which
+## are stored as child tables.
 func leaves(prefix := []) -> Array[Array]:
 	var found: Array[Array] = []
 	for field in fields:
@@ -81,7 +82,7 @@ func leaves(prefix := []) -> Array[Array]:
 	return found
 
 
-## Rounds a row with all that is in it as the node will, in place if it is a struct. Missing fields get their defaults.
+## Recursively rounds a row the way the node will, in place if it is a struct. Missing fields get their defaults.
 func rounded(row: Variant) -> Variant:
 	if not is_struct:
 		return fields[0].rounded(row) if is_plain else children[0].all_rounded(row)

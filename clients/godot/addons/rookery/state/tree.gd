@@ -1,7 +1,7 @@
 extends RefCounted
-## The game's dictionaries and arrays for a set of entities, changed in place.
+## Maintains the dictionaries and arrays that the game sees for a set of entities, updating them in place.
 ##
-## A world has one tree for the newest state, and one for the past that it shows.
+## A world has one tree for the newest state, and one for the delayed state that is rendered.
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
@@ -15,19 +15,20 @@ var root := {}
 var root_slot: _Slot
 ## The slot of each entity, parents first.
 var slots := {}
-## The values of the root's fields, which a prediction may cover.
+## The server's values of the root's fields, kept because a prediction may overwrite them in [code]root[/code].
 var root_values := []
-## Counts the times that a row's object has come, gone or been replaced.
+## A counter that increases whenever a row's object is added, removed or replaced.
 var version := 0
 
-## By the id of each top-level table, its entities by their keys.
+## The entities of the top-level tables, by table id and then by key.
 var _tops := {}
-## The last answers of `structs_of` in this version, as `[entities, structs]` by the first field.
+## Caches the results of [code]structs_of[/code] for the current [code]version[/code], as [code][entities, structs][/code] keyed by the
+## batch's first field.
 var _found := {}
 var _found_in := 0
 
 
-## Applies a frame. Returns the slots that came and went, each as `[is_added, Slot]`.
+## Applies a frame's changes. Returns the slots that were added or removed, each as [code][is_added, Slot][/code].
 func apply(changes: _Changes) -> Array[Array]:
 	var comings: Array[Array] = []
 	version += changes.steps.size()
@@ -73,7 +74,7 @@ func entities_of(table: _Table) -> Dictionary:
 	return _tops.get_or_add(table.id, {})
 
 
-## Goes on with a copy of an entity's struct and of all that is in it.
+## Replaces an entity's struct in this tree with a deep copy, so that the tree no longer writes to the original.
 func renew(entity: _Entity) -> void:
 	var top: _Slot = slots[entity]
 	top.value = top.value.duplicate(true)
@@ -86,7 +87,7 @@ func renew(entity: _Entity) -> void:
 			slot.value = rows if slot.table.key == "none" else rows[slot.key]
 
 
-## Returns the structs of the updated rows. A row that the tree lacks, or has in another schema, gets a dummy.
+## Returns the dictionaries of the rows in a batch of updates. A row that the tree lacks, or holds under another schema, gets a dummy.
 func structs_of(updates: _Changes._Updates) -> Array:
 	if _found_in != version:
 		_found_in = version
@@ -105,7 +106,8 @@ func structs_of(updates: _Changes._Updates) -> Array:
 	return structs
 
 
-## Gives a field these values in the updated rows, whose `structs` are known.
+## Writes one field's new values to the rows in a batch of updates. [code]structs[/code] is the result of [code]structs_of[/code] for that
+## batch.
 func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Variant) -> void:
 	var name := field.name
 	if name:

@@ -11,7 +11,7 @@ var bytes := PackedByteArray([MARK])
 var _free := 0
 
 
-## Writes the lowest bits of a word that is not negative.
+## Writes the lowest [code]width[/code] bits of a non-negative integer.
 func bits(word: int, width: int) -> void:
 	while width > 0:
 		if _free == 0:

@@ -13,13 +13,13 @@ use super::super::wire::Wire;
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Channel {
     pub(in crate::machine) number: u64,
-    /// None until the node offers a schema of inputs.
+    /// The encoder of bit-packed inputs; `None` until the node offers an input schema.
     pub(in crate::machine) packer: Option<Packer>,
-    /// The frames since the schema.
+    /// How many frames have been received since the schema.
     received: u64,
     unconfirmed_frames: usize,
     unconfirmed_bytes: usize,
-    /// The last input that a frame has shown.
+    /// The number of the last input whose effect a frame has included.
     n: u64,
 }
 
@@ -31,7 +31,7 @@ impl Channel {
         }
     }
 
-    /// Counts a frame of `len` bytes that has rows. Returns the last input that it shows.
+    /// Counts a received frame of rows that is `len` bytes long. Returns the number of the last input whose effect it includes.
     pub(in crate::machine) fn hear(&mut self, frame: &Frame<'_>, len: usize, wire: &mut Wire) -> Result<u64, Damaged> {
         let inputs = frame.inputs()?;
         self.n = match frame.kind {

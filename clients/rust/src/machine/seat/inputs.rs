@@ -1,6 +1,6 @@
-//! What the application sends to one match: numbered inputs, each applied once and in order, and values of which only the newest counts.
-//! The seat says when they may go out. A compact input is a frame of synced state the first time, and an ordinary request when it is
-//! repeated, because only a request is told why it is refused.
+//! Queues the application's inputs to one match: numbered inputs, each applied once and in order, and latest-wins values. The seat decides
+//! when they may be sent. A compact input is sent as a binary frame the first time, but is resent as an ordinary request, because only a
+//! request gets an answer that explains a refusal.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -36,9 +36,10 @@ struct Input {
 /// How an input is sent, and when it is done.
 #[derive(Debug)]
 pub(super) enum Form {
-    /// Done when it is applied.
+    /// An ordinary request, which completes when the match has applied the input.
     Request,
-    /// Done when a frame shows its effects. Without `bytes` it does not fit a frame, and is sent as a request.
+    /// A compact input, which completes when a frame of synced state includes its effects. If `bytes` is `None`, it does not fit a compact
+    /// frame and is sent as a request.
     Compact {
         bytes: Option<Bytes>,
         shown_ms: Option<u64>,
@@ -55,21 +56,21 @@ struct Latest {
 #[derive(Debug)]
 pub(super) struct Inputs {
     open: VecDeque<Input>,
-    /// Compact inputs that are applied and that no frame has shown yet, with their numbers.
+    /// The compact inputs that the match has applied but that no frame has included yet, with their numbers.
     unshown: VecDeque<(u64, CallId)>,
     /// The number of the newest input.
     last: u64,
-    /// Inputs up to this number are under way on this connection.
+    /// The number of the last input that was sent on the current connection.
     sent: u64,
     latest: BTreeMap<String, Latest>,
     versions: u64,
-    /// The server asked for a pause until then.
+    /// The time until which sending is paused, because the server asked the client to back off.
     held_until: Option<Time>,
     resend_at: Option<Time>,
 }
 
 impl Inputs {
-    /// The seat's inputs up to `n` are applied.
+    /// Creates an empty queue for a seat whose inputs up to number `n` are already applied.
     pub(super) fn new(n: u64) -> Self {
         Self {
             open: VecDeque::new(),
@@ -83,8 +84,7 @@ impl Inputs {
         }
     }
 
-    /// When inputs are sent again if nothing is heard of them.
-    /// Whether every numbered input has its outcome.
+    /// Whether every numbered input has completed or failed.
     pub(super) fn is_empty(&self) -> bool {
         self.open.is_empty() && self.unshown.is_empty()
     }
@@ -124,7 +124,7 @@ impl Inputs {
         self.latest.clear();
     }
 
-    /// The seat is there again, with its inputs up to `n` applied.
+    /// Resynchronizes the inputs when the seat becomes active on a connection. The match has applied them up to number `n`.
     pub(super) fn resume(&mut self, n: u64, wire: &mut Wire) {
         self.held_until = None;
         self.latest.values_mut().for_each(|value| value.is_sent = false);
@@ -142,8 +142,8 @@ impl Inputs {
         self.await_answers(wire.now);
     }
 
-    /// A frame shows the effects of the inputs up to `n`. It settles only compact ones: the answer to a request may still say that its input
-    /// has failed.
+    /// Completes the compact inputs up to `n`, whose effects a frame has included. Inputs sent as requests wait for their own answers,
+    /// which may still be errors.
     pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
         let is_shown = |input: &Input| input.n <= n && matches!(input.form, Form::Compact { .. });
         while let Some(input) = self.open.iter().position(is_shown).and_then(|at| self.open.remove(at)) {
@@ -182,7 +182,8 @@ impl Inputs {
         self.unshown.drain(..).for_each(|(_, call)| wire.done(call));
     }
 
-    /// Input `n` is due. A gap before what is open would hold the seat up for good.
+    /// Renumbers the pending inputs to start at `n`, the number that the match expects next. A gap in the numbers would block the seat's
+    /// inputs forever.
     pub(super) fn renumber(&mut self, n: u64) {
         if self.open.front().map_or(self.last + 1, |input| input.n) <= n {
             return;
@@ -193,25 +194,25 @@ impl Inputs {
         self.last = n + self.open.len() as u64 - 1;
     }
 
-    /// What is under way from `n` on counts as not sent.
+    /// Marks the inputs from number `n` on as unsent, so that they are resent.
     pub(super) fn rewind(&mut self, n: u64) {
         let first = self.open.front().map_or(0, |input| input.n);
         self.sent = n.max(first).saturating_sub(1);
     }
 
-    /// A pause or the wait for answers is over: all is sent again.
+    /// Marks all pending inputs for resending. Called when a backoff ends or the wait for their answers times out.
     pub(super) fn wake(&mut self) {
         self.held_until = None;
         self.rewind(0);
     }
 
-    /// Whether an input waits for room in the window.
+    /// Whether an unsent input fits into the send window.
     pub(super) fn has_unsent(&self) -> bool {
         let end = self.open.front().map_or(0, |input| input.n) + WINDOW;
         self.sent < self.last && self.sent + 1 < end
     }
 
-    /// Sends what is not under way.
+    /// Sends the inputs that are not in flight yet, unless sending is paused.
     pub(super) fn flush(&mut self, seat: SeatId, target: &str, mut channel: Option<&mut Channel>, wire: &mut Wire) {
         if self.held_until.is_some() && !is_due(self.held_until, wire.now) {
             return;
@@ -290,7 +291,7 @@ impl Inputs {
         }
     }
 
-    /// The server does not take the input, and its number goes to the next one.
+    /// Fails an input that the server rejected, and renumbers the later inputs to close the gap.
     fn discard(&mut self, index: usize, error: Error, wire: &mut Wire) {
         let Some(input) = self.open.remove(index) else {
             return;
@@ -301,13 +302,13 @@ impl Inputs {
         wire.refuse(input.call, error);
     }
 
-    /// Nothing is sent for so long, and then everything that is open.
+    /// Pauses sending for `ms` milliseconds (default `RETRY_MS`), after which all pending inputs are resent.
     fn hold(&mut self, ms: Option<Time>, now: Time) {
         let until = now + ms.unwrap_or(RETRY_MS);
         self.held_until = self.held_until.max(Some(until));
     }
 
-    /// Refuses everything that is open.
+    /// Fails all pending inputs with this error.
     pub(super) fn refuse_all(&mut self, error: &Error, wire: &mut Wire) {
         self.forget_unshown(wire);
         for input in self.open.drain(..) {
@@ -315,7 +316,8 @@ impl Inputs {
         }
     }
 
-    /// The seat is another one now: what was not applied will not be, as far as it can be known.
+    /// Fails all pending inputs, because the seat that they were meant for was given up or replaced. For those already sent, the error says
+    /// that the outcome is unknown.
     pub(super) fn abandon(&mut self, wire: &mut Wire) {
         self.forget_unshown(wire);
         for input in self.open.drain(..) {

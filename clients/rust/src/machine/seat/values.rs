@@ -1,4 +1,4 @@
-//! Which published values of a match the application knows, and which of them are not there any more.
+//! Tracks which of a match's published values the application has received, and detects those that were removed during a disconnect.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Values {
     /// The `seq` of each key's value.
     known: BTreeMap<String, u64>,
-    /// Keys that the server has not named since the seat came back.
+    /// The keys that the server has not resent since the seat was resumed. Those that remain were removed in the meantime.
     unconfirmed: BTreeSet<String>,
     questions: u64,
 }
 
 impl Values {
-    /// A value is published or removed. Returns whether that is new.
+    /// Records that a value was published or removed. Returns false if the update is a duplicate or stale.
     pub(super) fn hear(&mut self, key: &str, seq: u64, is_there: bool) -> bool {
         self.unconfirmed.remove(key);
         let is_new = self.known.get(key).is_none_or(|known| seq > *known);
@@ -26,14 +26,16 @@ impl Values {
         is_new
     }
 
-    /// The seat is back, and all current values are on their way. Returns the number of a question to ask: its answer comes behind them.
+    /// Starts checking for removed values after the seat has resumed, while the server resends all current ones. Returns the number for a
+    /// ping whose answer will mark the end of those, or `None` if no values are known.
     pub(super) fn confirm(&mut self) -> Option<u64> {
         self.questions += 1;
         self.unconfirmed = self.known.keys().cloned().collect();
         (!self.known.is_empty()).then_some(self.questions)
     }
 
-    /// The question is answered. Returns the keys that were removed meanwhile. The answer to an older question says nothing.
+    /// Finishes the check that `confirm` began, when its ping is answered. Returns the keys that the server did not resend, which were
+    /// therefore removed. The answer to an older ping is ignored.
     pub(super) fn confirmed(&mut self, question: u64) -> BTreeSet<String> {
         if question != self.questions {
             return BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The session's part in synced state: which seat a binary frame belongs to, and compact inputs. These are methods and not variants of
+//! The session's handling of synced state: routes binary frames to seats, and sends compact inputs. These are methods and not variants of
 //! [`Input`](super::super::Input), so that drivers without synced state need not know them.
 
 #![deny(clippy::disallowed_methods)]
@@ -13,12 +13,13 @@ use super::super::{CompactInput, Effect, Message, SeatId, SocketId, Time};
 use super::Session;
 use crate::error::Error;
 
-/// No node takes less than this (`limits.frame`).
+/// The smallest frame size limit, in bytes, that a node can have (`limits.frame`).
 const FRAME_MIN: u64 = 1024;
-/// The mark and four varints.
+/// The largest header of a compact input, in bytes: the marker byte and four varints.
 const HEADER_MAX: usize = 41;
 
-/// Returns whether a frame from a node is for [`Session::hear_state`], and no [`Message`].
+/// Returns whether a frame from a node carries synced state, and so goes to [`Session::hear_state`] instead of being decoded as a
+/// [`Message`].
 pub fn is_state_frame(frame: &[u8]) -> bool {
     frame.first() == Some(&MARK)
 }
@@ -28,7 +29,7 @@ pub fn is_state_frame(frame: &[u8]) -> bool {
 pub struct HeardState {
     /// The seat whose [`SyncedCopy`](super::super::SyncedCopy) must take the frame before the effects are performed, if any.
     pub seat: Option<SeatId>,
-    /// The effects to perform. Compact inputs that are done here are those that the frame shows.
+    /// The effects to perform. Any compact inputs that complete here are those whose effects the frame includes.
     pub effects: Vec<Effect>,
 }
 
@@ -41,7 +42,8 @@ impl Session {
         self
     }
 
-    /// Asks nodes for datagrams. The machine only reports their offers, in [`Session::opened`]: the frames are the same either way.
+    /// Makes the session ask nodes for datagram transport. The state machine only reports their offers, in [`Session::opened`]: the frames
+    /// are the same on either transport.
     #[must_use]
     pub fn with_datagrams(mut self) -> Self {
         self.wants_datagrams = true;
@@ -61,7 +63,7 @@ impl Session {
     /// Handles a frame of synced state.
     ///
     /// # Errors
-    /// The frame's header cannot be read. Close the socket: the next connection brings a new view.
+    /// The frame's header cannot be read. Close the socket: the next connection starts with a full snapshot.
     pub fn hear_state(&mut self, now: Time, socket: SocketId, frame: &[u8]) -> Result<HeardState, Damaged> {
         self.wire.now = now;
         let seat = match socket == self.wire.link.socket {
@@ -111,7 +113,7 @@ impl Session {
         Ok(None)
     }
 
-    /// Sends an input in a compact frame that nothing answers. It is applied once, and in order with the seat's other inputs.
+    /// Sends an input in a compact frame, which gets no response. It is applied once, and in order with the seat's other inputs.
     pub fn send_compact(&mut self, now: Time, input: CompactInput) -> Vec<Effect> {
         self.wire.now = now;
         let frame_max = self.opened.as_ref().and_then(|opened| opened.frame_max);
@@ -125,7 +127,8 @@ impl Session {
         self.finish_step()
     }
 
-    /// Notes what [`seated_by`] has read, after the seat was given.
+    /// Records whether a seat's match has synced state, from the result of [`seated_by`]. Call it after the seat has been created or
+    /// updated.
     pub(super) fn note_seated(&mut self, seated: Option<(String, bool)>) {
         if let Some((target, is_synced)) = seated
             && let Some(seat) = self.seats.values_mut().find(|seat| seat.target == target)

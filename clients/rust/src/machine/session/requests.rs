@@ -1,4 +1,4 @@
-//! What the application asks of the session, and what becomes of the answers.
+//! The session's handling of the application's requests and their answers.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,8 +14,8 @@ use super::Session;
 use crate::error::{Code, Error};
 
 impl Session {
-    /// Undoes one [`Effect::Joined`] as [`Input::Leave`](super::super::Input::Leave) does. If it is the last one, the session stops
-    /// following the match and the player keeps the seat.
+    /// Releases one reference to the seat (one [`Effect::Joined`]), as [`Input::Leave`](super::super::Input::Leave) does. If it is the last
+    /// one, the session stops following the match, but the player keeps the seat.
     pub fn detach(&mut self, now: Time, seat: SeatId, call: CallId) -> Vec<Effect> {
         self.wire.now = now;
         self.leave(seat, call, Exit::Detach);
@@ -46,8 +46,8 @@ impl Session {
         }
     }
 
-    /// Sends the leaves and requests that wait. The player has one seat in a match however often they join, so a leave and a join that
-    /// may concern the same match are never under way together: the leave would take the seat from the join.
+    /// Sends the pending leaves and requests. A player has one seat in a match however often they join. So a leave and a join that may
+    /// concern the same match are never in flight together: the leave would give up the seat that the join obtains.
     pub(super) fn send_waiting(&mut self) {
         if self.wire.link.phase != Phase::Open {
             return;
@@ -131,7 +131,7 @@ impl Session {
         }
     }
 
-    /// Answers a request in the server's place, which would close the connection for the frame's size.
+    /// Fails an oversized request locally with `too_large`, because the server would close the connection on receiving its frame.
     pub(super) fn too_large(&mut self, id: i64) {
         let refusal = Message::new("error")
             .with_text("code", ErrorCode::TooLarge.as_str())

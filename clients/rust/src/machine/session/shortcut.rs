@@ -1,7 +1,8 @@
-//! The session's move to the node that owns its matches, which a node offers by `session.going_away` with the reason `direct`.
+//! Moves the session to the node that owns its matches. A node offers such a shortcut by sending `session.going_away` with the reason
+//! `direct`.
 //!
-//! The session is opened on a second socket while the first one still carries inputs and outputs. Only an open session there ends the
-//! first socket; after any failure the session stays where it is. `clients/typescript/src/shortcut.ts` has the same rules.
+//! The session is opened on a second socket while the first one still carries inputs and outputs. The first socket is closed only once the
+//! session has opened there; after any failure the session stays where it is. `clients/typescript/src/shortcut.ts` has the same rules.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,9 +12,9 @@ use super::super::wire::Asked;
 use super::super::{Effect, Input, SocketId, Time, is_due};
 use super::Session;
 
-/// The time for the second socket to open, and for the requests on the first one to be answered.
+/// The timeout for the second socket to open, and for the requests on the first socket to be answered.
 const REACH_MS: Time = 6000;
-/// The time for `session.opened`. The application's requests wait meanwhile; its inputs do not.
+/// The timeout for `session.opened` on the second socket. The application's requests wait meanwhile; its inputs do not.
 const OPEN_MS: Time = 2000;
 
 /// A second socket, to the owner of the session's matches.
@@ -34,8 +35,9 @@ enum Stage {
 }
 
 impl Session {
-    /// Lets the session move to the node that owns its matches. Its driver then keeps the socket that it has at an [`Effect::Connect`],
-    /// sends each [`Effect::Say`] on the socket that it names, and after each step closes those that [`Session::has_socket`] denies.
+    /// Lets the session move to the node that owns its matches. The driver must then keep its existing socket on an [`Effect::Connect`],
+    /// send each [`Effect::Say`] on the socket that the effect names, and after each step close the sockets for which
+    /// [`Session::has_socket`] is false.
     #[must_use]
     pub fn with_shortcuts(mut self) -> Self {
         self.takes_shortcuts = true;
@@ -56,13 +58,14 @@ impl Session {
         self.shortcut.as_ref().is_some_and(|shortcut| shortcut.socket == socket)
     }
 
-    /// The second socket, once the session is being opened on it.
+    /// Returns the id of the second socket (to the matches' owner), if `session.open` has been sent on it.
     pub(super) fn opening_shortcut(&self) -> Option<SocketId> {
         let shortcut = self.shortcut.as_ref()?;
         matches!(shortcut.stage, Stage::Opening(_)).then_some(shortcut.socket)
     }
 
-    /// The node offers one of these URLs.
+    /// Handles a node's offer to move the session to one of `nodes`: opens a second socket to the first usable one, if the session can move
+    /// now.
     pub(super) fn offer_shortcut(&mut self, nodes: &[String]) {
         let url = self.places().reachable(nodes).into_iter().next();
         let is_free = self.takes_shortcuts && self.shortcut.is_none() && self.wire.link.phase == Phase::Open;
@@ -78,7 +81,7 @@ impl Session {
         }
     }
 
-    /// Handles an input of the second socket. Returns the input if the session has to take it.
+    /// Handles an input if it concerns the second socket (to the matches' owner). Returns the input if the session still has to process it.
     pub(super) fn hear_shortcut(&mut self, input: Input) -> Option<Input> {
         match input {
             Input::Connected(on) if self.is_shortcut(on) => self.shortcut.as_mut()?.stage = Stage::Connected,
@@ -91,7 +94,7 @@ impl Session {
         None
     }
 
-    /// Opens the session on the second socket once no request is under way, whose answer could be lost. Gives up when the time is over.
+    /// Opens the session on the second socket once no request is in flight, whose answer could be lost. Gives up at the deadline.
     pub(super) fn advance_shortcut(&mut self) {
         let now = self.wire.now;
         self.shortcut.take_if(|shortcut| is_due(Some(shortcut.due_at), now));
@@ -114,7 +117,7 @@ impl Session {
         }
     }
 
-    /// Makes the second socket the session's, if the session is being opened on it. Returns whether it did.
+    /// Makes the second socket the session's current one, if `session.open` was sent on it. Returns whether it switched.
     pub(super) fn switch(&mut self) -> bool {
         let Some(Shortcut {
             socket,

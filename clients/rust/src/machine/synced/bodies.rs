@@ -1,4 +1,4 @@
-//! The predicted rows in a state that is ahead of the server: which they are, and how each of them moves. A prediction of one row has none.
+//! Tracks which rows of a predicted state are predicted, and how each of them moves. It is unused when only a single row is predicted.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,10 +11,10 @@ use serde_json::Value;
 use super::overlay::Leaf;
 use super::{StateError, paths};
 
-/// A predicted row: the name of its part, and its key.
+/// Identifies a predicted row: the name that was given to `predict_rows` for it, and its key.
 pub(super) type BodyId = (String, Key);
 
-/// The predicted rows of one table. Those of the root are some of its fields.
+/// Describes the predicted rows of one table, or the predicted fields of the root.
 #[derive(Debug, Clone)]
 pub(super) struct Part {
     pub(super) name: String,
@@ -22,7 +22,7 @@ pub(super) struct Part {
     pub(super) leaves: Vec<Leaf>,
     path: Vec<String>,
     keys: KeyKind,
-    /// The field that has the seat of a row's player.
+    /// The path of the field that marks a row as predicted when it holds the player's seat, if rows are selected that way.
     owner: Option<Vec<String>>,
     seat: u64,
 }
@@ -30,14 +30,14 @@ pub(super) struct Part {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Bodies {
     pub(super) parts: Vec<Part>,
-    /// The leaves of each predicted row.
+    /// The per-field prediction state (`Leaf`) of each predicted row.
     pub(super) motions: BTreeMap<BodyId, Vec<Leaf>>,
-    /// The predicted rows that the last frame had.
+    /// The predicted rows that existed in the last server frame.
     known: BTreeSet<BodyId>,
 }
 
 impl Part {
-    /// Returns what a name of `predict_rows` means, if the schema has it.
+    /// Resolves a name given to `predict_rows` against a schema. Returns `None` if the schema has no such name.
     fn new(schema: &Schema, name: &str, seat: u64) -> Option<Self> {
         let part = |table: usize, leaves, owner| Self {
             name: name.to_owned(),
@@ -94,7 +94,7 @@ impl Part {
         }
     }
 
-    /// Sets or removes a row. After an upgrade the state may lack the table for a moment.
+    /// Sets or removes a row of this table in `state`. Just after a module upgrade the state may still lack the table.
     pub(super) fn put(&self, state: &mut Value, key: &Key, row: Option<Value>) {
         let (holder, name) = match (self.keys, self.path.split_last()) {
             (KeyKind::None, Some((name, above))) => (above, name.clone()),
@@ -108,7 +108,7 @@ impl Part {
         }
     }
 
-    /// The keys of a row as a change names them.
+    /// Returns a row's key in the form that a `Change` uses: a list that holds the key, or is empty for a table without keys.
     pub(super) fn keys_of(&self, key: &Key) -> Vec<Key> {
         Vec::from_iter((self.keys != KeyKind::None).then(|| key.clone()))
     }
@@ -120,7 +120,7 @@ impl Part {
 }
 
 impl Bodies {
-    /// Leaves out the names that this schema lacks.
+    /// Resolves the names given to `predict_rows`, skipping those that this schema lacks.
     pub(super) fn new(schema: &Schema, names: &[String], seat: u64) -> Self {
         let parts = names.iter().filter_map(|name| Part::new(schema, name, seat));
         Self {
@@ -129,7 +129,7 @@ impl Bodies {
         }
     }
 
-    /// Checks the names of a new prediction.
+    /// Validates the names given to `predict_rows` against the schema.
     pub(super) fn check(schema: &Schema, names: &[&str]) -> Result<(), StateError> {
         let wrong = |why: String| StateError::Table(format!("`predict_rows` takes {why}"));
         let mut tables = BTreeSet::new();
@@ -147,12 +147,13 @@ impl Bodies {
         }
     }
 
-    /// A step is due, so the last one is shown whole.
+    /// Ends the interpolation of the last prediction step, so that its result is drawn in full. Called when the next step is due.
     pub(super) fn rest(&mut self) {
         self.motions.values_mut().flatten().for_each(|leaf| leaf.stride = 0.0);
     }
 
-    /// The state has made a step. A row that the input has spawned is drawn from where it was before the tick.
+    /// Records how each predicted row moved in a prediction step. A row that the input spawned is drawn moving from where it was before the
+    /// tick.
     pub(super) fn step(&mut self, before: &Value, before_tick: Option<&Value>, after: &Value) {
         let mut last = std::mem::take(&mut self.motions);
         for part in &mut self.parts {
@@ -169,8 +170,8 @@ impl Bodies {
         }
     }
 
-    /// Returns whether the server's state differs from the one that was expected. A row that it had may be removed, and one that it never had
-    /// is wrong.
+    /// Returns whether the `expected` rows were mispredicted, given the server's state `truth`. A missing row is fine if the server had it
+    /// before and removed it. It is a misprediction if the server never had it.
     pub(super) fn is_wrong(&self, expected: &Value, truth: &Value) -> bool {
         self.parts.iter().any(|part| {
             part.owned(expected).any(|(id, expected)| {
@@ -182,14 +183,16 @@ impl Bodies {
         })
     }
 
-    /// Notes the rows of the server's state. Those in `renewed` are other rows than the ones that had their keys.
+    /// Records which predicted rows the server's state has. The keys in `renewed` now belong to different rows, so their motion is
+    /// discarded.
     pub(super) fn hear(&mut self, truth: &Value, renewed: &[BodyId]) {
         let rows = self.parts.iter().flat_map(|part| part.owned(truth));
         self.known = rows.map(|(id, _)| id).collect();
         self.motions.retain(|id, _| !renewed.contains(id));
     }
 
-    /// A frame has changed the predicted state. `fade` is the share of the earlier corrections that is left.
+    /// Records the correction that a server frame made to the predicted state, so that it can be smoothed out. `fade` is the fraction of
+    /// the earlier corrections that remains.
     pub(super) fn correct(&mut self, before: &Value, after: &Value, fade: f64) {
         let mut last = std::mem::take(&mut self.motions);
         for part in &self.parts {

@@ -1,5 +1,5 @@
-//! The match time to show: two ticks and the observed jitter behind the frames. It never runs backwards or beyond the newest frame, and
-//! follows a change of the network by running up to a tenth faster or slower.
+//! The render clock: computes the match time to display, which trails the frames by two ticks plus the observed jitter. It never runs
+//! backwards or past the newest frame, and adapts to network changes by running up to 10% faster or slower.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,26 +11,27 @@ const JITTER_MS: f64 = 3000.0;
 const ARRIVALS_MAX: usize = 200;
 // A frame that is later than this was stalled. Waiting for such frames would cost more than holding still does.
 const STALL_MS: f64 = 250.0;
-/// The share of frames that arrive before they are needed.
+/// The fraction of frames that the interpolation delay is sized to cover, so that they arrive before they are needed.
 const COVERED: f64 = 0.95;
 const CATCH_UP_MS: f64 = 400.0;
 const SLEW_MAX: f64 = 0.1;
 
 #[derive(Debug, Default)]
 pub(super) struct Clock {
-    /// When each frame arrived, and its match time less that: the higher, the faster it came.
+    /// For each recent frame: its arrival time, and its match time minus that arrival time. The higher the second value, the faster the
+    /// frame came.
     arrivals: VecDeque<(f64, f64)>,
-    /// The aim for the time shown, less the local time.
+    /// The target offset of the displayed match time from local time.
     offset_ms: f64,
     newest_ms: f64,
     shown_ms: f64,
-    /// False before the first reading, and after one that was held at the newest frame.
+    /// Whether the clock is advancing freely. False before the first read, and after a read that was clamped to the newest frame's time.
     is_running: bool,
     read_at: f64,
 }
 
 impl Clock {
-    /// A frame of this match time has arrived.
+    /// Records that a frame with the match time `time_ms` arrived at `now`, and updates the interpolation delay.
     pub(super) fn hear(&mut self, now: f64, time_ms: f64, tick_ms: f64) {
         self.arrivals.retain(|(at, _)| *at >= now - JITTER_MS);
         if self.arrivals.len() == ARRIVALS_MAX {

@@ -1,4 +1,4 @@
-//! One seat's synced state, through all of its connections, schemas and matches.
+//! The client's copy of one seat's synced state, which survives reconnects, schema changes and transfers.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,10 +20,10 @@ use super::screen::Screen;
 use super::shown::Shown;
 use super::{StateError, paths};
 
-/// A match without ticks is interpolated as if it had these.
+/// The tick length that interpolation assumes for a match that does not tick.
 const TICK_MS: f64 = 50.0;
 
-/// Identifies a predicted input from its sending until a frame shows it.
+/// Identifies a predicted input, from when it is sent until a frame includes its effects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(u64);
 
@@ -35,42 +35,42 @@ pub struct Subscription(u64);
 /// assigns to the seat.
 #[derive(Debug, Default)]
 pub struct SyncedCopy {
-    /// The match in which the player sits, the seat, and the time of a tick.
+    /// The id of the match in which the player has a seat.
     target: String,
     seat: u64,
     tick_ms: f64,
-    /// The match and the schema of the last schema frame.
+    /// The match id and the schema that the last schema frame announced.
     announced: Option<(String, Arc<Schema>)>,
-    /// The match of the rows, and the rows, from the first view on.
+    /// The id of the match that the rows in `mirror` belong to. Empty until the first view (full snapshot).
     viewed: String,
     mirror: Option<Mirror>,
-    /// Counts all that a predictor must look at.
+    /// A counter that increases with every change that a predictor must reconcile with.
     version: u64,
     changes: u64,
     clock: Clock,
     past: Option<Past>,
     shown_ms: Option<u64>,
-    /// How fast the node wants paced inputs to be made, and up to which match time.
+    /// The factor by which the node wants the input rate scaled, and the match time until which that applies.
     pace: Option<(f64, u64)>,
     events: BTreeMap<Subscription, Events>,
     overlays: BTreeMap<u64, Overlay>,
     screen: Screen,
     shown: Shown,
     open: BTreeSet<Ticket>,
-    /// The last predicted input that the rows show.
+    /// The last predicted input whose effect the rows include.
     last_shown: Option<Ticket>,
     last_id: u64,
 }
 
 impl SyncedCopy {
-    /// Creates the copy of a seat that was just given.
+    /// Creates an empty copy for a seat that the player has just obtained.
     pub fn new(joined: &Joined) -> Self {
         let mut copy = Self::default();
         copy.sit(joined);
         copy
     }
 
-    /// The seat was given again, or the player was transferred. The rows stay until the next view.
+    /// Updates the seat after a rejoin or a transfer. The old rows stay until the next view (full snapshot).
     pub fn sit(&mut self, joined: &Joined) {
         if joined.target != self.target {
             self.shown_ms = None;
@@ -83,7 +83,7 @@ impl SyncedCopy {
         self.version += 1;
     }
 
-    /// The player is in a match without synced state: all rows are removed.
+    /// Removes all rows. Call it when the player is in a match without synced state.
     pub fn clear(&mut self) {
         if self.mirror.take().is_some() {
             (self.announced, self.past) = (None, None);
@@ -99,10 +99,10 @@ impl SyncedCopy {
         self.current().is_some()
     }
 
-    /// Applies a frame that arrived at `now`, and that shows these predicted inputs.
+    /// Applies a frame that arrived at `now`, and that includes the effects of the predicted inputs `shown`.
     ///
     /// # Errors
-    /// The frame is damaged. Close the socket: the next connection brings a new view.
+    /// The frame is damaged. Close the socket: the next connection starts with a full snapshot.
     pub fn apply(&mut self, now: Time, frame: &[u8], shown: &[Ticket]) -> Result<(), Damaged> {
         if let Some(factor) = read_pace(frame)? {
             self.pace = Some((factor, self.time_ms() + PACE_HOLDS_MS));
@@ -173,7 +173,7 @@ impl SyncedCopy {
         Ok(())
     }
 
-    /// The rows of another match are other rows, whatever their keys.
+    /// Resets the rendering state on a change of match, since another match's rows are different rows even if their keys are the same.
     fn leave_screen(&mut self) {
         self.overlays.clear();
         self.screen = Screen::default();
@@ -190,7 +190,7 @@ impl SyncedCopy {
         self.mirror.as_ref().map_or(0, Mirror::at_ms)
     }
 
-    /// Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.
+    /// Returns the factor by which to scale the seat's input rate, so that inputs reach a paced match just in time. 1 is the normal rate.
     pub fn pace(&self) -> f64 {
         let pace = self.pace.filter(|(_, until_ms)| self.time_ms() <= *until_ms);
         pace.map_or(1.0, |(factor, _)| factor)
@@ -216,7 +216,8 @@ impl SyncedCopy {
         Ok(mirror.row(paths::table(mirror.schema(), table)?, &keys))
     }
 
-    /// Returns the state to draw at `now`, in milliseconds: a moment in the past, with smooth fields blended and predicted rows as predicted.
+    /// Returns the state to draw at `now`, in milliseconds: slightly delayed, with smooth fields interpolated and predicted rows at their
+    /// predicted values.
     pub fn at(&mut self, now: f64) -> Value {
         let Some(mirror) = &self.mirror else {
             self.shown.draw_nothing();
@@ -233,7 +234,7 @@ impl SyncedCopy {
         state
     }
 
-    /// Begins to collect the events of a table, with one for each row that is there. The root's name is empty.
+    /// Subscribes to a table's events, starting with an `Add` for each existing row. The root's name is the empty string.
     ///
     /// # Errors
     /// There is no such table.
@@ -243,7 +244,8 @@ impl SyncedCopy {
         Ok(subscription)
     }
 
-    /// Begins to follow a table as [`SyncedCopy::at`] draws it, from its next call on. The events lead to the last drawing.
+    /// Subscribes to a table's events as [`SyncedCopy::at`] renders it, from that method's next call on. Applying the events yields the
+    /// rows that were last rendered.
     ///
     /// # Errors
     /// There is no such table.
@@ -254,7 +256,7 @@ impl SyncedCopy {
         Ok(subscription)
     }
 
-    /// Returns the oldest event that waits.
+    /// Returns the subscription's oldest unread event, if any.
     pub fn next_event(&mut self, subscription: Subscription) -> Option<RowEvent<Value>> {
         match self.events.get_mut(&subscription) {
             Some(events) => events.next(),
@@ -275,7 +277,7 @@ impl SyncedCopy {
         ticket
     }
 
-    /// Ends a ticket whose input no frame will show.
+    /// Discards the ticket of a predicted input that no frame will include, such as a refused one.
     pub fn drop_ticket(&mut self, ticket: Ticket) {
         self.open.remove(&ticket);
         self.version += 1;
@@ -309,7 +311,7 @@ impl SyncedCopy {
         };
     }
 
-    /// The shown rows of a predictor that the server has removed since this version.
+    /// Returns the rendered rows of a predictor that the server has removed since this version.
     pub(super) fn removed_since(&self, predictor: u64, version: u64) -> Vec<BodyId> {
         self.screen.removed_since(predictor, version)
     }
@@ -319,7 +321,7 @@ impl SyncedCopy {
         &self.target
     }
 
-    /// The rows, unless they are those of a match that the player has left.
+    /// Returns the decoded rows, unless they belong to a match that the player has left.
     pub(super) fn current(&self) -> Option<&Mirror> {
         self.mirror.as_ref().filter(|_| self.viewed == self.target)
     }

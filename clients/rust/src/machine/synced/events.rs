@@ -1,6 +1,8 @@
-//! The events of one table that wait for the application. Rows are compared with how they were last reported, so only real changes are.
+//! Queues one table's row events for the application. Rows are compared with how they were last reported, so only real changes produce
+//! events.
 //!
-//! Invariant: the events lead to the mirror's rows. For a reader that falls behind they are merged, and none is lost.
+//! Invariant: applying the queued events yields the mirror's rows. For a reader that falls behind, events are merged, and no change is
+//! lost.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,13 +16,13 @@ use serde_json::Value;
 use super::items::{Items, gone_and_came};
 use super::{Reader, StateError, paths};
 
-/// When so many events wait, those of each row are merged into one.
+/// The queue length from which each row's events are merged into one.
 const MERGED_FROM: usize = 4096;
 
 /// A row has appeared, changed or gone. `key` is 0 in a table without keys. `parents` are the keys of the rows above, the outermost first.
 ///
-/// For a list, `Add` and `Remove` name the item that came or went, and their `key` is the index that the list gains or loses, at its end.
-/// `Change` names each index that has other values.
+/// For a list, `Add` and `Remove` carry the item that was added or removed, and their `key` is the index that the list gains or loses, at
+/// its end. `Change` is reported for each index whose values differ.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(
     missing_docs,
@@ -36,7 +38,7 @@ pub enum RowEvent<R> {
         row: R,
         before: R,
     },
-    /// The row is gone, or out of sight. It has its last values.
+    /// The row was removed, or is no longer visible to this player. `row` has its last values.
     Remove { key: Key, parents: Vec<Key>, row: R },
 }
 
@@ -76,10 +78,10 @@ type Event = (Vec<Key>, Option<Value>, Option<Value>);
 pub(super) struct Events {
     name: String,
     has_key: bool,
-    /// The rows after all events that wait, each with its [`Mirror::life`].
+    /// The rows as they will be after all queued events, each with its [`Mirror::life`], which changes when a row is deleted and recreated.
     rows: BTreeMap<Vec<Key>, (Value, Option<u64>)>,
     waiting: VecDeque<Event>,
-    /// How many events the last merge left.
+    /// The length of the event queue after its events were last merged.
     merged: usize,
 }
 
@@ -115,7 +117,8 @@ impl Events {
         })
     }
 
-    /// The rows of another match are other rows, whatever their keys. Only the root stays.
+    /// Queues the removal of all rows but the root on a change of match, since another match's rows are different rows even if their keys
+    /// are the same.
     pub(super) fn leave_match(&mut self) {
         if !self.name.is_empty() {
             let rows = std::mem::take(&mut self.rows).into_iter();
@@ -124,14 +127,14 @@ impl Events {
         }
     }
 
-    /// Takes a view.
+    /// Compares all rows after a view (full snapshot), and queues events for the differences.
     pub(super) fn compare_all(&mut self, mirror: &Mirror) {
         let table = mirror.schema().table(&self.name);
         let there = table.into_iter().flat_map(|table| mirror.keys(table));
         self.compare(mirror, self.rows.keys().cloned().chain(there).collect());
     }
 
-    /// Takes the changes of a frame that is no view.
+    /// Compares only the rows that a delta frame changed, and queues events for the differences.
     pub(super) fn compare_changed(&mut self, mirror: &Mirror, changes: &[Change]) {
         let Some(table) = mirror.schema().table(&self.name) else {
             return;
@@ -210,8 +213,9 @@ impl Events {
         }
     }
 
-    /// The events of one list whose places have changed so. Each is an exact operation on a copy that grows and shrinks at its end: items
-    /// that go are moved there first, and items that come are moved from there. None if the list is gone, or damaged bytes have left gaps.
+    /// Converts one list's per-index changes into per-item events. Each event is an exact operation on a copy of the list that grows and
+    /// shrinks at its end: removed items are first moved to the end, and added items are moved from there. Returns `None` if the list is
+    /// gone, or corrupt data has left gaps.
     fn by_items(&self, mirror: &Mirror, table: usize, touched: &[Event]) -> Option<Vec<Event>> {
         let (schema, parents) = (&mirror.schema().tables()[table], parents_of(touched.first()?));
         mirror.fields(schema.parent?, parents)?;
@@ -263,7 +267,7 @@ pub(super) fn differs(schema: &Schema, table: usize, one: &Value, other: &Value)
     one != other && (schema.tables()[table].children.is_empty() || own(one) != own(other))
 }
 
-/// Leaves a row its own fields. A field with a rule of its own is one of them.
+/// Strips a row's maps and lists, leaving only its own fields. A field with its own visibility rule counts as one of those.
 fn drop_collections(schema: &Schema, table: usize, row: &mut Value) {
     for index in schema.tables()[table].children.iter().copied() {
         let child = &schema.tables()[index];

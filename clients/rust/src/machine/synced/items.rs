@@ -1,5 +1,5 @@
-//! Which items of a list came and went in a frame. Frames have lists by place, so items are known by their values. The cost is linear in the
-//! places that have changed. The rules are those of `clients/typescript/src/state/items.ts`.
+//! Works out which items were added to or removed from a list in a frame. Frames address lists by index, so items are recognized by their
+//! values. The cost is linear in the number of changed indexes. The rules are those of `clients/typescript/src/state/items.ts`.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,16 +10,17 @@ use serde_json::Value;
 
 use super::paths;
 
-/// The items in the places that have changed.
+/// A list's items at the indexes that a frame changed.
 pub(super) type Items<'a> = BTreeMap<usize, &'a Value>;
 
-/// For each place a text that is equal if the values are.
+/// A comparison key for each list index: two keys are equal if the values are.
 type Names = BTreeMap<usize, String>;
 
-/// For a place after the frame, the place that its item had before.
+/// Maps a list index after the frame to the index that its item had before.
 type Origins = BTreeMap<usize, usize>;
 
-/// Returns the places from which items have left the list, and those of new items. An item in the very place of another is its change.
+/// Returns the old indexes of the removed items, and the indexes of the added items. An item that replaces another at the same index counts
+/// as a change instead.
 pub(super) fn gone_and_came(table: &TableSchema, before: &Items<'_>, after: &Items<'_>) -> (Vec<usize>, Vec<usize>) {
     let names = |path: &[String]| {
         let name = |item: &Value| paths::at(item, path).map(Value::to_string).unwrap_or_default();
@@ -59,7 +60,7 @@ pub(super) fn gone_and_came(table: &TableSchema, before: &Items<'_>, after: &Ite
     )
 }
 
-/// Pairs items of the same name that have no partner yet: first those in the same place, then in their order.
+/// Pairs unmatched old and new list items that have the same comparison key: first those at the same index, then the rest in order.
 fn pairs([before, after]: &[Names; 2], known: &Origins) -> Origins {
     let taken: BTreeSet<&usize> = known.values().collect();
     let (mut found, mut waiting) = (Origins::new(), BTreeMap::<&str, VecDeque<usize>>::new());

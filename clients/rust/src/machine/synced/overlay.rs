@@ -1,4 +1,4 @@
-//! A predicted row as it is drawn: between its last two steps, and with what is left of its corrections.
+//! Computes how a predicted row is drawn: interpolated between its last two steps, and offset by the remaining corrections.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::bodies::Bodies;
 use super::paths;
 
-/// A correction shrinks to about a third in this time.
+/// The time constant with which a prediction's correction fades: it shrinks to about a third in this time.
 const FADE_MS: f64 = 100.0;
 
 #[derive(Debug, Clone)]
@@ -20,39 +20,39 @@ pub(super) struct Overlay {
     pub(super) schema: Arc<Schema>,
     pub(super) table: usize,
     pub(super) keys: Vec<Key>,
-    /// The row after all inputs.
+    /// The predicted row after all inputs so far.
     pub(super) row: Value,
     pub(super) leaves: Vec<Leaf>,
-    /// The predicted rows, if the row is the root.
+    /// The set of predicted rows when several are predicted, in which case `row` is the state's root.
     pub(super) bodies: Bodies,
-    /// The copy's version that the row builds on.
+    /// The version of the `SyncedCopy` on which the prediction is based.
     pub(super) version: u64,
     pub(super) step_ms: f64,
     pub(super) stepped_at: f64,
-    /// When the errors of the leaves were as they say.
+    /// The time at which each field's `error` was last updated. The errors fade from then on.
     pub(super) faded_at: f64,
 }
 
-/// A field of the row, or of a struct in it.
+/// The prediction state of one field of a predicted row, or of a struct nested in it.
 #[derive(Debug, Clone)]
 pub(super) struct Leaf {
-    /// Its path begins at the row.
+    /// The field's schema, with a path that is relative to the predicted row.
     pub(super) field: Field,
-    /// Whether the step function has ever changed it.
+    /// Whether the application's step function has ever changed this field.
     pub(super) is_stepped: bool,
-    /// The movement of a smooth field in the last step.
+    /// How far this interpolated field moved in the last prediction step.
     pub(super) stride: f64,
-    /// How far from the prediction a smooth field is still drawn.
+    /// The remaining correction of an interpolated field: the offset between where it is drawn and its predicted value.
     pub(super) error: f64,
 }
 
 impl Overlay {
-    /// The share of the errors that is left at this time.
+    /// Returns the fraction of the corrections that has not faded yet at `now`.
     pub(super) fn fade(&self, now: f64) -> f64 {
         fade(self.faded_at, now)
     }
 
-    /// Puts the row in its place, if the state has one.
+    /// Writes the predicted row over the same row in the rendered `state`, if that row exists there.
     pub(super) fn draw(&self, state: &mut Value, schema: &Schema, now: f64) {
         let table = schema.table(&self.schema.tables()[self.table].name);
         let Some(row) = table.and_then(|table| paths::row_mut(state, schema, table, &self.keys)) else {
@@ -62,20 +62,21 @@ impl Overlay {
         self.leaves.iter().for_each(|leaf| self.shift(row, leaf, now));
     }
 
-    /// Moves a leaf of a predicted row to where it is drawn.
+    /// Moves one field of a predicted row to its drawn position: interpolated within the last step, plus the remaining correction.
     pub(super) fn shift(&self, row: &mut Value, leaf: &Leaf, now: f64) {
         let ahead = 1.0 - ((now - self.stepped_at) / self.step_ms).clamp(0.0, 1.0);
         leaf.shift(row, leaf.error * self.fade(now) - leaf.stride * ahead);
     }
 }
 
-/// The share of a correction that is left after some time.
+/// Returns the fraction of a correction that remains after decaying exponentially from `since` to `now`.
 pub(super) fn fade(since: f64, now: f64) -> f64 {
     ((since - now).min(0.0) / FADE_MS).exp()
 }
 
 impl Leaf {
-    /// The leaves of a table's rows. A field with a rule of its own is a table without keys.
+    /// Creates a `Leaf` for each field of a table's rows. That includes fields with their own visibility rule, which are stored as tables
+    /// without keys.
     pub(super) fn all(schema: &Schema, table: usize) -> Vec<Leaf> {
         let table = &schema.tables()[table];
         let leaf = |field: &Field| Leaf {
@@ -98,7 +99,7 @@ impl Leaf {
         leaves
     }
 
-    /// Moves a smooth field.
+    /// Adds `by` to this field's value in `row`, if it is a smooth (interpolated) field.
     pub(super) fn shift(&self, row: &mut Value, by: f64) {
         if self.field.is_smooth
             && let Some(value) = paths::at_mut(row, &self.field.path)
@@ -111,7 +112,8 @@ impl Leaf {
         }
     }
 
-    /// A frame has changed the predicted row. `fade` is the share of the earlier corrections that is left.
+    /// Records the correction that a server frame made to this field, so that it can be smoothed out. `fade` is the fraction of the earlier
+    /// corrections that remains.
     pub(super) fn correct(&mut self, before: &Value, after: &Value, fade: f64) {
         (self.error, self.stride) = match self.way(after, before) {
             Some(error) => (self.error * fade + error, self.stride),
@@ -123,7 +125,7 @@ impl Leaf {
         paths::at(one, &self.field.path) != paths::at(other, &self.field.path)
     }
 
-    /// The movement from one row to another, if it is one that is blended.
+    /// Returns how far this field moved between two versions of a row, or `None` if the change is not to be interpolated.
     pub(super) fn way(&self, from: &Value, to: &Value) -> Option<f64> {
         let number = |row| paths::at(row, &self.field.path)?.as_f64();
         let way = number(to)? - number(from)?;

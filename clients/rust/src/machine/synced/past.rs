@@ -1,5 +1,5 @@
-//! The state as it was a moment ago: a second mirror gets each frame when its time is shown, and smooth fields are blended towards the frames
-//! that still wait, as docs/reference/protocol.md says.
+//! The interpolation buffer: holds the slightly delayed state that is rendered. A second mirror applies each frame when its time is
+//! displayed, and smooth fields are interpolated towards the frames that are still buffered, as docs/reference/protocol.md specifies.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -21,9 +21,9 @@ const FRAMES_MAX: usize = 1000;
 pub(super) struct Past {
     mirror: Mirror,
     frames: VecDeque<Waiting>,
-    /// When each row with smooth fields last came or changed, by table and keys.
+    /// When each row with smooth fields was last added or changed, by table and keys.
     changed_at: BTreeMap<(Arc<str>, Vec<Key>), f64>,
-    /// The rows that the frames reached have removed, until the copy takes them.
+    /// The rows that the frames applied so far have removed. They accumulate until the `SyncedCopy` collects them.
     pub(super) removed: Vec<RowId>,
 }
 
@@ -37,7 +37,7 @@ struct Waiting {
     removed: Vec<RowId>,
 }
 
-/// The change of a row with smooth fields.
+/// A change to a row with smooth fields, which is interpolated from `begin_ms` on towards the values `to`.
 #[derive(Debug)]
 struct Move {
     table: usize,
@@ -56,7 +56,7 @@ impl Past {
         }
     }
 
-    /// Keeps a frame that `newest` has just applied, with these changes.
+    /// Buffers a frame that the up-to-date mirror `newest` has just applied. `changes` are the changes that it made there.
     pub(super) fn add(&mut self, newest: &Mirror, (kind, body): (Kind, &[u8]), changes: &[Change], tick_ms: f64) {
         let (schema, time_ms) = (newest.schema(), newest.at_ms() as f64);
         let mut moves = Vec::new();
@@ -102,7 +102,7 @@ impl Past {
         }
     }
 
-    /// Whether a frame that still waits removes this row.
+    /// Whether a frame that is still buffered removes this row.
     pub(super) fn will_remove(&self, row: &RowId) -> bool {
         self.frames.iter().any(|frame| frame.removed.contains(row))
     }
@@ -112,7 +112,7 @@ impl Past {
         self.mirror.schema()
     }
 
-    /// Returns the state at a match time that is no earlier than the last one.
+    /// Advances to this match time, and returns the interpolated state. The time must not go backwards.
     pub(super) fn show(&mut self, time_ms: f64, tick_ms: f64) -> Value {
         self.reach(time_ms);
         let (mut state, schema) = (self.mirror.value(), self.mirror.schema());
@@ -141,7 +141,8 @@ impl Past {
     }
 }
 
-/// The table of a change, if it has smooth fields. A list of lists has one name for two tables.
+/// Returns the index of the table that a change concerns, if that table has smooth fields. The name alone is ambiguous, because nested
+/// lists share one.
 fn smooth_table(schema: &Schema, change: &Change) -> Option<usize> {
     schema.tables().iter().enumerate().position(|(index, table)| {
         table.name == *change.table

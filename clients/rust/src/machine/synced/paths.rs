@@ -1,4 +1,4 @@
-//! Where tables, rows and fields are in the JSON of a state.
+//! Locates tables, rows and fields in the JSON form of a synced state.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -46,18 +46,18 @@ pub(super) fn rows(kind: KeyKind, rows: Option<&Value>) -> Vec<(Key, &Value)> {
     }
 }
 
-/// Whether a name is `above`, or lies below it.
+/// Whether a dotted path equals `above` or is nested under it.
 pub(super) fn is_under(name: &str, above: &str) -> bool {
     (name.strip_prefix(above)).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// How many keys name a row of this table.
+/// Returns how many keys identify a row of this table, including those of its ancestors.
 pub(super) fn key_count(schema: &Schema, table: usize) -> usize {
     let table = &schema.tables()[table];
     usize::from(table.key != KeyKind::None) + table.parent.map_or(0, |parent| key_count(schema, parent))
 }
 
-/// The position of a table that clients get.
+/// Returns the index of the table with this name, or an error if there is no such table that clients receive.
 pub(super) fn table(schema: &Schema, name: &str) -> Result<usize, StateError> {
     let found = schema.table(name).filter(|table| schema.tables()[*table].is_sent);
     found.ok_or_else(|| {
@@ -67,7 +67,8 @@ pub(super) fn table(schema: &Schema, name: &str) -> Result<usize, StateError> {
     })
 }
 
-/// A number as the value of a field. That of an `int` is whole, or it would not fit the application's type.
+/// Converts a number to a field's JSON value. For an `int` field it is rounded to an integer, or it would not deserialize into the
+/// application's type.
 pub(super) fn number(field: &Field, number: f64) -> Value {
     match field.kind {
         FieldKind::Int => (field.kind.round(number) as i64).into(),

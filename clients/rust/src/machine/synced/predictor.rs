@@ -1,7 +1,8 @@
-//! Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. After a frame the others are replayed on
-//! the server's row. The row is rounded to the schema after each input, as the match logic rounds it. For several rows, the row is the root.
+//! Client-side prediction. Each input is applied to the predicted row immediately, and is kept until a server frame includes it. After a
+//! frame the remaining inputs are replayed on the server's row. The row is rounded to the schema after each input, as the match logic
+//! rounds it. When several rows are predicted, the row is the state's root.
 //!
-//! It runs the application's code, so it borrows the [`SyncedCopy`] only in calls that run none.
+//! The predictor runs the application's code, so it borrows the [`SyncedCopy`] only in calls that run none of it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -33,28 +34,29 @@ type Tick<R> = Box<dyn FnMut(&mut R) + Send>;
 /// Predicts one row of a top-level table, or several rows. For each drawn frame call [`Predictor::look`], [`Predictor::advance`] and
 /// [`Predictor::show`], in this order.
 pub struct Predictor<R, I> {
-    /// Names this predictor's overlay.
+    /// The id under which the `SyncedCopy` stores this predictor's overlay (its predicted rows for rendering).
     id: u64,
     table: String,
-    /// None for the player's seat, whichever that is.
+    /// The predicted row's key. `None` means the player's current seat, even if that changes.
     key: Option<Key>,
-    /// The predicted rows, if the table is the root.
+    /// The names given to `predict_rows` when several rows are predicted, in which case `table` is the root.
     names: Vec<String>,
-    /// The match of the last look.
+    /// The id of the player's match at the last call of `look`.
     target: String,
     hz: u32,
     rules: Rules<R, I>,
     pending: VecDeque<Pending<I>>,
-    /// The copy's version at the last look, and what that look found.
+    /// The version of the `SyncedCopy` at the last call of `look`.
     version: u64,
     found: Option<Found>,
-    /// The [`Mirror::life`](rookery_state::Mirror::life) of the row at the last look.
+    /// The row's [`Mirror::life`](rookery_state::Mirror::life) at the last call of `look`. It changes when the row is deleted and
+    /// recreated.
     life: Option<u64>,
     overlay: Option<Overlay>,
     row: Option<R>,
     stepped_at: Option<f64>,
     advanced_at: f64,
-    /// How much faster than `hz` the inputs are to be made.
+    /// The factor by which the node wants the input rate `hz` scaled.
     pace: f64,
     predictions: u64,
     mispredictions: u64,
@@ -70,19 +72,19 @@ struct Rules<R, I> {
 struct Pending<I> {
     ticket: Ticket,
     input: I,
-    /// The row after this input.
+    /// The predicted row after this input, to compare with the server's.
     expected: Value,
 }
 
-/// The server's row.
+/// The server's version of the predicted row, as `Predictor::look` found it.
 struct Found {
     schema: Arc<Schema>,
     table: usize,
     keys: Vec<Key>,
     row: Value,
-    /// The row that was predicted for the last input that it shows.
+    /// The row as it was predicted for the last input that the server's row includes.
     expected: Option<Value>,
-    /// The predicted rows that the server has removed since the last look. Their keys may have other rows.
+    /// The predicted rows that the server has removed since the last call of `look`. Their keys may already belong to new rows.
     removed: Vec<BodyId>,
 }
 
@@ -92,17 +94,17 @@ impl<R, I> Predictor<R, I> {
         self.row.as_ref()
     }
 
-    /// Returns how often a frame has shown a predicted input.
+    /// Returns how many times a prediction has been checked against a server frame that included the predicted input.
     pub fn predictions(&self) -> u64 {
         self.predictions
     }
 
-    /// Returns how often the server's row then differed, in a field that the step function writes.
+    /// Returns how many predictions were wrong: the server's row differed in a field that the step function writes.
     pub fn mispredictions(&self) -> u64 {
         self.mispredictions
     }
 
-    /// Takes what is new in the copy.
+    /// Reads the latest server state from `copy`, for `advance` to reconcile with.
     pub fn look(&mut self, copy: &SyncedCopy) {
         self.pace = copy.pace();
         let looked_at = std::mem::replace(&mut self.version, copy.version());
@@ -141,7 +143,8 @@ impl<R, I> Predictor<R, I> {
         }
     }
 
-    /// Sets what each tick of the match does to the predicted rows. It runs after each input, so `hz` must be the match's tick rate.
+    /// Sets the function that simulates one match tick on the predicted rows. It runs after each input, so `hz` must be the match's tick
+    /// rate.
     pub fn set_tick(&mut self, tick: impl FnMut(&mut R) + Send + 'static) {
         self.rules.tick = Some(Box::new(tick));
     }
@@ -158,7 +161,8 @@ impl<R, I> Predictor<R, I> {
 }
 
 impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
-    /// Creates a predictor that makes `hz` inputs a second. A key that is the player's seat follows it through transfers.
+    /// Creates a predictor that makes `hz` inputs a second. If the key is the player's seat, the prediction follows the seat when a
+    /// transfer changes it.
     ///
     /// # Errors
     /// The table is not top-level or has other keys, or the rate is not from 1 to 240.
@@ -176,7 +180,7 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
         })
     }
 
-    /// Creates a predictor of several rows, whose row is the state. `step` also gets the player's seat. The names are those of
+    /// Creates a predictor of several rows. Its row type `R` is the whole state. `step` also gets the player's seat. The names are those of
     /// [`World::predict_rows`](crate::World::predict_rows).
     ///
     /// # Errors
@@ -225,8 +229,8 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
         })
     }
 
-    /// Reconciles the row, and makes the steps that are due at `now`, in milliseconds. For each, `send` gets the row, and returns the input
-    /// that it has sent. Without one there is no step.
+    /// Reconciles the row, and runs the prediction steps that are due at `now`, in milliseconds. For each step, `send` gets the row, sends
+    /// an input and returns it, or returns `None` to skip the step.
     ///
     /// # Errors
     /// The row does not fit its type, or `send` has failed.
@@ -354,7 +358,8 @@ impl<R: Serialize + DeserializeOwned, I> Rules<R, I> {
     }
 }
 
-/// Changes a row as its type, and rounds it. A row that has only passed through its type is comparable with those that were changed.
+/// Deserializes a row into the application's type, applies `change`, and writes the rounded result back. Passing a row through with no
+/// change normalizes it, so that it can be compared with changed rows.
 fn apply<R: Serialize + DeserializeOwned>(
     reader: &Reader,
     (schema, table): (&Schema, usize),
@@ -389,7 +394,7 @@ fn apply<R: Serialize + DeserializeOwned>(
     Ok(())
 }
 
-/// Moves the fields that `new` lacks there from `old`.
+/// Moves each field of `old` that `new` lacks into `new`.
 fn keep_fields(old: &mut Value, new: &mut Value) {
     if let (Value::Object(old), Value::Object(new)) = (old, new) {
         for (name, value) in std::mem::take(old) {
@@ -398,7 +403,7 @@ fn keep_fields(old: &mut Value, new: &mut Value) {
     }
 }
 
-/// Rounds a row with all that is in it.
+/// Recursively rounds a row's numbers to the schema's precision.
 fn round(schema: &Schema, table: usize, row: &mut Value) {
     let table = &schema.tables()[table];
     for field in &table.fields {

@@ -1,7 +1,7 @@
-//! Puts the rows of predictions of several rows into the past that is shown, and says which shown rows are other rows than in the drawing
-//! before although they have their keys.
+//! Overlays the rows of multi-row predictions on the delayed state that is rendered. It also reports which rendered rows are new since the
+//! previous draw although their keys are the same.
 //!
-//! Invariant: a row that is gone in a prediction is not shown by the past, which is still behind.
+//! Invariant: a row that a prediction has removed is not shown, even though the delayed state still has it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -21,25 +21,25 @@ pub(super) type RowId = (Arc<str>, Vec<Key>);
 
 #[derive(Debug, Default)]
 pub(super) struct Screen {
-    /// By the predictor's id.
+    /// The render state of each predicted row, by predictor id and row.
     stands: BTreeMap<(u64, BodyId), Stand>,
     drawn_at: f64,
 }
 
-/// A row that is predicted, or has just been.
+/// The render state of a row that is predicted, or is being blended back from a prediction.
 #[derive(Debug)]
 struct Stand {
     id: RowId,
-    /// As it was drawn last.
+    /// The row as it was last drawn.
     row: Value,
     is_ahead: bool,
-    /// The copy's version at which the server removed the row.
+    /// The version of the `SyncedCopy` at which the server removed the row, if it has.
     removed_at: Option<u64>,
-    /// How far from its place each leaf is still drawn, after the row has passed from the past to the prediction or back.
+    /// Each field's remaining visual offset, which fades out after the row switches between interpolation and prediction.
     offsets: Vec<f64>,
 }
 
-/// One drawing of one part.
+/// The context for drawing one predicted table or field in one rendered frame.
 struct Drawing<'a> {
     overlay: &'a Overlay,
     part: &'a Part,
@@ -48,7 +48,7 @@ struct Drawing<'a> {
 }
 
 impl Screen {
-    /// Notes the removals of the newest frame.
+    /// Marks the predicted rows that the newest server frame has removed.
     pub(super) fn hear(&mut self, changes: &[Change], version: u64) {
         if self.stands.is_empty() {
             return;
@@ -66,7 +66,8 @@ impl Screen {
         removed.map(|((_, body), _)| body.clone()).collect()
     }
 
-    /// Draws the predictions. `renewed` has the rows that the past has removed since the last drawing, and then those that the drawing has.
+    /// Writes the predicted rows into the rendered `state`. On entry, `renewed` holds the rows that the delayed state has removed since the
+    /// last draw. On return it holds those that count as removed or replaced in this draw.
     pub(super) fn draw(
         &mut self,
         state: &mut Value,
@@ -126,7 +127,7 @@ impl Drawing<'_> {
         }
     }
 
-    /// Draws a row, and returns its stand if it needs one.
+    /// Draws one row of a predicted table, and returns its render state (`Stand`) if that must be kept for the next draw.
     fn draw_row(
         &self,
         state: &mut Value,
@@ -186,7 +187,7 @@ impl Drawing<'_> {
         Some(self.put(state, key, stand))
     }
 
-    /// Draws a row that follows the past again, until it has got there.
+    /// Blends a row that is no longer predicted back to the delayed state. Returns `None` once the blend is complete.
     fn release(&self, state: &mut Value, key: &Key, mut stand: Stand) -> Option<Stand> {
         let Some(shown) = self.part.row(state, key) else {
             // The row has left the prediction before the past has it.
@@ -228,7 +229,7 @@ pub(super) fn removals(changes: &[Change]) -> impl Iterator<Item = RowId> {
     removed.map(|change| (Arc::clone(&change.table), change.keys.clone()))
 }
 
-/// Returns whether a row is another, or is in it.
+/// Returns whether the first row is the second row, or is nested in it.
 fn is_within((table, keys): &RowId, (above, above_keys): &RowId) -> bool {
     paths::is_under(table, above) && keys.starts_with(above_keys)
 }

@@ -1,5 +1,5 @@
-//! The events of tables as they are drawn. They are found when they are read, by comparing the last drawing with the rows that the reader has
-//! heard of. So they lead to exactly the rows that are drawn, and nothing piles up while nothing is drawn or read.
+//! Produces row events for the rendered state. They are computed when they are read, by comparing the last draw with the rows already
+//! reported to the reader. So applying them yields exactly the rows that are drawn, and nothing piles up while nothing is drawn or read.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,24 +17,24 @@ use super::screen::RowId;
 
 #[derive(Debug, Default)]
 pub(super) struct Shown {
-    /// The rows of the last drawing that are gone, whether or not the next has their keys.
+    /// The rows of the last draw that have been removed since, even if the next draw has new rows with the same keys.
     pub(super) renewed: BTreeSet<RowId>,
-    /// Whether that is true of all rows but the root.
+    /// Whether the match has changed since the last draw, so that all rows but the root count as replaced.
     is_another_match: bool,
     drawings: u64,
     tables: BTreeMap<Subscription, ShownTable>,
 }
 
-/// Rows by their keys. A plain value in a list goes by itself in the place of its index.
+/// The drawn rows by their keys. A plain value in a list is keyed by its value and occurrence number instead of by its index.
 type DrawnRows = BTreeMap<Vec<Key>, DrawnRow>;
 
 #[derive(Debug, Default)]
 struct ShownTable {
     name: String,
-    /// The schema of the last drawing that had the table, and its position there.
+    /// The schema of the last draw that contained the table, and the table's index in it.
     table: Option<(Arc<Schema>, usize)>,
     drawn: DrawnRows,
-    /// The rows after all events that wait.
+    /// The rows as the reader will know them after all queued events.
     told: DrawnRows,
     is_told: bool,
     waiting: VecDeque<RowEvent<Value>>,
@@ -42,7 +42,7 @@ struct ShownTable {
 
 #[derive(Debug, Clone)]
 struct DrawnRow {
-    /// The number of the row's first drawing.
+    /// The number of the draw in which the row first appeared.
     since: u64,
     key: Key,
     parents: Vec<Key>,
@@ -62,7 +62,7 @@ impl Shown {
         self.is_another_match = true;
     }
 
-    /// The past has removed these rows. Only those count that a table has in its last drawing.
+    /// Records rows that the delayed state has removed. Only those that affect a subscribed table's last draw are kept.
     pub(super) fn note_removed(&mut self, rows: impl Iterator<Item = RowId>) {
         let is_drawn = |(name, keys): &RowId| {
             self.tables.values().any(|table| {
@@ -114,7 +114,7 @@ impl Shown {
         }
     }
 
-    /// The player is in a match without synced state.
+    /// Records an empty draw, which removes all rows but the root. Used when the player is in a match without synced state.
     pub(super) fn draw_nothing(&mut self) {
         for table in self.tables.values_mut().filter(|table| !table.name.is_empty()) {
             (table.drawn, table.is_told) = (DrawnRows::new(), false);
@@ -131,7 +131,7 @@ impl Shown {
 }
 
 impl ShownTable {
-    /// Queues the removals, then the additions, then the changes.
+    /// Compares the last draw with the rows already reported, and queues events: removals, then additions, then changes.
     fn compare(&mut self) {
         let Some((schema, table)) = &self.table else { return };
         let mut told = std::mem::replace(&mut self.told, self.drawn.clone());

@@ -1,5 +1,5 @@
-//! Reads synced state, as JSON, into the application's types. It differs from `serde_json::from_value` in what it forgives: a field that is
-//! missing, because it is hidden or the match has another version, gets the zero of its type. Keys of maps may be numbers.
+//! Deserializes synced state from JSON into the application's types. It is more lenient than `serde_json::from_value`: a field that is
+//! missing, because it is hidden or the match has another version, gets its type's zero value. Keys of maps may be numbers.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,13 +12,14 @@ use serde_json::Value;
 
 use super::StateError;
 
-/// The zero of a type that contains itself has no end.
+/// The deepest nesting that is deserialized. Without a limit, building the zero value of a recursive type would never end.
 const DEPTH_MAX: usize = 100;
 
-/// Reads values. A field gets a zero only after its struct has complained of its absence, so `#[serde(default)]` and aliases keep working.
+/// A lenient deserializer that fills missing fields with zero values. It does so only after the struct has reported the field as missing,
+/// so `#[serde(default)]` and aliases keep working.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
-    /// The fields that were missing so far, each with the list of its struct's fields.
+    /// The fields found missing so far, which get zero values. Each is paired with its struct's field list, which identifies the struct.
     needed: RefCell<Vec<(Fields, &'static str)>>,
 }
 
@@ -40,7 +41,7 @@ impl Reader {
 #[derive(Debug)]
 enum Misfit {
     Missing(&'static str),
-    /// The reader knows one more field that needs a zero, and begins again.
+    /// The reader has found another missing field that needs a zero value, and must restart deserialization.
     Learned,
     Other(String),
 }
@@ -67,7 +68,7 @@ impl de::Error for Misfit {
     }
 }
 
-/// A part of the value that is read. Null stands for the zero of whatever is asked for.
+/// A deserializer for one part of the JSON value. Null deserializes as the zero value of the requested type.
 #[derive(Clone, Copy)]
 struct Part<'a> {
     reader: &'a Reader,
@@ -199,7 +200,7 @@ impl<'de> de::Deserializer<'de> for Part<'_> {
         }
     }
 
-    /// Arrays and tuples are lists, or structs whose fields are named by their positions.
+    /// Deserializes a Rust array or tuple from a list, or from a struct whose fields are named by their positions.
     fn deserialize_tuple<V: Visitor<'de>>(self, len: usize, visitor: V) -> Result<V::Value, Misfit> {
         if !matches!(self.value, Value::Null | Value::Array(_) | Value::Object(_)) {
             return self.deserialize_seq(visitor);
@@ -270,7 +271,7 @@ impl IntoDeserializer<'_, Misfit> for Part<'_> {
     }
 }
 
-/// The key of a map or the name of a field. In JSON it is text also where it is a number.
+/// A deserializer for a map key or a field name. In JSON a key is always a string, even if it stands for a number.
 struct Key<'a>(&'a str);
 
 macro_rules! number_keys {

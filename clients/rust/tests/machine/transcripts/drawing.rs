@@ -1,4 +1,5 @@
-//! The transcripts of what is drawn: a copy takes the frames, and a predictor runs the rules of `clients/typescript/test/volley.ts`.
+//! Replays the transcripts of what a page draws: a state copy receives the frames, and a predictor runs the rules of
+//! `clients/typescript/test/volley.ts`.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -115,7 +116,7 @@ struct Replay {
     slack: f64,
     copy: SyncedCopy,
     page: Option<(Predictor<Volley, Controls>, [Subscription; 5])>,
-    /// The inputs that no frame has shown, and how many came before them.
+    /// The predicted inputs that no frame has reflected yet. `shown` counts the inputs before them.
     tickets: VecDeque<Ticket>,
     shown: u64,
 }
@@ -190,7 +191,7 @@ impl Replay {
     }
 }
 
-/// Returns an event as a transcript has it, if it does.
+/// Formats a row event as transcripts record it. `None` for an event that they do not record.
 fn told(name: &str, event: RowEvent<Value>) -> Option<String> {
     let (sign, key, parents, row) = match event {
         RowEvent::Add { key, parents, row } => ('+', key, parents, row),
@@ -208,7 +209,7 @@ fn told(name: &str, event: RowEvent<Value>) -> Option<String> {
     Some(format!("{sign}{} {last}", Vec::from_iter(words).join(" ")))
 }
 
-/// Returns a seat as a session gives it.
+/// Returns the `Joined` that a session produces for this seat in the match `target`.
 fn seat_in(target: &Value, seat: u64) -> Joined {
     let mut session = Session::new(Places::new("http://one.test").unwrap(), 1);
     session.step(0, Input::Start);

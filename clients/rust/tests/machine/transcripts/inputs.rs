@@ -1,4 +1,4 @@
-//! The transcripts of packed inputs.
+//! Replays the transcripts of packed inputs.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ fn step((session, seat, calls): &mut (Session, SeatId, u64), step: &Value) -> Re
     compare("the packed frame", &packed.into(), &step["packed"])
 }
 
-/// serde_json by itself may read a number a step off.
+/// Parses JSON with exactly rounded floats. serde_json alone may be off by one unit in the last place.
 fn exactly(json: &str) -> Value {
     if let Ok(fields) = serde_json::from_str::<BTreeMap<String, &RawValue>>(json) {
         return (fields.into_iter().map(|(name, value)| (name, exactly(value.get())))).collect();

@@ -1,5 +1,5 @@
-//! The session's transcripts. This machine differs from their vocabulary in form: its request ids count down from -1, its events are
-//! typed, and its driver asks which sockets are still in use.
+//! Replays the session's transcripts, translating between their format and this client's state machine. Here request ids count down from
+//! -1, events are typed, and the driver asks which sockets are still in use.
 
 use rookery_client::machine::{
     CallId, Effect, Input, Joined, MatchEvent, Message, Over, Places, PlayerInfo, SeatId, Session, SocketId, tree_of,
@@ -63,7 +63,7 @@ impl Replay {
         )
     }
 
-    /// `before` is the socket that carried the session before the step.
+    /// Converts an effect to its form in a transcript. `before` is the socket that carried the session before the step.
     fn write_effect(&mut self, effect: Effect, before: SocketId) -> Value {
         match effect {
             Effect::Connect { socket, url } if socket == self.session.socket() => {
@@ -258,7 +258,7 @@ fn with(mut object: Value, name: &str, field: Option<Value>) -> Value {
     object
 }
 
-/// Takes from a transcript's effect what this machine's types have no place for.
+/// Removes from a transcript's effect the fields that this client's types do not have.
 fn as_typed(mut effect: Value) -> Value {
     let mut remove = |path: &str, names: &[&str]| {
         if let Some(Value::Object(fields)) = effect.pointer_mut(path) {

@@ -1,5 +1,5 @@
-//! The transcripts of synced state. Here the session routes and confirms frames, and a copy takes them. A frame's last input shows only
-//! in the compact inputs that it settles, so the replay sends some first.
+//! Replays the transcripts of synced state. In this client the session routes and confirms frames, and a state copy applies them. A frame's
+//! last applied input can be observed only through the compact inputs that it settles, so the replay sends some first.
 
 use rookery_client::Key;
 use rookery_client::machine::{
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::super::conversation::joined;
 use super::{bytes_of, compare, list, replay_all, text, write_bytes};
 
-/// So many inputs leave at once, before there is a channel on which they would confirm frames.
+/// How many inputs the replay sends at its start. They go out before there is a channel, so they confirm no frames.
 const INPUTS: u64 = 128;
 
 #[test]
@@ -42,7 +42,7 @@ struct Replay {
     copy: SyncedCopy,
     /// How many inputs the frames have settled.
     settled: u64,
-    /// The table whose events the transcript has, and these from the first view on.
+    /// The table whose events the transcript records, and the subscription to them, which begins with the first view.
     listens: Option<(String, Option<Subscription>)>,
 }
 
@@ -133,7 +133,7 @@ impl Replay {
     }
 }
 
-/// The copy has lists of numbers for bytes, and null for what is absent.
+/// Compares a value of the state copy with a transcript's. The copy has bytes as lists of numbers, and null for an absent value.
 fn is_same(got: &Value, expected: &Value) -> bool {
     if let Some(bytes) = bytes_of(expected) {
         return *got == json!(bytes);

@@ -24,7 +24,7 @@ use crate::ops::failure::{Answer, Failure};
 use crate::ops::operations::Operations;
 use crate::ops::request::Node;
 
-/// The default size of a mod takes so long at 0.6 Mbit/s.
+/// The timeout for uploading a mod. A mod of the default maximum size takes this long at 0.6 Mbit/s.
 const UPLOAD_WITHIN: Duration = Duration::from_secs(110);
 
 pub(in crate::ops) fn api<O: Operations>() -> Api<O> {
@@ -144,7 +144,8 @@ async fn publish<O: Operations>(
     }))
 }
 
-/// The body; none if it is larger. That is read to its end too, or its sender would see a broken connection and not the answer.
+/// Reads a request body; `None` if it exceeds `bytes_max`. An oversized body is still read to its end, or its sender would see a broken
+/// connection instead of the response.
 async fn within(body: Body, bytes_max: usize) -> Result<Option<Vec<u8>>, axum::Error> {
     use futures_util::TryStreamExt;
     let (mut chunks, mut kept, mut bytes) = (body.into_data_stream(), Vec::new(), 0);

@@ -15,7 +15,7 @@ use rookery_state::{inputs, schema, steps};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The keys of the base's `extra` that a modder may read: its notes for them, its schemas, and the pace of its inputs.
+/// The keys of the base module's manifest `extra` that modders may read: its notes for modders, its schemas, and its input rate.
 const SHOWN_KEYS: [&str; 5] = [
     NOTES_KEY,
     schema::MANIFEST_KEY,
@@ -26,7 +26,7 @@ const SHOWN_KEYS: [&str; 5] = [
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct ModdersRequest {
-    /// That of the page before.
+    /// The `cursor` of the previous page.
     pub cursor: Option<String>,
 }
 
@@ -44,7 +44,7 @@ pub struct ModderView {
     pub modder: String,
     pub has_token: bool,
     pub expires_at: Option<u64>,
-    /// The reason, which may be empty.
+    /// Why the modder is suspended, which may be empty. None if they are not.
     pub suspended: Option<String>,
     pub grants: Vec<String>,
     pub mods: Vec<ModView>,
@@ -60,9 +60,9 @@ pub struct ModView {
     pub author: String,
     pub description: String,
     pub approved: bool,
-    /// The reason, which may be empty.
+    /// Why the mod is suspended, which may be empty. None if it is not.
     pub suspended: Option<String>,
-    /// As it was last measured.
+    /// The size of the mod's stored data, as last measured.
     pub stored_bytes: u64,
 }
 
@@ -77,7 +77,7 @@ pub struct ModderDetail {
     pub base: Option<BaseView>,
     pub quotas: Vec<QuotaView>,
     pub matches: Vec<ModMatch>,
-    /// Since the nodes started, or other code was published for the mod.
+    /// The mods' errors and warnings, since the nodes started or other code was published for the mod.
     pub trouble: Vec<ModTrouble>,
     /// The nodes that did not answer. What only they know is missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -87,18 +87,18 @@ pub struct ModderDetail {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct BaseView {
     pub module: String,
-    /// Its manifest, whose `extra` has only the schemas and the pace.
+    /// The base module's manifest, whose `extra` has only the keys that modders may read, such as the schemas and the input rate.
     pub manifest: serde_json::Value,
 }
 
-/// Amounts are counts, bytes or microseconds.
+/// One quota of a modder and its use. Amounts are counts, bytes or microseconds.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct QuotaView {
     pub quota: String,
     pub limit: u64,
-    /// On the node that uses most. None for a limit of single versions, calls or lines.
+    /// The amount in use on the node that uses most. None for a limit of single versions, calls or lines.
     pub used: Option<u64>,
-    /// How often it was reached since the nodes started.
+    /// How often the limit was reached since the nodes started.
     pub reached: u64,
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct LogRequest {
     pub after_us: Option<u64>,
 }
 
-/// The last 256 KiB of each node, oldest first.
+/// The log of mods: the last 256 KiB from each node, oldest line first.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ModLog {
     pub lines: Vec<ModLine>,
@@ -121,11 +121,11 @@ pub struct ModLog {
 #[serde(deny_unknown_fields)]
 pub struct SuspensionRequest {
     pub suspended: bool,
-    /// One line of up to 200 characters, which the modder sees.
+    /// The reason, which the modder sees: one line of up to 200 characters.
     pub reason: Option<String>,
 }
 
-/// The answer to a [`SuspensionRequest`], which is in force in any case.
+/// The answer to a [`SuspensionRequest`]. The suspension is in force even if some matches have not ended yet.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Suspended {
     /// Up to 20 matches that have not ended within 10 s.
@@ -143,9 +143,9 @@ pub struct ApprovalRequest {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TermsRequest {
-    /// Whether each is given or taken away.
+    /// For each named grant, whether it is given or taken away.
     pub grants: BTreeMap<String, bool>,
-    /// Amounts as the configuration has them, such as `128MiB`, or null for the default.
+    /// New quotas by name, written as in the configuration (such as `128MiB`), or null for the default.
     pub quotas: BTreeMap<String, Option<String>>,
 }
 
@@ -157,7 +157,7 @@ pub(crate) struct PublishRequest {
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ModPublished {
-    /// With the modder's prefix.
+    /// The mod's name, with the modder's prefix.
     pub name: String,
     pub version: String,
     pub digest: Digest,
@@ -170,16 +170,16 @@ pub struct ModPublished {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModRemovalRequest")]
 pub(crate) struct RemovalRequest {
-    /// Whether the mod's data goes too.
+    /// Whether the mod's data is erased too.
     pub erase: Option<bool>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModRemoval")]
 pub struct Removal {
-    /// It is not done: repeat the request.
+    /// Whether the removal is unfinished. If so, repeat the request.
     pub more: bool,
-    /// Up to 20 of its matches that have not ended.
+    /// Up to 20 matches of the removed mods that have not ended yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<MatchId>,
 }
@@ -271,7 +271,7 @@ pub(super) async fn log(backend: &Backend, of: &Modder, request: LogRequest) -> 
     ModLog { lines, unanswered }
 }
 
-/// Removes mods, and names the matches for which that still waits.
+/// Removes mods. If the removal is unfinished, the answer lists the matches that it still waits for.
 pub(super) async fn remove(backend: &Backend, names: &[String], erases: bool) -> Result<Removal, Refusal> {
     let more = !backend.matches().remove_mods(names, erases).await?;
     let left = match more {

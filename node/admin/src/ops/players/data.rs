@@ -37,7 +37,7 @@ struct Paging {
     limit: Option<u32>,
 }
 
-/// A misspelt `version` is refused: ignoring it would delete without the condition.
+/// Identifies one stored value. An unknown parameter is refused: ignoring a misspelt `version` would delete unconditionally.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ValueName {
@@ -52,9 +52,9 @@ struct ValueName {
 
 #[derive(Debug, Deserialize, JsonSchema)]
 struct Surroundings {
-    /// As the lines of a player name it.
+    /// The chat channel, as it is named in the list of a player's lines.
     channel: String,
-    /// The number of the line in the middle. Without it the last lines are read.
+    /// The number of the chat line to center the page on. Without it the latest lines are read.
     around: Option<u64>,
     limit: Option<u32>,
 }
@@ -95,7 +95,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
         )
 }
 
-/// A page of a player's rows, and its cursor if it is full.
+/// Reads one page of a player's rows. Also returns the cursor for the next page, if this one is full.
 pub(super) async fn page<T: DeserializeOwned>(
     store: &Store,
     (listing, player): (&Listing, PlayerId),
@@ -228,7 +228,7 @@ async fn write_and_warn(
     Ok(PlayerValueStored { version, warnings })
 }
 
-/// Stores or deletes a value, and returns its version, which is empty for one that is absent.
+/// Stores or deletes a player's value, and returns its new version. An absent value has the empty version.
 async fn write(players: &Players, player: PlayerId, name: ValueName, value: Option<Bytes>) -> Result<String, Refusal> {
     let (store, config) = (players.store(), players.context().config());
     let module = Some(config.namespace(&name.module).to_owned()).filter(|module| !module.is_empty());

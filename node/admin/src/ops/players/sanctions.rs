@@ -18,7 +18,7 @@ use crate::ops::request::{Node, read};
 
 const REASON_CHARS_MAX: usize = 500;
 
-/// The beginning of the year 9999.
+/// The latest allowed end of a sanction, in Unix milliseconds: the beginning of the year 9999.
 const UNTIL_MS_MAX: u64 = 253_370_764_800_000;
 
 type Body = Result<Bytes, BytesRejection>;

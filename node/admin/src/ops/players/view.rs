@@ -19,7 +19,7 @@ pub struct PlayerSummary {
     pub player: PlayerId,
     pub name: String,
     pub created_at: u64,
-    /// When they last had a session; up to an hour old while one lasts.
+    /// When the player last had a session. During a session it may be up to an hour old.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_at: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -32,9 +32,9 @@ pub struct PlayerSummary {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SanctionView {
     pub reason: String,
-    /// Null for one without an end.
+    /// When the sanction ends. Null if it has no end.
     pub until: Option<u64>,
-    /// The operator who has imposed it.
+    /// The operator who imposed the sanction.
     pub author: String,
     pub at: u64,
 }
@@ -44,18 +44,18 @@ pub struct SanctionView {
 pub struct PlayerView {
     #[serde(flatten)]
     pub summary: PlayerSummary,
-    /// Whether they have neither a password nor a provider.
+    /// Whether the player is a guest, with neither a password nor a provider.
     pub guest: bool,
     pub credentials: Vec<CredentialView>,
-    /// The latest 100.
+    /// The player's latest 100 sign-ins.
     pub sign_ins: Vec<SignInView>,
-    /// What has happened to their password, the newest first: the last 20 events of each kind.
+    /// The history of the player's password, the newest first: the last 20 events of each kind.
     #[serde(default)]
     pub password_events: Vec<PasswordEventView>,
     pub sessions: Vec<SessionView>,
-    /// The live matches in which they have or had a seat, without the zones that they have left.
+    /// The live matches in which the player has or had a seat, except zones that they have left.
     pub matches: Vec<LiveMatchView>,
-    /// Where they are, for each world that they are in.
+    /// The player's zone in each world that they are in.
     #[serde(default)]
     pub places: Vec<PlaceView>,
     /// The nodes that did not answer. Sessions on them are missing.
@@ -143,10 +143,10 @@ pub struct LiveMatchView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SanctionRequest {
-    /// The player reads it.
+    /// The reason, which is shown to the player.
     #[schemars(length(min = 1, max = 500))]
     pub reason: String,
-    /// Without it the sanction has no end.
+    /// When the sanction ends. Without it the sanction has no end.
     #[serde(default)]
     pub until: Option<Moment>,
 }
@@ -168,7 +168,7 @@ pub struct Imposed {
     pub player: PlayerId,
     #[serde(flatten)]
     pub sanction: SanctionView,
-    /// The nodes that have not confirmed it. Sessions there go on until those nodes read it in the database.
+    /// The nodes that have not confirmed the sanction. Sessions there go on until those nodes read it in the database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<String>,
 }
@@ -177,7 +177,7 @@ pub struct Imposed {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DisconnectRequest {
-    /// The player reads it.
+    /// The reason, which is shown to the player.
     #[serde(default)]
     #[schemars(length(min = 1, max = 500))]
     pub reason: Option<String>,
@@ -196,11 +196,11 @@ pub struct Disconnected {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct Erased {
     pub player: PlayerId,
-    /// If not, the nodes go on by themselves. Repeat the request to wait for the end.
+    /// Whether the erasure is complete. If not, the nodes continue it by themselves; repeat the request to wait for the end.
     pub done: bool,
     /// The rows that this request has deleted or emptied, besides those of the account.
     pub removed: u64,
-    /// The nodes that have not confirmed it. Sessions there go on until those nodes read it in the database.
+    /// The nodes that have not confirmed the erasure. Sessions there go on until those nodes read it in the database.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<String>,
 }
@@ -216,7 +216,7 @@ pub struct PlayerValues {
 /// A stored value.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerValue {
-    /// The namespace of the module that keeps it; empty for the player's own.
+    /// The namespace of the module that stores the value; empty for the player's own values.
     pub module: String,
     pub collection: String,
     pub key: String,
@@ -224,7 +224,7 @@ pub struct PlayerValue {
     pub updated_at: u64,
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
-    /// In place of `value`, if that is not JSON.
+    /// The value in base64, in place of `value` if it is not JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_base64: Option<String>,
 }
@@ -240,7 +240,7 @@ pub struct PutPlayerValue {
     pub key: String,
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
-    /// In place of `value`, for a module's bytes.
+    /// A module's binary value in base64, in place of `value`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_base64: Option<String>,
     /// The version that the value must have; empty if it must be absent.
@@ -252,7 +252,7 @@ pub struct PutPlayerValue {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerValueStored {
     pub version: String,
-    /// One for each zone that holds the player, and may overwrite the value.
+    /// A warning for each zone that holds the player and so may overwrite the value.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -260,7 +260,7 @@ pub struct PlayerValueStored {
 /// The answer to the deletion of a value.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerValueDeleted {
-    /// One for each zone that holds the player, and may write the value again.
+    /// A warning for each zone that holds the player and so may write the value again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -303,7 +303,7 @@ pub struct PlayerScore {
     pub data: Option<JsonText>,
 }
 
-/// A page of a player's own lines, the newest first.
+/// A page of the chat lines that a player has written, the newest first.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerLines {
     pub lines: Vec<PlayerLine>,
@@ -314,9 +314,9 @@ pub struct PlayerLines {
 /// A line that a player has written.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerLine {
-    /// A conversation is `dm:` and the ids of both players, with a colon between them.
+    /// The chat channel. A direct conversation is `dm:` and the ids of both players, with a colon between them.
     pub channel: String,
-    /// Its number in the channel.
+    /// The line's number in its channel.
     pub message: u64,
     pub text: String,
     pub at: u64,
@@ -340,7 +340,7 @@ pub struct ChannelLine {
     pub at: u64,
 }
 
-/// `null` is a value too.
+/// Deserializes an optional field so that an explicit JSON `null` counts as a value, not as absent.
 fn present<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<JsonText>, D::Error> {
     JsonText::deserialize(from).map(Some)
 }

@@ -1,7 +1,7 @@
-//! `/v1/releases/matches`: the part of `/v1/matches` that an upgrade in stages needs, for a token that may do nothing else.
+//! Defines `/v1/releases/matches`: the subset of `/v1/matches` that a staged upgrade needs, for a `release` token that may do nothing else.
 //!
-//! Invariant: only matches of the active release's modules are shown, without their players, names, inputs and state. They are upgraded
-//! only to the release's version.
+//! Invariant: only matches of the active game release's modules are shown, without their players, names, inputs and state. They are
+//! upgraded only to that release's version.
 
 use std::collections::BTreeMap;
 

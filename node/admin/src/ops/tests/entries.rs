@@ -1,4 +1,4 @@
-//! The contents of the audit log's entries.
+//! Tests of the contents of audit log entries.
 
 use rookery_store::AuditRow;
 
@@ -8,7 +8,7 @@ use crate::ops::entry::Description;
 
 const ID: &str = "01hf7yat01000000000000000a";
 
-/// The path, player and detail of a request's entry. `ID` stands for a player's id, which is sent in upper case.
+/// Returns the path, player and detail of the audit log entry for a request. `ID` stands for a player's id, which is sent in upper case.
 fn entry(line: &str, uri: &str, body: &str) -> Value {
     let mut routes = table().into_iter();
     let route = routes

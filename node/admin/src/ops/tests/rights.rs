@@ -1,4 +1,5 @@
-//! Named tokens, classes, origins and the audit log, on a real database and a node that only records its requests.
+//! Tests of named operator tokens, their classes, origin checks and the audit log. They use a real database, and a mock node that only
+//! records its requests.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -78,7 +79,7 @@ impl Office {
         made["token"].as_str().unwrap().into()
     }
 
-    /// The entries, the newest first, once the newest have their status.
+    /// Waits until all pending audit writes are done, and returns the audit log entries, newest first.
     async fn entries(&self, limit: u32) -> Vec<AuditRow> {
         until(async || self.metrics.audit_waiting.get() == 0).await;
         self.store

@@ -1,4 +1,4 @@
-//! Writes one copy of a file, on a thread of its own with a low priority.
+//! Writes one compressed copy of a file, on a thread of its own with a low priority.
 //!
 //! The calling task reads the file and passes the pieces on. If the thread did that, the threads that it starts in tokio's blocking pool
 //! would inherit its priority.
@@ -17,23 +17,23 @@ use tokio::sync::{mpsc, oneshot};
 use crate::pages::content::{Content, Origin};
 use crate::pages::{RESERVE_BYTES, ensure_room};
 
-/// How the names of copies begin.
+/// The file name prefix of compressed copies.
 pub(super) const PREFIX: &str = "rookery-copy-";
 
-/// The largest file that is compressed, the largest content that is recoded, and the largest copy.
+/// The size limit for a file to be compressed, for content to be re-encoded, and for the resulting copy.
 pub(super) const FILE_BYTES_MAX: u64 = 1 << 30;
 
-/// The priority of a copy that only saves traffic, and of one for which a player waits.
+/// The nice value of a compression that only saves traffic. One that a player waits for uses `AWAITED_NICE`.
 const NICE: i32 = 10;
 const AWAITED_NICE: i32 = 5;
 
-/// The pieces that are read ahead of the thread.
+/// How many pieces of a file are read ahead of the compressing thread.
 const PIECES_AHEAD: usize = 4;
 
-/// How much is written at a time, each time after a look at the disk's free space.
+/// How many bytes are written at a time. The disk's free space is checked before each write.
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// A copy on disk, which is deleted with this value.
+/// A compressed copy on disk. Dropping this value deletes the file.
 pub(super) struct Written {
     pub(super) path: TempPath,
     pub(super) len: u64,
@@ -89,7 +89,7 @@ fn in_new_file(
     Ok(Written { path, len, version })
 }
 
-/// The pieces of a file. It fails if they end early, so that no copy is cut.
+/// A reader over a file's pieces as they arrive on a channel. It fails if they end early, so that no copy is truncated.
 struct Input {
     pieces: mpsc::Receiver<io::Result<Bytes>>,
     piece: Bytes,
@@ -108,7 +108,7 @@ impl Read for Input {
     }
 }
 
-/// A file that takes `left` more bytes, as long as its disk has room.
+/// A writer to a file that accepts at most `left` more bytes, and only while the disk has room.
 struct Output<'a> {
     file: File,
     dir: &'a Path,

@@ -1,7 +1,7 @@
-//! The content of the retained releases' pages on this node. A chunk comes from the database once, and stays on disk while a release has it.
-//! So `releases.storage` bounds the cache, and no order of requests evicts anything.
+//! Caches on this node the web page files of the retained game releases. A chunk is fetched from the database once, and stays on disk while
+//! any release contains it. So `releases.storage` bounds the cache, and no pattern of requests evicts anything.
 //!
-//! Invariant: a read of the database that does not end on disk, and so can be repeated, is paced.
+//! Invariant: a database read whose chunk does not end up on disk, and so may be repeated, is rate-limited.
 
 use std::collections::{HashMap, VecDeque};
 use std::io::{self, ErrorKind};
@@ -25,15 +25,15 @@ use super::disk::{Chunks, Disk};
 use crate::pages::content::Origin;
 use crate::pages::copies::Copies;
 
-/// Reads of the database at a time, and how many of them may be ahead of requests.
+/// How many chunks may be fetched from the database concurrently. Up to `WARMING_MAX` of them may be prefetches.
 const FETCHES_MAX: usize = 3;
 const WARMING_MAX: usize = 2;
-/// Threads that work on the disk at a time. Each may hold a whole chunk.
+/// How many threads may access the disk concurrently. Each may hold a whole chunk in memory.
 const DISK_CALLS_MAX: usize = 8;
-/// The pause after a read that did not end on disk: for a whole chunk, and at least.
+/// The pause after fetching a full-size chunk that did not end up on disk. It scales with the chunk's size, down to `PAUSE_MIN`.
 const PAUSE_PER_CHUNK: Duration = Duration::from_millis(500);
 const PAUSE_MIN: Duration = Duration::from_millis(50);
-/// The memory for chunks that the disk did not take. The oldest goes first.
+/// The memory limit for chunks that could not be written to disk. The oldest is evicted first.
 const SPARE_BYTES_MAX: usize = 64 << 20;
 /// How long a request waits for a chunk. The listener gives up after 30 s.
 const FILL_WITHIN: Duration = Duration::from_secs(20);
@@ -52,7 +52,7 @@ pub(super) struct Cache {
     warned_at: Mutex<HashMap<&'static str, Instant>>,
 }
 
-/// The chunks that the disk did not take.
+/// The chunks that are kept in memory because they could not be written to disk.
 #[derive(Default)]
 struct Spare {
     chunks: HashMap<Digest, Bytes>,
@@ -92,7 +92,8 @@ impl Cache {
         self.read_local(chunk, part).await
     }
 
-    /// Keeps the active release's page on disk, and removes what no retained release has, also from the `copies`.
+    /// Prefetches the active game release's page to disk whenever the releases change. Removes the chunks and compressed `copies` that no
+    /// retained release contains.
     pub(super) async fn follow_releases(self: Arc<Self>, copies: Arc<Copies>) {
         let (mut watched, mut backoff) = (self.releases.retained(), WARM_AGAIN);
         loop {
@@ -202,7 +203,7 @@ impl Cache {
         is_done.await.unwrap_or(Kept::Nowhere)
     }
 
-    /// Returns where the chunk is now, and how many bytes the database may have sent.
+    /// Fetches a chunk from the database and stores it. Returns where the chunk is now, and how many bytes the database may have sent.
     async fn fetch(&self, chunk: Digest) -> (Kept, usize) {
         let found = self
             .releases

@@ -1,6 +1,6 @@
 //! Decides which release answers a request, and who may cache the answer. It reads no headers and no content.
 //!
-//! Invariant: a page that names a retained release gets that release's version of each of its files.
+//! Invariant: a page that is pinned to a retained game release gets that release's version of each of its files.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -10,14 +10,15 @@ use rookery_releases::{Release, Retained};
 use super::pin::{Purpose, ReleaseId};
 use crate::pages::answer::{FOR_GOOD, INDEX, PRIVATE, REVALIDATED, has_hashed_name};
 
-/// A page with more files gets the cookie whatever their names, which keeps a request cheap.
+/// How many files of a page are checked for content-hashed names, which make the release cookie unnecessary. A page with more files always
+/// gets the cookie, which keeps a request cheap.
 const NAMES_SCANNED_MAX: usize = 256;
 
 /// The parts of a request that decide which file answers it.
 #[derive(Debug)]
 pub(super) struct Wanted<'a> {
     pub(super) path: &'a str,
-    /// The release that the request names.
+    /// The game release that the request is pinned to, by its cookie or its path.
     pub(super) pin: Option<ReleaseId>,
     pub(super) purpose: Purpose,
 }
@@ -36,7 +37,7 @@ pub(super) struct File<'a> {
     pub(super) path: &'a str,
     pub(super) blob: &'a Blob,
     pub(super) caching: &'static str,
-    /// Whether the browser shall name `release` from now on.
+    /// Whether the response pins the browser to `release`, by setting the cookie.
     pub(super) pins: bool,
 }
 
@@ -66,7 +67,8 @@ impl Wanted<'_> {
         found.unwrap_or(Choice::Missing)
     }
 
-    /// Whether the request may come from a node that knows a later deploy or rollback than `retained` has.
+    /// Whether the request suggests that `retained` is stale: the browser may have been served by a node that knows a later deploy or
+    /// rollback.
     pub(super) fn suggests_lag(&self, retained: &Retained, choice: &Choice<'_>) -> bool {
         let active = retained.active.as_ref().map(ReleaseId::of);
         let moves = matches!(self.purpose, Purpose::Open | Purpose::Worker) && self.pin.is_some() && self.pin != active;

@@ -16,7 +16,7 @@ use rookery_releases::manifest::{CHUNK_BYTES, sha256};
 
 use crate::pages::ensure_room;
 
-/// Chunks with their lengths.
+/// A set of chunks: each one's hash and its length in bytes.
 pub(super) type Chunks = HashMap<Digest, u64>;
 
 pub(super) struct Disk {

@@ -1,5 +1,6 @@
-//! How a request says which release its page belongs to: by a cookie that came with the document, or by a path below `_release/`.
-//! The files are never rewritten, since an added `<base>` or script would break routers, links to fragments and security policies.
+//! Works out which game release a request's page belongs to: from a cookie that was set with the document, or from a path below
+//! `_release/`. The page's files are never rewritten, since an added `<base>` or script would break routers, links to fragments and
+//! security policies.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,10 +13,11 @@ use rookery_releases::Release;
 use crate::pages::answer::INDEX;
 use crate::pages::fallback::accepts_html;
 
-/// Browsers say in this header what they load a file for. They send it to secure origins only.
+/// The request header in which browsers say what a file is loaded for. They send it to secure origins only.
 const DESTINATION: &str = "sec-fetch-dest";
 
-/// A release as browsers name it: the beginning of its digest. Its number could be guessed, and may be given again after a failover.
+/// A game release's id in cookies and paths: the beginning of its digest. The release's number is not used, because it could be guessed and
+/// may be reused after a database failover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ReleaseId(u64);
 
@@ -45,11 +47,12 @@ impl fmt::Display for ReleaseId {
 pub(super) enum Purpose {
     /// A browser opens a document, and so moves to the active release.
     Open,
-    /// A browser checks its service worker. A changed one stores the page's files for long, so the browser moves to its release.
+    /// A browser checks its service worker for updates. A changed worker caches the page's files for a long time, so the browser is pinned
+    /// to the new worker's release.
     Worker,
     /// A page that is open loads one of its files.
     Load,
-    /// A crawler, or a script that looks for an update, asks what the site is now.
+    /// A crawler, or a script that checks for an update, requests the site's current version.
     Inspect,
     /// The path names a release.
     Exact,
@@ -75,7 +78,8 @@ impl Purpose {
     }
 }
 
-/// A picture or a download that is opened in another tab must not take the page to another release.
+/// Whether a path may be an HTML document, judging by its extension. A picture or a download opened in another tab must not switch the page
+/// to another release.
 fn may_be_document(path: &str) -> bool {
     mime_guess::from_path(path)
         .first_raw()
@@ -88,11 +92,11 @@ pub(super) fn in_path(path: &str) -> Option<(ReleaseId, &str)> {
     Some((ReleaseId::parse(release)?, file))
 }
 
-/// The cookie that names the release which a browser opened last. It holds for the whole host, because a node does not know its path
-/// behind a proxy. So its name has the cluster's.
+/// The cookie that records which game release a browser opened last. It applies to the whole host, because a node does not know its path
+/// behind a proxy. That is why the cookie's name includes the cluster's name.
 pub(super) struct Cookie {
     plain: String,
-    /// The name on secure origins. Under one name a browser could hold both cookies, and send the stale one first.
+    /// The cookie's name on secure origins. If both variants had one name, a browser could hold both and send the stale one first.
     secure: String,
 }
 

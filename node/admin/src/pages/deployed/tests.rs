@@ -118,7 +118,8 @@ fn the_cookie_is_found_among_others() {
 }
 
 proptest! {
-    /// Activating a number again is a rollback. A node is any earlier view, and may be cut off from the database.
+    /// A page gets the files of its own game release even from a node that lags. Activating a release number again is a rollback. The node
+    /// may have any earlier view of the releases, and may be cut off from the database.
     #[test]
     fn a_page_gets_its_own_files_from_a_node_that_lags(
         numbers in prop::collection::vec(0..6_u64, 1..12),

@@ -16,7 +16,7 @@ use super::*;
 const RUN: &str = r#"{"type":"run"}"#;
 const SAY: &str = r#"{"type":"say","text":"Well \"played\""}"#;
 
-/// Any base will do, since nothing is replayed.
+/// Returns a recording to use as the starting snapshot of chapters. Its content does not matter, since nothing is replayed.
 fn base() -> Recording {
     let component = include_bytes!("../../../../../examples/arena/arena.wasm");
     let module = Engine::new(EngineConfig::default())
@@ -38,7 +38,7 @@ fn input(seat: u32, data: &'static str) -> Event {
     }
 }
 
-/// Chapters of many lengths, with gaps between some.
+/// Generates a recording with chapters of various lengths and gaps between some of them. Also returns all its records.
 fn recording(base: &Recording, chance: &mut StdRng) -> (WholeRecording, Vec<Record>) {
     let (mut pieces, mut all, mut record) = (Vec::new(), Vec::new(), Record::default());
     for len in [

@@ -1,4 +1,4 @@
-//! Sign-ins, sign-outs and bans under a database that loses writes.
+//! Tests of sign-ins, sign-outs and bans when the database loses writes.
 
 use rookery_database::sql::{Sql, transact};
 use rookery_store::personal::ErasureCause;

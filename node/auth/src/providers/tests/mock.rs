@@ -1,4 +1,5 @@
-//! All kinds of providers on loopback, each below its name, as their documentation describes them.
+//! A mock server on loopback for every kind of sign-in provider. Each is served under its name as the path, and follows the provider's
+//! documentation.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ pub(super) const BOT: &str = "1234:hidden-secret";
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Fault {
     Status(u16),
-    /// Status 429 for a minute, with this scope.
+    /// Answers with status 429, a `retry-after` of one minute, and this `x-ratelimit-scope`.
     Limited(&'static str),
     Silent,
     Redirect,
@@ -45,7 +46,7 @@ pub(super) struct Mock {
     /// The path and query of every request.
     pub(super) asked: Mutex<Vec<String>>,
     pub(super) revoked: Mutex<Vec<String>>,
-    /// What CrazyGames' URL serves in the place of its usual answer.
+    /// If set, the mock's CrazyGames URL serves this instead of its usual response.
     pub(super) published: Mutex<Option<String>>,
     key: Mutex<(u32, Signer)>,
 }
@@ -98,7 +99,7 @@ impl Mock {
         json!({"provider": provider, "token": key.1.token(Some(&key.0.to_string()), &claims)})
     }
 
-    /// Returns the request of a sign-in or link.
+    /// Returns the body of a sign-in or link request for this provider and subject, with the given flaw in its token.
     pub(super) fn proof(&self, provider: &str, subject: &str, flaw: Flaw) -> Value {
         let telegram = |bot: &str, age_s: u64| {
             let launched_s = jsonwebtoken::get_current_timestamp() - age_s;

@@ -1,4 +1,4 @@
-//! The rules of single providers, and of accounts that are the same for all.
+//! Tests of rules that are specific to one sign-in provider, and of account rules that apply to all providers.
 
 use parking_lot::Mutex;
 use rookery_base::metrics::JobOutcome;
@@ -296,7 +296,7 @@ async fn closed_registration_lets_players_return_and_link_but_opens_no_account()
     assert_eq!(node.sign_in(node.good("google", "17")).await["player"], ana["player"]);
 }
 
-/// Refuses the name `Rude`, and every sign-in of `Kim`.
+/// Mock gates that refuse the name `Rude` and every sign-in of `Kim`.
 #[derive(Default)]
 struct Strict(Mutex<Vec<(&'static str, bool)>>);
 

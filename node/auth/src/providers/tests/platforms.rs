@@ -1,4 +1,4 @@
-//! The kinds `jwt` and `telegram`, with proofs that other libraries have made (`tests/keys/README.md`).
+//! Tests of the provider kinds `jwt` and `telegram`, with tokens that other libraries generated (`tests/keys/README.md`).
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -10,7 +10,7 @@ use crate::providers::telegram;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// The `auth_date` of the library's `initData`.
+/// The `auth_date` in the Telegram `initData` fixture, which another library generated.
 const LAUNCHED_S: u64 = 1_800_000_000;
 
 pub(super) fn made(pointer: &str) -> String {
@@ -18,7 +18,7 @@ pub(super) fn made(pointer: &str) -> String {
     all.pointer(pointer).and_then(Value::as_str).unwrap().to_owned()
 }
 
-/// The configuration of a provider `p` of the kind `jwt`. Its keys are separated by `; `.
+/// Returns the configuration of a provider `p` of the kind `jwt`. `keys` holds its TOML settings, separated by `; `.
 fn table(keys: &str) -> ProvidersSection {
     let text = format!("[providers.p]\nkind = 'jwt'\n{}", keys.replace("; ", "\n"));
     loaded(&text)
@@ -29,7 +29,7 @@ fn like_crazygames(key: &str) -> ProvidersSection {
     table(&format!("client_id = '20267'; {claims}; key = {}", json!(key)))
 }
 
-/// Returns the subject and the name, or the reason of the refusal.
+/// Verifies `token` with the provider `p`. Returns the subject and the name, or the reason for the refusal.
 async fn checked(providers: &Providers, token: &str) -> String {
     let proof = serde_json::from_value(json!({"token": token})).unwrap();
     let verified = providers.ask(&providers.by_name["p"], move |provider, web| {

@@ -15,7 +15,7 @@ fn player(number: u64) -> Contender {
     Contender::Player(PlayerId::from_u128(number.into()))
 }
 
-/// Whether the bounds allow this contender another place beside those that are held.
+/// Whether the limits in `sizes` let this contender take another slot, given the slots already `held`.
 fn may_have(sizes: Sizes, held: &[Entry], contender: Contender) -> bool {
     let count = |fits: &dyn Fn(Contender) -> bool| held.iter().filter(|entry| fits(entry.contender)).count();
     let has_ordinary = count(&|other| other != Contender::Lease) < sizes.ordinary;
@@ -84,7 +84,7 @@ fn each_place_goes_to_the_first_in_rank_whom_the_bounds_allow_one() {
     }
 }
 
-/// One player has 200 slow statements waiting, and others come now and then with a quick one.
+/// One player has 200 slow database statements queued, while other players occasionally submit a quick one.
 #[test]
 fn behind_a_greedy_player_others_wait_for_two_statements_at_most() {
     for seed in seeds() {

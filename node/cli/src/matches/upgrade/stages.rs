@@ -1,7 +1,9 @@
-//! `rookery match upgrade --all` and `rookery deploy --upgrade`: upgrades one match, then ten times as many in each stage, and looks
-//! at all of them after each. A module has stages of its own. The command keeps no state, so it can be run again for the rest.
+//! Upgrades matches in stages, for `rookery match upgrade --all` and `rookery deploy --upgrade`. It starts with one match, takes ten times
+//! as many in each stage, and checks all upgraded matches after each. Each module has its own stages. The command keeps no state, so it can
+//! be run again for the rest.
 //!
-//! Invariant: it succeeds only if the database has no live match of another version, except sleepers that get this one when they wake.
+//! Invariant: it succeeds only if the database has no live match of another version, except sleeping matches that will be upgraded when
+//! they wake.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,26 +26,27 @@ use super::{Upgrade, describe, short, warn};
 use crate::matches::{MATCHES, fetch};
 use crate::partial::NAMED_MAX;
 
-/// Matches that are upgraded at the same time. So many may fail before the first failure is known.
+/// How many matches are upgraded concurrently. That many may fail before the first failure is known.
 const AT_ONCE: usize = 8;
 
-/// A match that is starting or being moved is asked so often, with this pause.
+/// How often the upgrade of a match that is starting or moving is attempted, with `AGAIN_AFTER` between attempts.
 const TRIES: u32 = 10;
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// The pause between two lines of progress within a stage.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
-/// How long matches are waited for that cannot be asked. A node that stands still counts as dead before, and its matches move on.
+/// How long to wait for unreachable matches. A frozen node is declared dead within this time, and its matches move to other nodes.
 const REACHED_WITHIN: Duration = Duration::from_secs(15);
 
-/// How often further matches are upgraded that have appeared meanwhile. Some setting may go on starting them under another version.
+/// The most rounds of upgrading matches that have appeared in the meantime. It is bounded because a setting may keep starting matches with
+/// another version.
 const ROUNDS_MAX: u32 = 5;
 
-/// The different warnings that are printed. The answer of `--json` has all.
+/// The most distinct warnings that are printed. The `--json` output has all of them.
 const WARNINGS_PRINTED_MAX: usize = 20;
 
-/// The options of a deploy: the defaults of `rookery match upgrade`, on the routes that the public port has too.
+/// The upgrade options of `rookery deploy`: the defaults of `rookery match upgrade`, with the routes that the public port also serves.
 const OF_RELEASES: Options = Options {
     route: "/v1/releases/matches",
     sleeping_route: "/v1/releases/sleeping/upgrade",
@@ -67,7 +70,7 @@ struct Target {
     title: String,
 }
 
-/// What became of the matches.
+/// The result of a staged upgrade: which matches were upgraded, failed or left as they were.
 #[derive(Serialize)]
 pub(crate) struct Outcome {
     upgraded: Vec<MatchId>,
@@ -77,7 +80,7 @@ pub(crate) struct Outcome {
     /// The matches that are still on an older version and could not be asked to upgrade, up to 1,000 of each module.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unreached: Vec<LeftMatch>,
-    /// How many are upgraded when they wake.
+    /// The number of sleeping matches that will be upgraded when they wake.
     sleeping: u64,
     /// The matches that logged warnings during their upgrade.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -93,7 +96,7 @@ impl Outcome {
         !self.failed.is_empty()
     }
 
-    /// Whether the matches that are left would be left by another run, too.
+    /// Whether all matches that could not be upgraded are stuck, so that running the command again would not help.
     pub(crate) fn is_stuck(&self) -> bool {
         !self.unreached.is_empty() && self.unreached.iter().all(|left| left.stuck)
     }
@@ -116,17 +119,18 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// One run of the command.
+/// The state of one staged upgrade of many matches.
 struct Rollout<'a> {
     options: Options,
     client: &'a OpsClient,
     /// Matches that got their new version, and have not failed since.
     upgraded: Vec<MatchId>,
-    /// Matches that were over before their turn.
+    /// Matches that ended before they could be upgraded.
     ended: BTreeSet<MatchId>,
     left: usize,
     unreached: Vec<LeftMatch>,
-    /// Why matches that run nowhere were not upgraded. That says nothing about the version, so it stops no other match.
+    /// The error of each parked or sleeping match that refused the upgrade. Such an error does not show a fault in the new version, so it
+    /// does not stop the rollout.
     refused_at_rest: BTreeMap<MatchId, String>,
     sleeping: u64,
     failed: BTreeMap<MatchId, String>,
@@ -219,7 +223,7 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
     })
 }
 
-/// The version that the matches of each module are to run. It is fixed here, whatever is published meanwhile.
+/// Selects the target version for each module's matches. The choice is fixed here, even if more is published during the upgrade.
 fn targets<'a>(modules: &'a [ModuleView], name: Option<&str>, to: Option<&str>) -> anyhow::Result<Vec<&'a ModuleView>> {
     let is_meant = |module: &&ModuleView| {
         let is_version = to.map(str::trim).map_or(module.newest, |to| {
@@ -241,8 +245,8 @@ impl Rollout<'_> {
         self.failed.len() > self.options.max_failures
     }
 
-    /// Upgrades a module's matches in rounds, until the rows have none that can be asked. Sleepers get the order once the others have
-    /// shown the version to work.
+    /// Upgrades a module's matches in rounds, until the database lists no more that can be upgraded. Sleeping matches are marked for an
+    /// upgrade once the running ones have shown that the version works.
     fn finish_module(&mut self, target: &Target) -> anyhow::Result<()> {
         let (mut asked, mut rounds, mut since) = (BTreeSet::<MatchId>::new(), 0, Instant::now());
         let mut rows: Option<UpgradingSleeping> = None;
@@ -329,7 +333,7 @@ impl Rollout<'_> {
         }
     }
 
-    /// Returns how many matches were not asked.
+    /// Upgrades `matches` in growing stages, and stops after too many failures. Returns how many were not attempted.
     fn upgrade_module(&mut self, target: &Target, matches: &[&MatchView]) -> anyhow::Result<usize> {
         let (mut asked, mut stage_len, total) = (0, 1_usize, matches.len());
         let mut watched = Vec::new();
@@ -364,7 +368,8 @@ impl Rollout<'_> {
         Ok(total - asked)
     }
 
-    /// Returns the matches that were upgraded, each with an event that came before that; none once it is over.
+    /// Upgrades a group of matches concurrently. Returns those that were upgraded, each with the number of an event from before the
+    /// upgrade. `check` sets that number to `None` once the match is over or has failed.
     fn upgrade_group(&mut self, group: &[&MatchView], to: Digest) -> anyhow::Result<Vec<(MatchId, Option<u64>)>> {
         let answers: Vec<_> = std::thread::scope(|scope| {
             let asking = group.iter().map(|view| scope.spawn(|| self.upgrade_one(view.id, to)));
@@ -419,7 +424,8 @@ impl Rollout<'_> {
         ask()
     }
 
-    /// Has the sleepers upgraded when they wake. The answer has what the rows say of the other matches.
+    /// Marks the module's sleeping matches to be upgraded when they wake. The response also lists the other matches that the database still
+    /// shows on another version.
     fn order_sleeping(&self, target: &Target) -> Result<UpgradingSleeping, OpsError> {
         let request = UpgradeSleepingRequest {
             module: target.name.clone(),
@@ -487,7 +493,7 @@ fn warn_if_lost(view: &MatchView) {
     }
 }
 
-/// What has gone wrong with a match under this version, after this event.
+/// Describes any failure of the match under `version` after the event `after_event`. `None` if there was none.
 fn fault(view: &MatchView, version: Digest, after_event: u64) -> Option<String> {
     let mut failures = view.failures.iter().rev();
     let failure = failures.find(|failure| failure.digest == version && failure.event > after_event);

@@ -1,5 +1,5 @@
-//! Makes mods of the templates against a stand-in for a server. A mod in TypeScript is built and tested. The sources of one in Rust are
-//! compared with those in `tests/mods`, which are compiled into this test; scripts/checks/templates builds a whole crate.
+//! Tests generating mods for the game templates, against a mock server. A mod in TypeScript is built and tested. The sources of a mod in
+//! Rust are compared with those in `tests/mods`, which are compiled into this test; scripts/checks/templates builds a whole crate.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -19,13 +19,14 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 type Extra = Vec<(String, String)>;
 
-/// Its own tests run with these.
+/// The expected Rust mod for the `arena` template. It is included here so that its own tests run with this file's.
 #[rustfmt::skip]
 #[path = "../../../tests/mods/arena/lib.rs"]
 #[allow(unreachable_pub, reason = "the file is the root of a crate")]
 mod arena_crate;
 
-/// Declares a test of the mods of a base. `$schema` is the compiled file.
+/// Declares a test of the mods generated for one base game. `$schema` is the expected schema file in `tests/mods`, which is compiled into
+/// the test.
 macro_rules! base {
     ($test:ident, $base:literal, $schema:literal) => {
         mod $test {
@@ -103,7 +104,7 @@ fn check_mods_of(name: &str, golden: &str, rust_extra: &Extra) {
     }
 }
 
-/// The manifest of a template. The rules of `physics` need a package, so there its schemas stand alone.
+/// Returns the manifest of the template `name`. The rules of `physics` need an npm package, so only its schemas are built.
 fn base_named(name: &str) -> Manifest {
     let template = PathBuf::from(format!("{ROOT}/../../wasm-sdk/typescript/templates/{name}"));
     let (from, imports) = match name {
@@ -148,7 +149,7 @@ fn property<'a>(extra: &'a Extra, key: &str) -> &'a str {
         .map_or("", |(_, value)| value)
 }
 
-/// Answers one `GET /v1/mod` that has the token, and refuses any other request. Returns its address.
+/// Starts a mock server that answers one `GET /v1/mod` with the right token, and refuses any other request. Returns its address.
 fn server(answer: &Value) -> String {
     let (listener, answer) = (TcpListener::bind("127.0.0.1:0").unwrap(), answer.to_string());
     let address = listener.local_addr().unwrap().to_string();

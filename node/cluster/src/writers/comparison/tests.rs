@@ -1,4 +1,4 @@
-//! A cluster whose nodes lose and regain the database at different moments, and whose gossip is late.
+//! Simulates a cluster whose nodes lose and regain the database at different times, with delayed gossip.
 
 use proptest::prelude::*;
 
@@ -6,14 +6,15 @@ use super::*;
 
 const TIMING: Timing = Timing::DEFAULT;
 const STEP_MS: u64 = 500;
-/// Long enough for two questions and the grace between them, with the latest gossip.
+/// Time for the nodes to decide who alone has lost the database: two challenge rounds and the grace period between them, at the longest
+/// gossip delay.
 const SETTLED_MS: u64 = 50_000;
 
 struct Node {
     comparison: Comparison,
     renewals: Renewals,
     next_ms: u64,
-    /// By how many steps its statements reach the others late.
+    /// The delay, in simulation steps, with which this node's gossip reaches the others.
     lag: usize,
     is_ready: bool,
     stated: Vec<Statement>,
@@ -38,7 +39,8 @@ impl World {
         Self { now_ms: 0, nodes }
     }
 
-    /// Runs while `writes` says which node reaches the database when, and returns who was down alone at each step.
+    /// Runs for `for_ms`. `writes(node, at_ms)` tells whether a node can reach the database then. Returns, for each step, which nodes
+    /// concluded that the database is down for them alone.
     fn run(&mut self, for_ms: u64, writes: impl Fn(usize, u64) -> bool) -> Vec<Vec<bool>> {
         let steps = (0..for_ms).step_by(STEP_MS as usize);
         steps.map(|at_ms| self.step(|node| writes(node, at_ms))).collect()

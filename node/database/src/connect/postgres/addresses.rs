@@ -1,7 +1,8 @@
-//! Connects to the first address of a name that answers. The driver alone would wait for a silent one until the system gives up.
+//! Connects to the first address of a host name that answers. On its own, the driver would wait for an unresponsive address until the
+//! operating system times out.
 //!
-//! The addresses are tried in the resolver's order, as libpq does. A slow one is not given up: the next is tried beside it, as in
-//! Happy Eyeballs (RFC 8305), but with a longer head start, because a connection costs the server a process.
+//! The addresses are tried in the resolver's order, as libpq does. A slow attempt is not cancelled: the next one runs in parallel, as in
+//! Happy Eyeballs (RFC 8305). The head start is longer here, because a connection costs the server a process.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,13 +13,14 @@ use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-/// How long an address may take before the next is tried, beyond twice the time of the last connection.
+/// The head start of each address before the next is tried in parallel. Twice the duration of the last successful connect is added to it.
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// For how long the address that answered is tried first. Then the resolver's order counts again, in which a primary may come first.
+/// How long a fallback address that answered is tried first. After that the resolver's order applies again, in which a primary may come
+/// first.
 const PREFERRED_FOR: Duration = Duration::from_secs(30);
 
-/// What the last connection to one name has shown.
+/// Remembers how the last connection to one host name went: how long it took, and which fallback address answered.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Addresses(Arc<Mutex<Last>>);
 
@@ -30,8 +32,8 @@ struct Last {
 }
 
 impl Addresses {
-    /// Returns the first connection, or the first error that `is_answer` takes for one of the server. If no address answers, it returns
-    /// the error of the last.
+    /// Tries the addresses in `found` with staggered starts. Returns the first connection, or the first error that `is_answer` identifies
+    /// as the server's own. If no address answers, it returns the last error.
     pub(super) async fn connect<T, E, F: Future<Output = Result<T, E>>>(
         &self,
         found: &[IpAddr],
@@ -64,7 +66,7 @@ impl Addresses {
     }
 }
 
-/// The two families take turns, since one of them is often silent as a whole.
+/// Orders the addresses to try: `preferred` first, then IPv4 and IPv6 alternately, since one family is often unreachable as a whole.
 fn in_order(found: &[IpAddr], preferred: Option<IpAddr>) -> Vec<IpAddr> {
     let of_family = |address: &IpAddr, before: &[IpAddr]| {
         let same = before.iter().filter(|other| other.is_ipv6() == address.is_ipv6());
@@ -79,7 +81,7 @@ fn in_order(found: &[IpAddr], preferred: Option<IpAddr>) -> Vec<IpAddr> {
 mod tests {
     use super::*;
 
-    /// Connects to addresses that behave as their words say. Returns the outcome, and how many seconds it took.
+    /// Connects to mock addresses, each paired with a word that describes its behaviour. Returns the outcome, and how many seconds it took.
     async fn connect(addresses: &Addresses, name: &[(&str, &'static str)]) -> (Result<String, &'static str>, u64) {
         let found: Vec<IpAddr> = name.iter().map(|(address, _)| address.parse().unwrap()).collect();
         let attempt = |address: IpAddr| {

@@ -11,27 +11,28 @@ use crate::error::StoreError;
 use crate::pool::Sessions;
 use crate::timing::{patience, progress, while_progressing};
 
-/// One round trip.
+/// One round trip of the probe that detects a transaction pooler.
 #[derive(Debug, Clone, Copy)]
 enum Step {
-    /// The first connection asks for its process.
+    /// The first connection asks for the id of its server process.
     Ask,
-    /// The second one opens a transaction, and asks for its process.
+    /// The second connection opens a transaction, and asks for the id of its server process.
     Hold,
-    /// It ends that transaction.
+    /// The second connection ends its transaction.
     Release,
 }
 
-/// After a release the connections take turns to go first. Otherwise a pooler can lend each the same session for ever.
+/// The steps of one round of the pooler probe. After a `Release` the connections alternate in going first. Otherwise a pooler could give
+/// each of them the same session for ever.
 const ROUND: [Step; 7] = {
     use Step::{Ask, Hold, Release};
     [Ask, Hold, Ask, Release, Hold, Ask, Release]
 };
 
-/// On a busy pooler one round may miss, because other clients take and return sessions, too.
+/// How many rounds the pooler probe runs. One round may miss a busy pooler, because other clients take and return sessions too.
 const ROUNDS: usize = 4;
 
-/// Also returns the time of a round trip.
+/// Detects whether a transaction pooler is in front of PostgreSQL. Also returns the round-trip time to the database.
 pub(crate) async fn detect(mut first: PgConnection, target: &Target) -> Result<(Sessions, Duration), StoreError> {
     let asked = Instant::now();
     let own = process(&mut first, "select pg_backend_pid()").await?;
@@ -83,7 +84,8 @@ mod tests {
 
     use super::*;
 
-    /// Whether the steps after the first, which session 0 has answered, reveal a pooler that has these idle sessions.
+    /// Simulates a pooler with these idle sessions, and returns whether the probe's steps detect it. Session 0 is taken to have answered
+    /// the first step.
     fn reveals(steps: &[Step], idle: &[u8], lend: fn(&mut VecDeque<u8>) -> Option<u8>) -> bool {
         let (mut idle, mut held) = (VecDeque::from(idle.to_vec()), None);
         steps[1..].iter().any(|step| match step {

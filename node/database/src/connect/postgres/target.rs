@@ -12,7 +12,8 @@ use super::addresses::Addresses;
 use crate::connect::advice::is_about_encryption;
 use crate::error::StoreError;
 
-/// More than the store has, so that none is prepared twice on a connection.
+/// The size of each connection's cache of prepared statements. It exceeds the number of statements in the store, so that none is prepared
+/// twice on a connection.
 const STATEMENTS_KEPT: &str = "1024";
 
 /// The parameters of a URL that sqlx knows.
@@ -46,7 +47,7 @@ pub(crate) struct Target {
     attempts: Vec<PgConnectOptions>,
     /// The connection options that the server has accepted. Later connections use no others.
     accepted: OnceLock<PgConnectOptions>,
-    /// None unless the host is a name that is looked up.
+    /// The state for choosing among the host's IP addresses. `None` unless the host is a name that has to be resolved.
     addresses: Option<Addresses>,
 }
 
@@ -197,7 +198,7 @@ fn check_roots(roots: &str) -> Result<(), String> {
     }
 }
 
-/// The value of a parameter is PEM, or the path of a file.
+/// Reads the PEM that a URL parameter gives, either inline or as the path of a file.
 fn read_pem(key: &str, value: &str) -> Result<Vec<u8>, String> {
     match value.trim_start().starts_with("-----BEGIN") {
         true => Ok(value.into()),

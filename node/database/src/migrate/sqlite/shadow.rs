@@ -28,7 +28,7 @@ pub(super) struct Shadow<'a> {
 }
 
 impl<'a> Shadow<'a> {
-    /// `rehearsal` has the table and the index.
+    /// Derives the shadow table's layout for `index`. `rehearsal` is an in-memory database that has the table and the index.
     pub(super) async fn of(
         rehearsal: &mut Link,
         index: &'a Index<'a>,
@@ -113,7 +113,7 @@ impl<'a> Shadow<'a> {
         )
     }
 
-    /// Lists the rows that the shadow lacks in a temporary table, in the order of the index.
+    /// Returns SQL that lists the rows still missing from the shadow table in a temporary table, in the order of the index.
     pub(super) fn sort_missing(&self) -> String {
         let Index { table, keys, .. } = self.index;
         let identity = list(&self.identity, ", ", |name| {
@@ -126,7 +126,7 @@ impl<'a> Shadow<'a> {
         )
     }
 
-    /// Copies a part of the listed rows, as they are by then.
+    /// Returns SQL that copies one batch of the rows listed by `sort_missing` into the shadow table, with their current values.
     pub(super) fn copy(&self, after: u64, until: u64) -> String {
         let table = self.index.table;
         let is_listed = list(&self.identity, " and ", |name| {
@@ -138,7 +138,7 @@ impl<'a> Shadow<'a> {
         )
     }
 
-    /// Gives a row if the shadow has exactly the rows that belong into the index.
+    /// Returns a query that yields a row if the shadow table has exactly the rows that belong in the index.
     pub(super) fn compare(&self) -> String {
         format!(
             "select 1 from (select count(*) as wanted, total({}) as found from {} where {})
@@ -159,12 +159,13 @@ impl<'a> Shadow<'a> {
         )
     }
 
-    /// Whether a row of the table belongs into the index. Hidden from the planner, which might walk another index for it.
+    /// Returns the SQL condition for whether a row of the table belongs in the index. It is hidden from the planner, which might otherwise
+    /// scan another index for it.
     fn condition(&self) -> String {
         format!("coalesce(({}), false)", self.index.condition.unwrap_or("true"))
     }
 
-    /// Whether the shadow has a row of the table.
+    /// Returns the SQL condition for whether a row of the table has been copied to the shadow table.
     fn is_copied(&self) -> String {
         let names = self.columns.iter().map(|(name, _)| name);
         let is_same = list(names, " and ", |name| {
@@ -177,12 +178,12 @@ impl<'a> Shadow<'a> {
     }
 }
 
-/// A column of the shadow.
+/// Quotes the name of a column of the shadow table.
 fn own(name: &str) -> String {
     format!("\"{name}\"")
 }
 
-/// What a column of the shadow stands for in a row of the table.
+/// Returns the SQL expression for the value in the original table's row `row` that corresponds to the shadow table's column `name`.
 fn of(row: &str, name: &str) -> String {
     match name {
         ROWID => format!("{row}.rowid"),

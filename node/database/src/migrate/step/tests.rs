@@ -1,7 +1,8 @@
 use super::*;
 use crate::migrate::MIGRATIONS;
 
-/// Released nodes read these tables by `select *`. PostgreSQL refuses such a prepared statement once its result has another column.
+/// Tables that released versions read with `select *`, so a migration must not add columns to them. PostgreSQL refuses such a prepared
+/// statement once its result has another column.
 const READ_WHOLE: [&str; 7] = [
     "boards",
     "board_scores",
@@ -12,7 +13,7 @@ const READ_WHOLE: [&str; 7] = [
     "relations",
 ];
 
-/// The migrations of 0.2.0, the first release that reads them so.
+/// The number of migrations in 0.2.0, the first release that reads the `READ_WHOLE` tables with `select *`.
 const RELEASED: usize = 20;
 
 #[test]

@@ -1,18 +1,18 @@
-//! Matches that go to a slow thread because their calls take too long, and come back. [`crate::throttle`] says when.
+//! Moves matches whose guest calls take too long to a slow thread, and back. [`crate::throttle`] decides when.
 //!
-//! A match has one home for ever, and all that concerns it comes into the home's inbox. While the match is away its home passes
-//! everything on to the slow thread's inbox, in order, so nobody else needs to know where a match is. Listings, counts and the lane of its
-//! frames stay those of the home.
+//! A match's home thread never changes, and all its commands arrive in that thread's inbox. While the match is away, the home forwards them
+//! in order to the slow thread's inbox, so no other code needs to know where a match runs. Its listing, its counts and the queue for its
+//! frames stay with the home.
 //!
 //! | from its home | from the slow thread | what it means |
 //! | --- | --- | --- |
-//! | `TakeIn` | | the match continues there; what comes for it from now on is passed on, behind this |
-//! | | `MayReturn` | its time there has passed, or is over, or was not created |
-//! | `GiveBack` | | the last that is passed on: what comes from now on waits at home |
-//! | | `GivenBack` | the match, if it is still there; then what waited is carried out |
+//! | `TakeIn` | | the match continues on the slow thread; later commands are forwarded after this one |
+//! | | `MayReturn` | the match's time there has passed, or it is over, or it was not created |
+//! | `GiveBack` | | the last forwarded command: later ones are queued at home |
+//! | | `GivenBack` | carries the match, if it still exists; the home then handles the queued commands |
 //!
-//! Only the home decides where a match is: a `MayReturn` is a hint, and harmless when it comes twice or too late. So no command is lost,
-//! repeated or overtaken by a later one, whatever happens to the match on the way.
+//! Only the home decides where a match runs. A `MayReturn` is a hint, and is harmless if it comes twice or too late. So no command is lost,
+//! repeated or reordered, whatever happens to the match on the way.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -28,22 +28,25 @@ use crate::executor::command::{Command, EachMatch};
 use crate::executor::new_match::Origin;
 use crate::throttle::{Work, made_up_after};
 
-/// How long a match stays on the slow thread after its last call that was cut off.
+/// How long a match stays on a slow thread after its last guest call that was aborted for exceeding its budget.
 pub(super) const AWAY_FOR: Duration = Duration::from_secs(60);
 
-/// The most that a call counts which gave way. Its rest holds up nobody, but keeps its priority if a task of the runtime made it.
+/// The most CPU time counted against a module for one long call that was left to finish on its own thread. The remainder of such a call
+/// blocks no other match, but it keeps its normal priority if a tokio task made the call.
 const ASIDE_COUNTED_MAX: Duration = Duration::from_millis(40);
 
-/// Where a match is that is not at home.
+/// Where a match is while it does not run on its home thread.
 pub(super) enum Away {
-    /// On the slow thread of this number.
+    /// The match runs on the slow thread with this index.
     There(usize),
-    /// It was called back, or a call of it has given way. These commands came since then.
+    /// The match is on its way back: it was recalled from a slow thread, or is finishing a long call on a separate thread. Holds the
+    /// commands that arrived meanwhile.
     Returning(VecDeque<Command>),
 }
 
 impl Worker {
-    /// Passes a command on if its match is away, or is created there. Returns it if it is for this thread.
+    /// Forwards or queues a command if its match runs on another thread, or is to be created on a slow one. Returns the command if this
+    /// thread should handle it.
     pub(super) fn pass_on(&mut self, command: Command) -> Option<Command> {
         let Some(match_id) = command.match_id() else {
             return Some(command);
@@ -66,7 +69,7 @@ impl Worker {
         None
     }
 
-    /// Notes that a match is on a slow thread from now on. Returns its number.
+    /// Assigns a match to a slow thread, and returns that thread's index.
     fn choose_slow(&mut self, match_id: MatchId, module: Digest) -> usize {
         // All mods count as one module, so that they leave the other slow threads to the game.
         let module = if is_marked(match_id) {
@@ -79,7 +82,7 @@ impl Worker {
         slow
     }
 
-    /// Passes a command for every match on to those that are away.
+    /// Forwards a command that addresses every match to the matches that currently run on other threads.
     pub(super) fn pass_on_to_all(&mut self, command: &EachMatch) {
         let away: Vec<MatchId> = self.away.keys().copied().collect();
         for match_id in away {
@@ -87,7 +90,8 @@ impl Worker {
         }
     }
 
-    /// The module of which this command creates a match, if its matches have lately held up others too often.
+    /// If this command creates a match that should start on a slow thread, returns its module. That is so when the module's matches have
+    /// recently delayed others too often.
     fn begins_away(&self, command: &Command) -> Option<Digest> {
         let (Command::Create { new, .. }, Place::Home(_)) = (command, self.place) else {
             return None;
@@ -100,7 +104,8 @@ impl Worker {
         (self.slot(start.match_id).is_none() && is_suspected()).then_some(module)
     }
 
-    /// Decides where a match goes on after a step that took so long, gave way or was cut off.
+    /// Decides on which thread a match continues after a long step that used `cpu`. This includes calls that were aborted, or left to
+    /// finish on their own thread.
     pub(super) fn after_long_step(&mut self, slot: usize, work: Work, cpu: Duration) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
@@ -126,7 +131,7 @@ impl Worker {
         }
     }
 
-    /// Sends the matches to the slow thread that have to leave.
+    /// Moves the matches that are marked as leaving to slow threads.
     pub(super) fn send_away(&mut self) {
         while let Some(slot) = self.leaving.pop() {
             let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -145,7 +150,7 @@ impl Worker {
         }
     }
 
-    /// The slow thread says that a match may return, or is not there any more.
+    /// Recalls a match from its slow thread, which has reported that the match may return or is gone.
     pub(super) fn call_back(&mut self, match_id: MatchId) {
         if let Some(&Away::There(slow)) = self.away.get(&match_id) {
             self.away.insert(match_id, Away::Returning(VecDeque::new()));
@@ -154,14 +159,15 @@ impl Worker {
         }
     }
 
-    /// Gives a match back to its home, if it is here.
+    /// Sends a match back to its home thread. The home gets a reply even if the match is not on this thread.
     pub(super) fn give_back(&mut self, match_id: MatchId) {
         let parcel = self.slot(match_id).and_then(|slot| self.pack(slot));
         let home = self.threads.home_of(match_id);
         home.push_always(Command::GivenBack(match_id, parcel));
     }
 
-    /// A match is back, or is no more.
+    /// Takes a match back on its home thread, and requeues the commands that waited for it. `parcel` is `None` if the match no longer
+    /// exists.
     pub(super) fn given_back(&mut self, match_id: MatchId, parcel: Option<Box<Parcel>>) {
         if let Some(mut parcel) = parcel {
             parcel.owned.away_until.take_if(|_| !parcel.owned.is_leaving);
@@ -175,7 +181,7 @@ impl Worker {
         }
     }
 
-    /// Sends what a match has to send, and takes it from this thread.
+    /// Flushes a match's pending output, and removes the match from this thread so that it can move to another.
     fn pack(&mut self, slot: usize) -> Option<Box<Parcel>> {
         self.begin_sending();
         self.flush_room(slot);

@@ -1,4 +1,4 @@
-//! What each command does: those for a room, which may have to wait, and those for the thread itself.
+//! Handles a worker's commands: those for a room, which may have to be queued, and those for the thread itself.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::executor::new_match::{NewMatch, Origin, Restored};
 use crate::primary::Primary;
 use crate::room::{Room, RoomEffect};
 
-/// Commands that wait for one room. Beyond this, messages that their senders resend are dropped.
+/// The most commands queued for one room. Beyond this, messages that their senders will resend are dropped.
 pub(super) const WAITING_MAX: usize = 4_096;
 
 impl Worker {
@@ -70,7 +70,7 @@ impl Worker {
         }
     }
 
-    /// Carries out the command for every match that is under way, if one is.
+    /// Continues applying the current command for all matches to the remaining slots, if such a command is in progress.
     pub(super) fn continue_every(&mut self) {
         let Some((command, _)) = self.every.clone() else { return };
         self.check_fence();
@@ -83,7 +83,7 @@ impl Worker {
         self.every = None;
     }
 
-    /// What a command for every match does to one.
+    /// Applies a command that addresses every match to the match in `slot`.
     fn each(&mut self, slot: usize, command: &EachMatch) {
         self.apply_held(slot);
         match command {
@@ -188,7 +188,7 @@ impl Worker {
         }
     }
 
-    /// Whether the match is paused by the lapsed lease alone.
+    /// Whether the match is paused only because the node's lease has lapsed, and not because it is frozen.
     fn is_lapsed(&self, slot: usize) -> bool {
         self.is_paused(slot) && self.rooms[slot].as_ref().is_some_and(|owned| owned.frozen.is_none())
     }
@@ -245,7 +245,7 @@ impl Worker {
         self.apply(slot, command);
     }
 
-    /// Applies the commands that were deferred, until the turn is over or the room has to wait again.
+    /// Applies a room's deferred commands, until the time slice is used up or the room has to wait again.
     pub(super) fn apply_deferred(&mut self, slot: usize) {
         while !self.is_turn_over() {
             let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -312,7 +312,7 @@ impl Worker {
         }
     }
 
-    /// Carries out a command for the thread itself about one of its matches.
+    /// Handles a control command, which the worker itself carries out for one of its matches.
     fn control(&mut self, match_id: MatchId, command: ControlCommand) {
         let slot = self.slot(match_id).inspect(|slot| self.apply_held(*slot));
         let Some(command) = self.unless_swapping(slot, command) else {
@@ -481,7 +481,7 @@ impl Worker {
         }
     }
 
-    /// The room, if it was released.
+    /// The room in `slot`, if it is open: its database row says `running`, so it may send.
     fn open_room(&self, slot: usize) -> Option<&Room> {
         let owned = self.rooms[slot].as_ref();
         owned.map(|owned| &owned.room).filter(|room| room.is_open())
@@ -625,7 +625,7 @@ impl Worker {
         }
     }
 
-    /// Starts a save of a match if it has changed. Returns whether it has.
+    /// Starts saving a match if it has changed since its last save. Returns whether a save was started.
     fn save_last(&mut self, slot: usize) -> bool {
         let saved = self.finish_and_step(slot, |room, now_ms, out| {
             let before = out.len();
@@ -641,7 +641,8 @@ impl Worker {
         saved.unwrap_or(false)
     }
 
-    /// Removes a match that is not ours any more, and tells the gateways that listen to it, or wait to, that it is not here.
+    /// Removes a match that this node no longer owns. Sends `NotHere` to the gateways that are subscribed to it or have messages queued for
+    /// it.
     pub(super) fn drop_room(&mut self, slot: usize) {
         let Some(owned) = self.rooms[slot].as_ref() else { return };
         let (match_id, epoch) = (owned.room.id(), owned.room.epoch());

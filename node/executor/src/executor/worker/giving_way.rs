@@ -1,13 +1,13 @@
-//! Calls that take long give way to the other matches of their thread.
+//! Keeps a long guest call from blocking the other matches of its thread, by moving those to a new thread. The code calls this giving way.
 //!
-//! A call cannot be suspended or moved, but everything else can. While a room is stepped, its home's [`Worker`] lies in a variable of the
-//! thread, and an empty stand-in has its place on the stack. After nearly every step the two change back. If the sandbox says in the
-//! middle of a call that it takes long, the home goes to a new thread instead, with all other rooms and with the rest of its pass. The
-//! call runs on at a low priority. Then its callers find themselves in the stand-in, which has this one room in the same slot. They finish
-//! what they were doing, and the room is given back to its home, which has kept its commands meanwhile (`away.rs`).
+//! A call cannot be suspended or moved, but everything else can. While a room is stepped, its home's [`Worker`] is kept in a thread-local
+//! variable, and an empty stand-in takes its place on the stack. After nearly every step the two are swapped back. If the sandbox reports
+//! mid-call that the call is taking long, the worker moves to a new thread instead, with all other rooms and its unfinished work. The call
+//! continues at a low priority. When it returns, its callers run in the stand-in, which holds only this room, in the same slot. They finish
+//! their work, and the room is sent back to its home, which has queued its commands meanwhile (`away.rs`).
 //!
-//! Invariant: the callers of a step keep nothing on their stack that concerns another room. `everywhere.rs` gives way at each place
-//! that steps a room, and fails for a place that it does not reach.
+//! Invariant: the callers of a step keep nothing on their stack that concerns another room. The test in `everywhere.rs` forces this move at
+//! each call site that steps a room, and fails for a call site that it does not reach.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -27,24 +27,25 @@ use super::{NOT_BRIEF_FOR, Place, Worker};
 use crate::room::Room;
 use crate::throttle::Work;
 
-/// Time for another thread to take over the tasks of this one.
+/// How long a thread in a long guest call blocks, so that another tokio thread can take over its tasks.
 const TAKEN_OVER_WITHIN: Duration = Duration::from_micros(100);
 
 thread_local! {
     static HOME: Cell<Option<Home>> = const { Cell::new(None) };
 }
 
-/// The home of the room that is being stepped.
+/// Where the worker that owns the room being stepped is: still on this thread, or moved to another.
 enum Home {
     Here(Box<Worker>, Stepped),
-    /// It is on another thread.
+    /// The worker has moved to another thread, because the current guest call takes long.
     Gone {
         metrics: Box<ModuleMetrics>,
         is_in_task: bool,
     },
 }
 
-/// The room whose call gave way, as its worker remembers it while it goes on with the other rooms on a new thread.
+/// Identifies the room being stepped. Its worker needs this if the call takes long and the worker continues on a new thread without that
+/// room.
 struct Stepped {
     slot: usize,
     match_id: MatchId,
@@ -55,7 +56,7 @@ struct Stepped {
 }
 
 impl Worker {
-    /// From now on long calls of this home's rooms give way.
+    /// Prepares this worker to move to a new thread whenever a guest call of one of its rooms takes long.
     pub(super) fn begin_giving_way(&mut self, worker_cell: Weak<WorkerCell>) {
         on_long_call(give_way);
         // The stand-in learns its match when it is needed.
@@ -71,7 +72,8 @@ impl Worker {
         self.worker_cell = worker_cell;
     }
 
-    /// Steps a room that was taken from this slot. Afterwards this may be another worker, in which the slot is free for it too.
+    /// Steps a room that was taken out of `slot`. If the call takes long, the worker moves to a new thread, and `self` is afterwards its
+    /// stand-in. In both cases `slot` is free for the room.
     #[cfg_attr(test, track_caller)]
     pub(super) fn giving_way<T>(&mut self, slot: usize, owned: &mut Owned, step: impl FnOnce(&mut Room) -> T) -> T {
         let Some(mut home) = self.stand_in.take() else {
@@ -111,7 +113,7 @@ impl Worker {
         result
     }
 
-    /// Continues without the room that is being stepped, until that is given back.
+    /// Removes the room that is in a long call from this worker's records, so that the worker can continue without it until it is returned.
     fn leave_behind(&mut self, room: &Stepped) {
         self.by_id.remove(&room.match_id);
         self.shard.waiting.write().remove(&room.match_id);
@@ -126,7 +128,7 @@ impl Worker {
         self.begin_giving_way(self.worker_cell.clone());
     }
 
-    /// The last that a stand-in does.
+    /// Ends a stand-in worker after its long call: sends the match back to its home thread, and flushes.
     pub(super) fn end_aside(mut self, match_id: MatchId) {
         for owned in self.rooms.iter_mut().flatten() {
             owned.is_leaving = owned.away_until.is_some_and(|until| until > self.clock);
@@ -136,7 +138,8 @@ impl Worker {
     }
 }
 
-/// Called by the sandbox in the middle of a long call, again and again, on any thread.
+/// Moves the current thread's worker to a new thread, so that its other matches keep running. The sandbox calls this repeatedly during a
+/// long guest call, on any thread.
 fn give_way() {
     let mut home = HOME.take();
     if let Some(Home::Here(worker, _)) = &home

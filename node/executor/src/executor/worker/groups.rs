@@ -1,18 +1,19 @@
-//! Which matches of a thread tick together. A tick after a sleep finds the processor's caches cold, and costs about twice as much as one
-//! after another tick. Ticks of one pass also share their packets to other nodes.
+//! Groups a thread's matches so that they tick together. A tick after a sleep finds the CPU caches cold, and costs about twice as much as
+//! one right after another tick. Ticks in one loop iteration also share their packets to other nodes.
 //!
-//! Matches of one rate tick in phases that are [`PHASE_MS`] apart. A match has the phase in which it came to the node. A new match with
-//! paced inputs joins the fullest group that has room instead: its inputs arrive a fixed time before their tick, whenever that is.
+//! Matches with the same tick rate tick in phases that are [`PHASE_MS`] apart. A match keeps the phase in which it came to the node. A new
+//! match with paced inputs instead joins the fullest group that has space, since its inputs arrive a fixed time before their tick in any
+//! phase.
 //!
-//! Pure. Invariants: a match's clock is only ever set forward, so no tick is held back. A match that keeps waiting for more than
-//! [`COST_MAX`] of other ticks leaves its group, if the phase before has less to do.
+//! Pure. Invariants: a match's clock is only ever set forward, so no tick is delayed. A match that keeps waiting behind more than
+//! [`COST_MAX`] of other ticks moves to the previous phase, if that has less load.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The time between two phases. To sleep and wake costs as much as three small ticks.
+/// The time between two tick phases, in milliseconds. Sleeping and waking the thread costs as much as three small ticks.
 const PHASE_MS: i64 = 4;
 
 /// The most that a new match's clock is set forward to reach a group.
@@ -21,20 +22,22 @@ const REACH_MS: i64 = 50;
 /// The most time that a group's ticks may take together, since its frames leave after the last tick.
 const COST_MAX: Duration = Duration::from_millis(2);
 
-/// The most matches that join a group. A new match's ticks are cheaper than they will be, and more would save little.
+/// The most matches that join one tick group. Cost alone is not a safe limit, since a new match's ticks get more expensive later, and
+/// larger groups would save little.
 const ROOMS_MAX: u32 = 8;
 
-/// For so long a match must have waited in each tick before it leaves its group. Its players' paces need time to follow.
+/// How long a match's ticks must be continuously delayed by its group before it leaves the group. Its players' input pacing needs time to
+/// adapt to a change.
 const LEAVES_AFTER: Duration = Duration::from_secs(1);
 
-/// How a match's time lies on its thread's.
+/// The offset between a match's clock and its thread's clock, which determines when the match ticks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Phase {
     /// The thread's time at which the match's time was 0; negative for a match that began elsewhere. It is a whole millisecond, and so is
     /// every wake-up: the thread sleeps and wakes once for all that are due in one.
     origin_ms: i64,
     tick_hz: u32,
-    /// Since when the match would have ticked sooner in the phase before.
+    /// Since when the match's ticks have been delayed by its group so much that they would run sooner in the previous phase.
     crowded_since: Option<Duration>,
 }
 
@@ -42,10 +45,10 @@ pub(super) struct Phase {
 #[derive(Debug, Default)]
 pub(super) struct Groups(BTreeMap<(u32, i64), Group>);
 
-/// The paced matches of one phase, as their ticks show them. So nobody has to say that a match is gone.
+/// The load of the paced matches that tick in one phase. It is measured from their ticks, so a match that is gone needs no deregistration.
 #[derive(Debug, Default, Clone, Copy)]
 struct Group {
-    /// When its last round of ticks began.
+    /// When the group's latest round of ticks began.
     began: Duration,
     round: Load,
     before: Load,
@@ -58,17 +61,18 @@ struct Load {
 }
 
 impl Phase {
-    /// For a match that is at `began_ms` when the thread is at `now_us`. Its clock is set forward by less than [`PHASE_MS`].
+    /// Creates the phase of a match whose clock reads `began_ms` at thread time `now_us`. To align it, the match's clock is set forward by
+    /// less than [`PHASE_MS`].
     pub(super) fn new(now_us: u64, began_ms: u64, tick_hz: u32) -> Self {
         Self::at_or_before((now_us / 1_000) as i64 - began_ms as i64, tick_hz)
     }
 
-    /// The match's time at this time of the thread.
+    /// Converts thread time (µs) to match time (ms).
     pub(super) fn match_ms(&self, now_us: u64) -> u64 {
         (now_us as i64).saturating_sub(self.origin_ms * 1_000).max(0) as u64 / 1_000
     }
 
-    /// The thread's time at this time of the match.
+    /// Converts match time (ms) to thread time (µs).
     pub(super) fn thread_us(&self, match_ms: u64) -> u64 {
         ((self.origin_ms + match_ms as i64) * 1_000).max(0) as u64
     }
@@ -95,7 +99,8 @@ impl Phase {
     }
 }
 
-/// How long after a tick of a match that began with the thread one with this origin begins. Ticks repeat every second.
+/// How many milliseconds the ticks of a match with this clock origin lag behind those of a match with origin 0. The pattern of ticks
+/// repeats every second.
 fn offset_ms(origin_ms: i64, tick_hz: u32) -> i64 {
     let (within_ms, hz) = (origin_ms.rem_euclid(1_000) as u64, u64::from(tick_hz));
     match hz {
@@ -144,7 +149,7 @@ impl Groups {
         })
     }
 
-    /// Counts a match that has not ticked in this phase yet.
+    /// Adds a match to a phase's load in advance, before the match has ticked in that phase.
     fn expect(&mut self, phase: &Phase, now: Duration, cost: Duration) {
         let mut before = self.load(phase, now);
         let group = self.0.entry(phase.key()).or_default();

@@ -11,7 +11,7 @@ use rookery_runtime::wasm::cpu_time::thread_cpu_time;
 pub(super) struct Meter(Duration);
 
 impl Meter {
-    /// None for a match of the game.
+    /// Starts measuring CPU time for a mod's match. Returns `None` for the game's own matches, which are not metered.
     pub(super) fn of(tenancy: Option<&Tenancy>) -> Option<Self> {
         tenancy.map(|_| Self(thread_cpu_time()))
     }

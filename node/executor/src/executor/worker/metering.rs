@@ -1,7 +1,7 @@
-//! Charges a mod's matches for their CPU time and for what they send, and makes them rest while their modder is in debt.
+//! Charges mods' matches for CPU time and outgoing traffic, and throttles them while their modder is over quota.
 //!
-//! Matches of mods have homes of their own, whose threads have a low priority. One whose modder has run out of CPU time goes on to a slow
-//! thread, so that it holds up no other mod either.
+//! Mods' matches have their own home threads, which run at a low priority. A match whose modder has run out of CPU time moves to a slow
+//! thread, so that it does not delay other mods either.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::away::AWAY_FOR;
 use super::meter::Meter;
 use super::{Place, Worker};
 
-/// The longest rest before the debt is looked at again: the modder's share may have grown.
+/// The longest that a mod's match is throttled before its modder's usage is checked again, since the quota may have grown.
 const REST_MAX: Duration = Duration::from_secs(1);
 
 impl Worker {
@@ -28,7 +28,8 @@ impl Worker {
         }
     }
 
-    /// Makes a mod's match rest if its modder is in debt.
+    /// Throttles a mod's match if its modder is over the CPU or traffic quota. Exceeding the CPU quota also moves the match to a slow
+    /// thread.
     pub(super) fn rest_in_debt(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;

@@ -1,4 +1,4 @@
-//! A room, and what its thread keeps beside it.
+//! `Owned`: a room together with the scheduling, replication and listing state that its worker keeps for it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -25,49 +25,49 @@ use crate::primary::Primary;
 use crate::room::{BackupRule, Room, RoomEffect, SavedState};
 use crate::throttle::Work;
 
-/// One match of a thread.
+/// One match on a worker: its room, and the worker's bookkeeping for it.
 pub(super) struct Owned {
     pub(super) room: Room,
-    /// How the match's time lies on the thread's.
+    /// The offset between the match's clock and the thread's clock.
     pub(super) phase: Phase,
-    /// The match's entry in [`Shard::waiting`].
+    /// Which of the match's inputs may wait for its next tick, as last published in [`Shard::waiting`].
     pub(super) announced: Option<Waiting>,
-    /// Quiet inputs that wait for the next tick.
+    /// Inputs that are expected to send nothing, and so are held until the next tick.
     pub(super) held: Vec<Step>,
-    /// None for a match that has no backup to get, and was never asked to move.
+    /// The match's replication state. `None` if the match gets no backup and was never asked to move.
     pub(super) replicating: Option<Box<Replicating>>,
-    /// The epoch under which the match came to this node. Each new backup means a later one.
+    /// The epoch under which the match came to this node. The current epoch rises with each new backup.
     pub(super) first_epoch: u64,
-    /// The previous owner, if it has become the backup. None once the match is released.
+    /// The previous owner, if it has become the backup. `None` once the match has opened.
     pub(super) first_backup: Option<Box<NodeLife>>,
     pub(super) writes: Writes,
-    /// The epoch under which the lists and the directory know that the match is over.
+    /// The epoch under which the ended match was removed from the match lists and the directory.
     unlisted_under: Option<u64>,
     /// Commands that came since the match was frozen; none while it is not frozen.
     pub(super) frozen: Option<VecDeque<RoomCommand>>,
     /// Commands that came while the room was busy or throttled; empty while the match is frozen.
     pub(super) deferred: VecDeque<RoomCommand>,
-    /// The match's time at which it was suspended.
+    /// The match time at which the match was suspended because its node is stopping. `None` if it is not suspended.
     pub(super) suspended_ms: Option<u64>,
     /// Why the match is paused; set once its players were told.
     pub(super) paused_for: Option<&'static str>,
-    /// The wake-up in `Wakes` that is valid; others are stale.
+    /// The time of the room's current wake-up. Entries for this room in `Wakes` with any other time are stale.
     pub(super) wake_us: Option<u64>,
     /// The room was stepped since the last flush.
     pub(super) dirty: bool,
     /// How the match is shown in lists; none before the first flush.
     pub(super) listing: Option<Option<ListedMatch>>,
-    /// The label that its listing has.
+    /// The label in the match's published listing, kept to detect changes.
     label: Vec<(String, String)>,
-    /// The seats for backfill that its listing has.
+    /// The number of backfill seats in the match's published listing, kept to detect changes.
     backfill_seats: Option<u32>,
-    /// Where its module is counted.
+    /// The index of the metric counters of the match's module in the worker's `Tallies`.
     pub(super) tally: TallyIndex,
     /// A call took too long here: the match takes no commands until it has left this thread.
     pub(super) is_leaving: bool,
-    /// Until when it stays on the slow thread; none once that thread has said that it may return.
+    /// Until when the match stays on a slow thread. `None` once that thread has reported that the match may return.
     pub(super) away_until: Option<Duration>,
-    /// The place of a mod's match.
+    /// For a mod's match, the handle through which it counts against its modder's quotas. `None` for the game's own matches.
     pub(super) tenancy: Option<Box<Tenancy>>,
 }
 
@@ -137,7 +137,8 @@ impl Owned {
         view
     }
 
-    /// Takes the effects out that wait for the store or the backup, and adds those that the store has cleared.
+    /// Removes from `effects` those that must wait for the database or the backup. Adds earlier ones whose database write has been
+    /// confirmed.
     pub(super) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
         self.room.hold(now_ms, effects);
         if let Some(replicating) = &mut self.replicating {
@@ -159,7 +160,7 @@ impl Owned {
             }
     }
 
-    /// The account on which its next step counts if it takes long.
+    /// The category (starting or playing) under which the throttle counts the match's next step, if that step takes long.
     pub(super) fn work(&self) -> Work {
         if self.room.is_open() { Work::Play } else { Work::Start }
     }
@@ -168,23 +169,24 @@ impl Owned {
         self.replicating.as_ref().map(|replicating| &replicating.primary)
     }
 
-    /// The backup that the match's row names.
+    /// The backup node that the match's database row names.
     pub(super) fn backup(&self) -> Option<&NodeLife> {
         self.primary()?.machine().configuration().backup.as_ref()
     }
 
-    /// The time at which the match stands still because its node stops. One that is over goes on to write its end.
+    /// The match time at which the match's clock was stopped because its node is stopping. `None` if the match is not suspended, or is over
+    /// and must continue to write its end.
     pub(super) fn suspended_at_ms(&self) -> Option<u64> {
         self.suspended_ms.filter(|_| self.room.match_end().is_none())
     }
 
-    /// Whether the match is as far ahead of its backup as it may be, or stands still for its next owner.
+    /// Whether the match must not advance: it is as far ahead of its backup as allowed, or it is halted for its next owner to take over.
     pub(super) fn is_blocked(&self) -> bool {
         self.suspended_at_ms().is_some() || self.primary().is_some_and(|primary| primary.is_blocked(&self.room))
     }
 
-    /// Whether commands for the room must be deferred: it is busy with the results of its last event, rests, leaves this thread, or is
-    /// blocked.
+    /// Whether commands for the room must be deferred: it is still busy with the results of its last event, is throttled, is leaving this
+    /// thread, or is blocked (see `is_blocked`).
     pub(super) fn has_to_wait(&self, clock: Duration) -> bool {
         self.is_leaving
             || self.room.is_busy()
@@ -192,7 +194,7 @@ impl Owned {
             || self.room.is_throttled(self.match_ms(clock.as_micros() as u64))
     }
 
-    /// The match's time at this time of the thread.
+    /// Converts thread time (µs) to match time (ms).
     pub(super) fn match_ms(&self, now_us: u64) -> u64 {
         self.phase.match_ms(now_us)
     }
@@ -206,12 +208,12 @@ impl Owned {
         (!self.is_blocked()).then(|| self.thread_us(wake_ms))
     }
 
-    /// The thread's time at this time of the match.
+    /// Converts match time (ms) to thread time (µs).
     pub(super) fn thread_us(&self, match_ms: u64) -> u64 {
         self.phase.thread_us(match_ms)
     }
 
-    /// A state of this match, as the store takes it.
+    /// Wraps a saved state of this match in the `Save` record that is written to the database.
     pub(super) fn save_of(&self, saved: SavedState) -> Save {
         Save {
             id: self.room.id(),

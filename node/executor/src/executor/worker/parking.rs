@@ -1,9 +1,9 @@
-//! The thread's part in parking. A suspended match takes no input, answer or mail, and its clock stands still. What its earlier events have
-//! caused still leaves, and its replication goes on.
+//! The worker's side of parking matches and putting them to sleep. A suspended match takes no input, answer or mail, and its clock is
+//! stopped. The output of its earlier events is still sent, and its replication continues.
 //!
-//! A match that falls asleep is frozen instead, since it goes on here if the store does not take it.
+//! A match that falls asleep is frozen instead, because it continues here if the database does not accept it.
 //!
-//! Invariant: whenever its image is taken, that has everything which anybody hears of the match from this node.
+//! Invariant: a snapshot of a suspended match, whenever it is taken, includes every event whose output this node ever sends.
 
 use std::sync::Arc;
 
@@ -15,11 +15,11 @@ use crate::executor::command::{FrozenSleeper, ParkingCommand, RoomCommand, Suspe
 use crate::primary::Primary;
 use crate::room::{Awake, Bedtime, PARKED_TOO_LONG};
 
-/// What players are told that the match waits for.
+/// The pause reason that players get while their match is suspended for parking.
 const WAITS_FOR: &str = "parked";
 
 impl Worker {
-    /// A match of which nothing can be kept is left to finish.
+    /// Makes a match keep the seats of absent players. Skips a match that can be neither snapshotted nor saved: that one is left to finish.
     pub(super) fn hold_seats(&mut self, slot: usize) {
         self.step_room(slot, |room, now_ms, _| {
             if room.game().history().is_some() || room.config().save_every_ms.is_some() {
@@ -28,7 +28,8 @@ impl Worker {
         });
     }
 
-    /// Returns the match and the number of its people, if it is to be parked. One that is over is, while its end waits for its last mail.
+    /// Suspends a match because the node is stopping. Returns its id and its number of human players if it must be parked. That includes a
+    /// match that is over but whose end still waits for its last mail.
     pub(super) fn suspend(&mut self, slot: usize) -> Option<(MatchId, u32)> {
         let owned = self.rooms[slot].as_ref().filter(|owned| owned.room.is_open())?;
         if owned.suspended_ms.is_none() && owned.room.match_end().is_none() {

@@ -1,5 +1,5 @@
-//! Matches that are paused: frozen, because they are being handed over or upgraded, or held under a lease that has lapsed. A paused match
-//! sends nothing and takes no event. Its effects are held, and performed when it continues.
+//! Pauses and resumes matches. A match is paused while it is frozen for a hand-over or an upgrade, or while the lease that it depends on
+//! has lapsed. A paused match sends nothing and takes no event. Its effects are held, and performed when it continues.
 
 use std::sync::Arc;
 
@@ -95,7 +95,7 @@ impl Worker {
         self.flush_due = true;
     }
 
-    /// The lease holds again: what a match under it has held back is sent, and its wake-up is set.
+    /// Resumes a match after the node's lease is restored: its held output is sent, and its wake-up is scheduled.
     pub(super) fn lease_restored(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;

@@ -1,4 +1,4 @@
-//! What a worker keeps beside a room that has a copy on another node.
+//! The replication state that a worker keeps for a room with a replica on another node.
 
 use std::time::Duration;
 
@@ -10,18 +10,19 @@ use crate::executor::command::ControlCommand;
 use crate::primary::{Pass, Primary};
 use crate::room::Room;
 
-/// A room's replication, and who waits for it.
+/// A room's replication state, and the callers that wait for its first backup or for a move.
 pub(super) struct Replicating {
     pub(super) primary: Primary,
-    /// Told when the first backup is there. The creator and this node's own search for new matches may both have started it.
+    /// Notified when the match has its first backup. There can be several waiters, since both the creator and this node's scan for new
+    /// matches may have started the match.
     pub(super) creators: Vec<oneshot::Sender<()>>,
-    /// Told when the match has moved.
+    /// Notified when the match has moved to another node, with the time for which it was halted.
     pub(super) mover: Option<oneshot::Sender<Duration>>,
-    /// An upgrade or a freeze, which need to know the epoch.
+    /// An upgrade or freeze command that waits for the pending compare-and-swap on the match's row, because it needs to know the epoch.
     pub(super) after_swap: Option<ControlCommand>,
-    /// What the players were told that the match waits for, and since when.
+    /// The pause reason that was last sent to the players, and the match time at which the pause began.
     told: Option<(&'static str, u64)>,
-    /// What the metric has of this match.
+    /// This match's current contribution to the metric of replication lag.
     pub(super) lag: u64,
 }
 
@@ -41,7 +42,7 @@ impl Replicating {
         self.told.map(|(why, _)| why)
     }
 
-    /// The match is not on this node any more.
+    /// Cleans up after the match has left this node: removes its lag from the metric, and answers the caller that waits for its move.
     pub(super) fn removed(self, now_ms: u64, callbacks: &dyn Callbacks) {
         callbacks.lag_changed(-(self.lag as i64));
         if let (Some(mover), Some(yielded_ms)) = (self.mover, self.primary.yielded_ms()) {
@@ -50,7 +51,8 @@ impl Replicating {
         }
     }
 
-    /// Tells those who wait, and the metrics, what a pass has changed. Returns whether the players must be told something else.
+    /// Updates the lag metric and wakes waiting callers after a loop iteration. Returns whether the pause reason that players see has
+    /// changed.
     pub(super) fn report(&mut self, pass: Pass, callbacks: &dyn Callbacks) -> bool {
         let (lag, now_ms) = (self.primary.lag(), pass.moment.now_ms);
         if lag != self.lag {

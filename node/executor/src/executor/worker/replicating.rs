@@ -1,4 +1,5 @@
-//! Matches with a copy on another node. Their frames and effects go through a [`Primary`], which decides when they leave.
+//! The worker's side of replicating matches to another node. Their frames and effects go through a [`Primary`], which decides when they may
+//! be sent.
 
 use std::time::Duration;
 
@@ -15,10 +16,11 @@ use crate::fence::Holds;
 use crate::primary::{OwnerInput, Pass, Primary};
 use crate::room::BackupRule;
 
-/// Time-outs of replication lie on this grid. Nearly all of them come to nothing, so one wake-up of the thread serves many.
+/// Replication timeouts are rounded up to a multiple of this many microseconds. Nearly all turn out to need no action, so one wake-up of
+/// the thread serves many.
 const GRID_US: u64 = 50_000;
 
-/// When a room has to be woken that would be at `room_us` without replication.
+/// A room's next wake-up time, including its replication timeouts. `room_us` is when it would wake without replication.
 pub(super) fn wake_us(owned: &Owned, now_us: u64, room_us: Option<u64>) -> Option<u64> {
     let Some(primary) = owned.primary() else { return room_us };
     let due_us = primary.next_wake_ms(owned.match_ms(now_us));
@@ -33,7 +35,7 @@ pub(super) fn wake_us(owned: &Owned, now_us: u64, room_us: Option<u64>) -> Optio
 }
 
 impl Worker {
-    /// Has a match that is about to be released continue with the backup that came with it, if one did.
+    /// Continues replicating to the backup that came with a match (its previous owner), if any. Called just before the match opens.
     pub(super) fn keep_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         if let Some(backup) = owned.first_backup.take()
@@ -43,7 +45,7 @@ impl Worker {
         }
     }
 
-    /// Has a match that was just released look for a backup, if it gets one.
+    /// Starts looking for a backup for a match that has just opened, if it should have one.
     pub(super) fn begin_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let is_wanted = owned.room.config().backups == BackupRule::Wanted && owned.room.match_end().is_none();
@@ -73,7 +75,7 @@ impl Worker {
         }
     }
 
-    /// Gives the machine of a replicated match an input, at the end of the pass.
+    /// Queues an input for the ownership state machine of a replicated match. It is processed at the end of the loop iteration.
     pub(super) fn ownership(&mut self, slot: usize, input: OwnerInput) {
         if let Some(replicating) = self.replicating(slot) {
             replicating.primary.input(input);
@@ -105,7 +107,8 @@ impl Worker {
                 .is_some_and(|primary| primary.is_moving() || primary.machine().is_swapping())
     }
 
-    /// Keeps an upgrade or a freeze until the swap under way is answered. Returns every other command.
+    /// Defers an upgrade or freeze command while a compare-and-swap on the match's row is pending. Returns the command if it was not
+    /// deferred.
     pub(super) fn unless_swapping(&mut self, slot: Option<usize>, command: ControlCommand) -> Option<ControlCommand> {
         if let (Some(slot), ControlCommand::Upgrade { .. } | ControlCommand::Freeze { .. }) = (slot, &command) {
             // An answer that came in this pass may begin one.
@@ -121,7 +124,7 @@ impl Worker {
         Some(command)
     }
 
-    /// Sends a replicated room's changes to its backup, and lets leave what the backup has. The room may be gone afterwards.
+    /// Sends a replicated room's changes to its backup, and sends the output whose events the backup has acknowledged. May remove the room.
     pub(super) fn flush_replicated(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
@@ -173,7 +176,8 @@ impl Worker {
         }
     }
 
-    /// The end of the match is on its way into the row, and the backup drops its copy when it reads that.
+    /// Stops replicating a match that is over. Its end is being written to its database row, and the backup drops its replica when it reads
+    /// that.
     fn end_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         if let Some(replicating) = owned.replicating.take() {

@@ -1,9 +1,10 @@
-//! Inputs that wait for a tick need no pass of their own: paced ones, and quiet ones (`../waiting.rs`). They collect in the thread's inbox, each
-//! with the time at which it arrived (`Shard::push_up`), and the next pass takes them before its ticks. A paced input goes into its seat's
-//! buffer. A quiet one is held beside its room, and applied as of its arrival before anything else happens to the room.
+//! Handles inputs that wait for a tick and so need not wake the thread: paced ones, and quiet ones (`../waiting.rs`). They collect in the
+//! thread's inbox with their arrival times (`Shard::push_up`), and the next loop iteration takes them before its ticks. A paced input goes
+//! into its seat's buffer. A quiet one is held beside its room, and is applied with its arrival time before anything else happens to the
+//! room.
 //!
-//! Invariants: a match stands in `Shard::waiting` only while it has a wake-up on this thread, so no input waits beyond its tick. These
-//! inputs keep their order with all other commands.
+//! Invariants: a match is in `Shard::waiting` only while it has a wake-up on this thread, so no input waits beyond its tick. These inputs
+//! keep their order relative to all other commands.
 
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::Up;
@@ -12,11 +13,12 @@ use super::{PASS, Place, TURN, Worker};
 use crate::executor::command::{Command, RoomCommand, Step};
 use crate::executor::waiting::{Waiting, kind_of};
 
-/// So many held inputs wake their room, since its tick would have to wait for them.
+/// A room is woken early once this many inputs are held for its next tick, since applying them would delay that tick.
 const HELD_MAX: usize = 16;
 
 impl Worker {
-    /// Tells gateways' tasks which inputs of this match may wait for its thread: none unless the room `will_wake` there.
+    /// Publishes in `Shard::waiting` which inputs of this match may be queued without waking its thread. None may unless `will_wake`, which
+    /// means that the room has a wake-up scheduled.
     pub(super) fn announce(&mut self, slot: usize, will_wake: bool) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
@@ -38,7 +40,7 @@ impl Worker {
         };
     }
 
-    /// Takes the steps that lead the commands of this pass.
+    /// Handles the `Command::Step` inputs (those that waited for a tick) at the front of this loop iteration's commands.
     pub(super) fn take_steps(&mut self) {
         for _ in 0..PASS {
             let is_in_time = !self.is_turn_over();
@@ -49,7 +51,7 @@ impl Worker {
         }
     }
 
-    /// Has an input wait for its tick, or else sends it the way of other messages.
+    /// Buffers an input until its tick if possible, and otherwise routes it like any other message.
     pub(super) fn offer_step(&mut self, step: Step) {
         if let Some(slot) = self.slot(step.up.target).filter(|slot| self.takes_inputs(*slot))
             && let Some(owned) = &mut self.rooms[slot]
@@ -77,7 +79,7 @@ impl Worker {
         self.route(up.target, RoomCommand::Up { from, up });
     }
 
-    /// Applies the quiet inputs that are held for a room.
+    /// Applies the inputs that were held for a room's next tick because they were expected to send nothing.
     pub(super) fn apply_held(&mut self, slot: usize) {
         let held = match self.rooms.get_mut(slot) {
             Some(Some(owned)) if !owned.held.is_empty() => std::mem::take(&mut owned.held),
@@ -100,7 +102,7 @@ impl Worker {
         }
     }
 
-    /// Gives a gateway's message to its room, and learns from it which inputs are quiet.
+    /// Applies a gateway's message to its room. Also records whether the input sent anything, to learn which kinds may wait for the tick.
     pub(super) fn apply_up(&mut self, slot: usize, from: &NodeLife, up: Up, arrived_us: Option<u64>) {
         let Some(Some(owned)) = self.rooms.get(slot) else {
             return;

@@ -1,5 +1,5 @@
-//! What the matches of one thread did since its last pass, by module. The metrics are shared with all threads, and an update of a
-//! histogram is five atomic operations: counted here first, a pass with forty ticks of a module costs them once.
+//! Batches one thread's match metrics by module, and publishes them once per loop iteration. The metrics are shared by all threads, and a
+//! histogram update takes five atomic operations. With batching, an iteration with forty ticks of one module pays for them once.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -12,22 +12,24 @@ use rookery_protocol::Digest;
 use crate::executor::waiting::QuietKinds;
 use crate::room::Counts;
 
-/// The versions of a module whose kinds of inputs are remembered.
+/// For how many versions of a module a thread remembers which kinds of input may wait for the tick.
 const VERSIONS_MAX: usize = 8;
 
-/// With so many tallies, a new module takes the place of one that has no match here. Modders can make new names without end.
+/// Once a thread has counters for this many modules, a new module reuses the entry of one that has no match here. This bounds memory, since
+/// modders can create unlimited module names.
 const KEPT: usize = 64;
 
-/// The place of a module in [`Tallies`].
+/// The index of a module's counters in [`Tallies`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TallyIndex(usize);
 
-/// One for each module of which this thread has a match, and for some of which it has had one.
+/// One thread's unpublished metric counters, by module. Has an entry for each module with a match on this thread, and for some that had one
+/// earlier.
 #[derive(Default)]
 pub(super) struct Tallies {
     by_module: HashMap<String, TallyIndex>,
     tallies: Vec<Tally>,
-    /// Those with something to publish.
+    /// The indexes of the tallies that have unpublished counts.
     touched: Vec<usize>,
 }
 
@@ -35,9 +37,9 @@ struct Tally {
     metrics: ModuleMetrics,
     event_seconds: LocalHistogram,
     tick_late_seconds: LocalHistogram,
-    /// The module's matches on this thread.
+    /// The number of the module's matches on this thread.
     matches: usize,
-    /// Events since the last publication.
+    /// The number of events since the counts were last published to the metrics.
     events: u64,
     kinds: Vec<(Digest, QuietKinds)>,
 }
@@ -100,7 +102,7 @@ impl Tallies {
         &self.tallies[index.0].metrics.owned
     }
 
-    /// Counts a step of a room in which there were events. Each took this long.
+    /// Records the metrics of a room's step that processed events. `took` is the average time per event.
     pub(super) fn count(&mut self, index: TallyIndex, counts: &Counts, took: Duration) {
         let tally = &mut self.tallies[index.0];
         if tally.events == 0 {
@@ -136,7 +138,7 @@ impl Tallies {
         }
     }
 
-    /// Counts a match that has to rest for this long.
+    /// Records in the module's metrics that a match is throttled for the duration `throttle`.
     pub(super) fn rested(&self, index: TallyIndex, throttle: Duration) {
         let rest_seconds = &self.tallies[index.0].metrics.rest_seconds;
         rest_seconds.observe(throttle.as_secs_f64());

@@ -1,4 +1,4 @@
-//! The thread's part in changing the version of a match's module: saving for a trial, the upgrade, and the rollback.
+//! The worker's side of changing a match's module version: saving its state for a trial run, upgrading, and rolling back.
 
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -33,7 +33,7 @@ impl Worker {
         self.is_paused(slot) || primary.is_some_and(|primary| primary.is_moving())
     }
 
-    /// Puts another version of the module under a match. The match is frozen first, so that the effects of the new version are held.
+    /// Switches a match to another version of its module. The match is frozen first, so that the new version's effects are held back.
     pub(super) fn upgrade(&mut self, slot: usize, module: &Module, how: Switch) -> Result<(u64, Digest), Refusal> {
         self.flush();
         let is_paused = self.is_paused(slot) || self.is_changing(slot);

@@ -1,10 +1,10 @@
-//! When the rooms of a thread are to be woken. Wake-ups lie on whole milliseconds, so many share one time.
+//! The timer queue of a thread's rooms. Wake-ups fall on whole milliseconds, so many share one time.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Slots by microsecond. No list is empty.
+/// A timer queue: maps a wake-up time in microseconds to the slots of the rooms that are due then. No list is empty.
 #[derive(Debug, Default)]
 pub(super) struct Wakes(BTreeMap<u64, VecDeque<usize>>);
 

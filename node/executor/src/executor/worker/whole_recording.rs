@@ -1,4 +1,5 @@
-//! The thread's part in recording matches whole: it hands out the pieces of their tapes, and never waits for them to be written.
+//! The worker's side of recording whole matches. It passes on pieces of their recording buffers to be stored, and never waits for the
+//! writes.
 
 use super::Worker;
 use super::owned::Owned;

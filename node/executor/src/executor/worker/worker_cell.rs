@@ -1,4 +1,5 @@
-//! The thread and the task that run a worker. Whichever makes a pass takes the worker from its station, and puts it back.
+//! Starts and runs the thread and the tokio task that share a worker. Whichever runs a loop iteration takes the worker out of its
+//! `WorkerCell`, and puts it back afterwards.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,20 +12,20 @@ use tokio_util::task::TaskTracker;
 use super::{Did, Place, Worker};
 use crate::executor::shard::Shard;
 
-/// The pause after a thread could not be started.
+/// The retry delay after a thread failed to start.
 const START_AGAIN: Duration = Duration::from_secs(1);
 
 /// How often a thread that waits for its worker looks whether it should end.
 const STOP_WITHIN: Duration = Duration::from_millis(100);
 
-/// The nice value of slow threads. One of them has a tenth of an ordinary thread's claim to a processor: it delays none, and is not
-/// starved on a host that is busy with other things.
+/// The nice value of slow threads. It gives each a tenth of an ordinary thread's CPU weight: low enough not to delay ordinary threads, and
+/// high enough not to starve on a busy host.
 const SLOW_NICE: i32 = 10;
 
-/// Where a worker is between two passes.
+/// Holds a worker between two iterations of its loop, until its thread or its tokio task takes it.
 pub(in crate::executor) struct WorkerCell {
     place: Place,
-    /// See [`Worker::is_low`].
+    /// Whether the worker's thread has a low priority and runs only on demand; see [`Worker::is_low`].
     is_low: bool,
     shard: Arc<Shard>,
     worker: Mutex<Option<Box<Worker>>>,
@@ -34,7 +35,8 @@ pub(in crate::executor) struct WorkerCell {
 }
 
 impl WorkerCell {
-    /// Starts the task of a worker, and the thread of a home. Threads are added to `running`.
+    /// Puts a worker into a new cell and starts its tokio task. Also starts its thread, unless that has a low priority and starts on
+    /// demand. Thread handles are added to `running`.
     pub(in crate::executor) fn open(
         worker: Worker,
         running: Arc<Mutex<Vec<JoinHandle<()>>>>,
@@ -89,7 +91,7 @@ impl WorkerCell {
         own.as_ref().is_some_and(|own| own.id() == std::thread::current().id())
     }
 
-    /// Takes the worker from a thread or a task that is in the middle of a call, and starts another in its place.
+    /// Takes the worker from a thread or task that is stuck in a long guest call, and starts a new thread or task to run it.
     pub(super) fn relieve(self: &Arc<Self>, worker: Box<Worker>) {
         self.put(worker);
         if !self.is_own_thread() {
@@ -109,11 +111,11 @@ impl WorkerCell {
         self.tasks.spawn(Arc::clone(self).wake());
     }
 
-    /// Has the commands of a sleeping thread handled: here if they are brief work, since to wake a thread costs more than most calls of
-    /// match logic, and otherwise by the thread.
+    /// The tokio task that reacts to commands for a sleeping thread. It handles brief work itself, since waking a thread costs more than
+    /// most guest calls. Otherwise it wakes the thread.
     ///
-    /// Either way the tasks that are ready run first. If a push did the work itself, it would do so for a single command, under a lock that
-    /// the pusher holds, and send a frame for each.
+    /// In both cases it first yields to the tasks that are ready. If `push` did the work instead, it would handle one command at a time,
+    /// under a lock that its caller holds, and send a frame for each.
     async fn wake(self: Arc<Self>) {
         while !self.is_stopped() {
             self.shard.wake_up.notified().await;
@@ -141,7 +143,8 @@ impl WorkerCell {
         }
     }
 
-    /// Starts the worker's thread, unless it runs or the executor has stopped. It has the caller's priority unless it `lowers` that.
+    /// Starts the worker's thread, unless it runs or the executor has stopped. The thread inherits the caller's priority, and lowers it if
+    /// `lowers` is set.
     fn start_thread(self: &Arc<Self>, lowers: bool) -> std::io::Result<()> {
         let mut current = self.shard.thread.lock();
         if current.is_some() || self.is_stopped() {

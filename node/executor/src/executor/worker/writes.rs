@@ -1,10 +1,10 @@
-//! What a match still has to write: its effects, and after them its last state and its end.
+//! Tracks a match's outstanding writes: its effects, and after them its final state and its end.
 //!
-//! Invariants: effects are handed on in their order, and each one again if the match gets another epoch before it is answered.
-//! An HTTP request is handed on once: it does not go to the store, so a new backup neither waits for it nor has it repeated. The
-//! end is handed on only when every effect is answered, so a row that says `ended` has none outstanding. Until the row says so the
-//! room stays, and so does the backup's copy: if this node dies, the next owner repeats the effects and then writes the end. Commits that were
-//! not handed on before the match was over go with its end, into the same transaction.
+//! Invariants: effects are submitted in order, and an unanswered one is resubmitted if the match gets a new epoch. An HTTP request is
+//! submitted only once: it does not go to the database, so a change of backup neither waits for it nor repeats it. The end is submitted
+//! only when every effect is answered, so a match whose row says `ended` has none outstanding. Until the row says so, the room and the
+//! backup's replica both stay. If this node dies, the next owner repeats the effects and then writes the end. Commits that were not
+//! submitted before the match was over are written in the same transaction as its end.
 
 mod handing_on;
 
@@ -16,27 +16,27 @@ use rookery_store::Save;
 use crate::executor::callbacks::{Callbacks, EffectOf};
 use crate::room::{MatchEnd, Room, is_commit, is_http};
 
-/// The writes of one room.
+/// One room's outstanding writes: its effects, its final state and its end.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    /// Effects that were not handed on yet, because the match is paused or its row is being swapped.
+    /// Effects not submitted yet, because the match is paused or a compare-and-swap on its row is pending.
     held: Vec<(EffectId, Effect)>,
-    /// Effects that were handed on, and have no answer yet.
+    /// Effects that were submitted and are not answered yet.
     performing: BTreeSet<EffectId>,
-    /// The epoch under which they were handed on; none if the store has refused it.
+    /// The epoch under which the effects in `performing` were submitted. `None` if the database has refused that epoch.
     epoch: Option<u64>,
-    /// HTTP requests that were handed on and have no answer yet, each with its epoch.
+    /// HTTP requests that were submitted and are not answered yet, each with its epoch.
     calling: BTreeMap<EffectId, u64>,
-    /// Only of a match that is over.
+    /// The progress of writing the match's final state and end. `None` until the match is over.
     ending: Option<Box<Ending>>,
 }
 
 #[derive(Debug, Default)]
 struct Ending {
-    /// The last state, until it is known to be in the store.
+    /// The match's final state, kept until the database has confirmed it.
     save: Option<Save>,
     is_saving: bool,
-    /// The end, from when the room reports it until it is handed on.
+    /// The match's end, kept from when the room reports it until it is submitted to the database.
     end: Option<MatchEnd>,
     commits: BTreeMap<EffectId, EffectOf>,
     is_written: bool,
@@ -47,7 +47,7 @@ impl Writes {
         self.held.push((id, effect));
     }
 
-    /// Whether effects are on their way to the store.
+    /// Whether any effects were submitted to the database and still await its answer.
     pub(super) fn is_performing(&self) -> bool {
         !self.performing.is_empty() && self.epoch.is_some()
     }
@@ -56,7 +56,7 @@ impl Writes {
         !self.performing.is_empty() || !self.calling.is_empty() || !self.held.is_empty()
     }
 
-    /// Notes the answer to an effect that was handed on under this epoch. Returns whether it is the one that the match waits for.
+    /// Records the answer to an effect that was submitted under `epoch`. Returns whether the match is waiting for this answer.
     fn answered(&mut self, epoch: u64, id: EffectId) -> bool {
         if self.calling.get(&id) == Some(&epoch) {
             return self.calling.remove(&id).is_some();
@@ -68,7 +68,8 @@ impl Writes {
         self.ending.as_ref().is_some_and(|ending| ending.is_written)
     }
 
-    /// The save of a match that is over has begun. No later one would make up for it, so it is kept.
+    /// Records that the final save of an ended match has begun. The save is kept for retries, since no later save would replace a failed
+    /// one.
     pub(super) fn save_last(&mut self, save: Save) {
         let ending = self.ending.get_or_insert_default();
         (ending.save, ending.is_saving) = (Some(save), true);

@@ -1,9 +1,8 @@
-//! Who gets a seat if several connections of one player want it: the one whose client asked last.
+//! Decides which of a player's connections gets their seat: the one whose client asked last.
 //!
-//! Pure. The order of requests is decided by this room's time: a join says how long ago its client asked, so that the
-//! clocks of two nodes are never compared. The first join that arrives does not replace a connection that is present:
-//! the join may have been delayed, and its socket closed meanwhile. Its gateway is told who has the seat, and asks
-//! again if its client still wants it.
+//! Pure. Requests are ordered by this room's time: a join states how long ago its client asked, so the clocks of two nodes are never
+//! compared. A join does not replace a live connection on its first arrival, because it may have been delayed and its socket closed
+//! meanwhile. Its gateway is told who has the seat, and asks again if its client still wants it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -18,11 +17,12 @@ use rookery_runtime::matches::part::HostPart;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Holder<'a> {
     pub attachment: &'a Attachment,
-    /// The connection is gone.
+    /// Whether the connection that held the seat is gone.
     pub is_away: bool,
-    /// When its client asked for the seat; none if it did not ask this room.
+    /// When the holder's client asked for the seat. `None` if it did not ask this room.
     pub asked_ms: Option<u64>,
-    /// A copy of this join was refused. A slower copy seems younger, but its client has given up, so both would lose the seat.
+    /// Whether the holder has already won against a duplicate of this join. A delayed duplicate looks newer, but its client has given up,
+    /// so granting it would leave both connections without the seat.
     pub has_won: bool,
 }
 
@@ -46,7 +46,7 @@ pub(in crate::room) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
     now_ms.saturating_sub(request.asked.ago_ms)
 }
 
-/// Whether a join is by the client whose connection has the seat, or had it last, and which has resumed its session.
+/// Whether a join resumes the session of the connection that has the seat, or had it last.
 pub(super) fn is_successor(request: &JoinRequest, held: &Attachment) -> bool {
     request.returning.and_then(|returning| returning.session) == Some(held.session)
 }
@@ -84,7 +84,7 @@ pub(in crate::room) fn holds_seat(part: &HostPart, seat: Seat, attachment: u64) 
     held.is_some_and(|held| held.number == attachment)
 }
 
-/// What became of a seat that a gateway reports as its own.
+/// Whether a connection still holds the seat that its gateway reports for it.
 pub(in crate::room) enum Reclaim {
     /// The connection holds the seat, under this attachment.
     Holds(Attachment),
@@ -94,7 +94,8 @@ pub(in crate::room) enum Reclaim {
     Unknown,
 }
 
-/// Decides whether a connection that a gateway reports still holds its seat. `has_asked_here` is about the seat's current connection.
+/// Decides whether a connection that a gateway reports still holds its seat. `has_asked_here` is whether the seat's current connection
+/// asked this room for the seat.
 pub(in crate::room) fn judge_reclaim(
     part: &HostPart,
     (seat, attachment): (Seat, u64),
@@ -167,7 +168,7 @@ mod tests {
         Asked { ago_ms, over }
     }
 
-    /// Session 1 has the seat under number 1,000, and asked for it at 5,000. It is 10,000 now.
+    /// Judges `request` at time 10,000 against a fixed holder: session 1, with attachment number 1,000, which asked for the seat at 5,000.
     fn judged(is_away: bool, request: &JoinRequest) -> Claim {
         let attachment = attachment(1_000, 1);
         let holder = Holder {

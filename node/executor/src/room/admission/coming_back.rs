@@ -1,6 +1,6 @@
 //! Gives a returning player their team and previous seat, and lists the match's seats for the node's seat index.
 //!
-//! Pure. Invariant: all that the match logic learns of it is in the event of the join.
+//! Pure. Invariant: everything that the match logic learns about a player's return is in the join event.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,7 +13,7 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{Admission, HostPart, Lapsed};
 use rookery_runtime::wasm::Manifest;
 
-/// How many of the newest seats a backup is told of with each change.
+/// How many of the most recently seated players are reported to the backup with each change.
 const NEWEST_MAX: usize = 32;
 
 /// Whether a player may take a seat.
@@ -23,7 +23,8 @@ pub(super) fn admit(game: &Match, player: PlayerId, role: Role) -> Admission {
     part.admit_as_if(part.is_joinable() || belongs(), player, role)
 }
 
-/// Who takes the new seat of this join. A player has the team of their reservation, of their last seat, or of their first invitation.
+/// Builds the occupant record for a join that takes a new seat. The player's team comes from their reservation, else from their last seat,
+/// else from their initial invitation.
 pub(in crate::room) fn occupant(part: &HostPart, request: &JoinRequest, role: Role) -> Occupant {
     let (player, plays) = (request.player, role == Role::Player);
     let [reserved, invited] = [part.reservations(), &part.start().invited].map(|invitees| {
@@ -69,7 +70,7 @@ pub fn holds(part: &HostPart, manifest: &Manifest) -> Vec<(PlayerId, Hold)> {
     seated.chain(lapsed).collect()
 }
 
-/// The players whom a search leads back to this match.
+/// The players who are led back to this match when they look for a seat to resume.
 pub(in crate::room) fn awaited(game: &Match) -> Vec<PlayerId> {
     let holds = holds(game.part(), game.module().manifest())
         .into_iter()

@@ -1,8 +1,8 @@
-//! A `start` that goes on over several calls. It lasts while the timer is set that the manifest names, so an undo and a copy know of it.
-//! Joins, periodic saves and upgrades wait for it.
+//! Handles a guest `start` that spans several calls. It counts as running while a timer that the manifest names is set, so the state
+//! survives an undo and reaches the backup. Joins, periodic saves and upgrades wait for it.
 //!
-//! Pure. The joins stay with their gateways, which are asked for them again afterwards. So one that was aborted meanwhile takes no seat,
-//! and a next owner needs nothing of this one.
+//! Pure. Waiting joins stay on their gateways, which are asked to resend them afterwards. So a join that was aborted meanwhile takes no
+//! seat, and a next owner needs no state from this one.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -19,7 +19,8 @@ pub(in crate::room) fn is_starting(game: &Match) -> bool {
     timer.is_some_and(|id| game.part().has_timer(id))
 }
 
-/// Code that awaited an answer whose call was undone never goes on. If that is `start`, the match fails as it does in its first call.
+/// Fails the match if the failed call delivered an awaited answer while `start` is still running. Code that awaits such an answer never
+/// resumes after the undo, so this counts like a failure in the first call of `start`.
 pub(in crate::room) fn fail_with_start(game: &Match, failed: &mut Applied) {
     if matches!(failed.record.event, Event::Answer { request, .. } if request >= FIRST_AWAITED) && is_starting(game) {
         failed.given_up.get_or_insert(GivenUp::AtTheStart);
@@ -30,7 +31,8 @@ pub(in crate::room) fn failed_to_start(reason: &str) -> Refusal {
     Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason)
 }
 
-/// The reason of a `start` that has refused after its first call. It finishes the match, with the reason as its outcome.
+/// Extracts the refusal reason from a match's outcome. A `start` that refuses after its first call does so by finishing the match, with the
+/// reason as the outcome.
 pub(super) fn late_refusal(outcome: &[u8], codec: PayloadCodec) -> Option<String> {
     let reason = match codec {
         PayloadCodec::Binary => std::str::from_utf8(outcome)

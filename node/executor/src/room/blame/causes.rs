@@ -1,6 +1,7 @@
-//! Which player has caused a call: by an input, by coming or going, or by a request that the match made for one of these.
+//! Works out which player caused a guest call: by an input, by joining or leaving, or by a request that the match made in response to one
+//! of these.
 //!
-//! Pure. Ticks, timers and mail are the module's own.
+//! Pure. Ticks, timers and mail are attributed to the module itself.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -12,7 +13,8 @@ use rookery_runtime::matches::event::{Event, Topic};
 use rookery_runtime::matches::machine::Applied;
 use rookery_runtime::matches::part::HostPart;
 
-/// For how long the requests that follow from an action are its player's. A loop that a join has started belongs to the module.
+/// For how long after a player's action the requests that follow from it are attributed to that player. After that, a request loop that a
+/// join started is attributed to the module.
 const FOLLOWED_FOR_MS: u64 = 10_000;
 
 #[derive(Debug, Clone, Copy)]
@@ -23,14 +25,15 @@ struct Cause {
 
 #[derive(Debug, Default)]
 pub(super) struct Causes {
-    /// At most twice as many as the outbox holds.
+    /// The player who caused each pending request. Holds at most twice as many entries as the match's outbox.
     requests: BTreeMap<EffectId, Cause>,
-    /// The cause of the last requests that a full outbox has refused. Their answers are follow-ups.
+    /// The player who caused the last requests that were refused because the outbox was full. Their answers arrive as follow-up events,
+    /// without an effect id.
     refused: Option<Cause>,
 }
 
 impl Causes {
-    /// Notes an event. If its call failed, returns the player who caused it. `leaver` is the player whose seat it has freed.
+    /// Records an event and, if its call failed, returns the player who caused it. `leaver` is the player whose seat the event freed.
     pub(super) fn note(&mut self, applied: &Applied, part: &HostPart, leaver: Option<PlayerId>) -> Option<PlayerId> {
         if applied.failure.is_none() && applied.effects.is_empty() && applied.follow_ups.is_empty() {
             return None;

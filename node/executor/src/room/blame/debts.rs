@@ -1,7 +1,7 @@
-//! What each player's failed calls have cost a match lately, and how long that player has to wait.
+//! Rate-limits each player's failed guest calls: tracks what they have recently cost the match, and how long the player has to wait.
 //!
-//! Pure. A debt is a time that runs off, as in a leaky bucket. Invariant: a player who waits as told causes fewer failures, and less undoing,
-//! than end a match.
+//! Pure. A debt is an amount of time that drains away, as in a leaky bucket. Invariant: a player who waits as told causes fewer failures,
+//! and less undoing, than it takes to end a match.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,16 +11,18 @@ use std::time::Duration;
 use rookery_protocol::PlayerId;
 use rookery_runtime::wasm::Limits;
 
-/// The least debt for a failure, and the debt that costs no pause. That allows 31 failures in a minute, of the 50 that end a match.
+/// The minimum debt that one failed call adds to a player's leaky bucket. A debt of up to `FREE_MS` causes no pause. Together they allow 31
+/// failures in a minute, of the 50 that end a match.
 const FAILURE_MS: u64 = 3_000;
 const FREE_MS: u64 = 10 * FAILURE_MS;
 
-/// A player's failures get one part in this many of the match's time. Undoing may take one in 60.
+/// One player's failed calls may use 1/`TIME_PARTS` of the match's time. For comparison, the whole match may spend 1/60 on undoing.
 const TIME_PARTS: u32 = 100;
 
 const PAUSE_MAX_MS: u64 = 60_000;
 
-/// With this many players in debt the module is at fault, however many others there are. This bounds the undoing in a large match.
+/// The most players whose failed calls are tracked. With this many, the module is considered at fault, however many other players there
+/// are. This bounds the time spent on undoing in a large match.
 const DEBTORS_MAX: usize = 50;
 
 #[derive(Debug, Default)]
@@ -31,12 +33,13 @@ pub(super) struct Debt {
     paid_at_ms: u64,
     pub(super) failures: u32,
     pub(super) was_slowed: bool,
-    /// A call has failed that the player repeats by connecting again.
+    /// Whether one of the failed calls is of a kind that the player would trigger again by reconnecting.
     pub(super) is_for_connecting: bool,
 }
 
 impl Debts {
-    /// Adds a failure to a player's debt, and returns that. None if too many players are in debt. A higher `traps_max` makes it cheaper.
+    /// Adds a failed call to a player's debt (their leaky bucket), and returns the debt. `None` if too many players are in debt. A higher
+    /// `traps_max` makes each failure cheaper.
     pub(super) fn charge(
         &mut self,
         now_ms: u64,
@@ -57,7 +60,7 @@ impl Debts {
         Some(debt)
     }
 
-    /// Gives a player who is in debt the longest pause.
+    /// Raises a player's existing failure debt to the maximum, which gives them the longest pause.
     pub(super) fn shut_out(&mut self, now_ms: u64, player: PlayerId) {
         if let Some(debt) = self.0.get_mut(&player) {
             debt.paid_at_ms = now_ms + FREE_MS + PAUSE_MAX_MS;

@@ -1,4 +1,5 @@
-//! The latest numbered inputs of each seat that were used up without effect. They are resent to a gateway that may have missed that.
+//! Remembers each seat's latest numbered inputs that were consumed without effect. These failures are resent to a gateway that may have
+//! missed them.
 //!
 //! Pure. Invariant: one seat's failures never displace another's.
 
@@ -14,10 +15,11 @@ use rookery_runtime::matches::part::HostPart;
 /// The reason in an [`Item::Failed`] for an input that the match logic did not get, because its player is slowed down.
 pub const INPUT_SLOWED: &str = "slowed";
 
-/// The reason for a paced input without a number that was dropped before its turn.
+/// The failure reason for a paced, unnumbered input that was dropped before its turn.
 pub const INPUT_DROPPED: &str = "dropped";
 
-/// As many as our clients have under way. A gateway that is further behind is told that its input was applied.
+/// How many failed inputs are remembered per seat: as many as Rookery's clients have in flight. A gateway that is further behind is told
+/// that its input was applied.
 const PER_SEAT_MAX: usize = 128;
 
 #[derive(Debug, Default)]
@@ -58,7 +60,7 @@ impl FailedInputs {
     }
 }
 
-/// The seat and number of the input that an event has used up without effect, and the reason.
+/// If an event consumed an input without effect, returns the input's seat and number, and the reason.
 pub(super) fn failure_of(record: &Record) -> Option<((Seat, u64), &'static str)> {
     match (&record.event, record.outcome) {
         (event, Outcome::Trapped(kind)) => Some((event.input()?, kind.as_str())),

@@ -1,8 +1,9 @@
-//! Paced inputs: each seat's inputs wait in a buffer, and a fixed number of steps leaves it before each tick.
+//! Paces inputs with a jitter buffer per seat. Before each tick, a fixed number of steps (the inputs that the pacing rule counts) is taken
+//! from each buffer.
 //!
-//! Pure. The buffers are no part of the match. An input that waits is not applied, recorded or acknowledged, so undo, replay and backups
-//! know only ordinary inputs, and its gateway resends it to the next owner. Invariants: a seat's inputs leave in the order in which they
-//! came; no seat makes more steps in a tick than the rule says, whatever it has missed.
+//! Pure. The buffers are not part of the match's state. A buffered input is not applied, recorded or acknowledged, so undo, replay and
+//! backups see only ordinary inputs, and its gateway resends it to the next owner. Invariants: a seat's inputs leave the buffer in order of
+//! arrival; no seat makes more steps in a tick than the rule allows, however many it has missed.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -16,17 +17,18 @@ use rookery_state::steps::StepRule;
 
 use self::governor::{Governor, JITTER_MAX_MS};
 
-/// The most bytes that wait for one seat. Its gateway sends no more than 64 KiB of numbered inputs, and those without a number are
-/// dropped from half of this on.
+/// The most bytes of inputs buffered for one seat. A gateway sends at most 64 KiB of numbered inputs. Unnumbered ones are dropped once the
+/// buffer is half full.
 const BYTES_MAX: usize = 256 << 10;
 
-/// Counted for each input besides its payload.
+/// The bytes counted for each buffered input in addition to its payload.
 const INPUT_OVERHEAD_BYTES: usize = 64;
 
-/// Inputs without a number are dropped if they would wait longer.
+/// The longest that an unnumbered input may wait in its buffer. One that would wait longer is dropped.
 const UNNUMBERED_WAIT_MAX_MS: f32 = 1_000.0;
 
-/// A client that predicts is at most a second ahead. With a longer wait than this it sends faster than the pace, and the author is told.
+/// If an input would wait longer than this, its client sends faster than the pace, and the match's log gets a warning. A predicting client
+/// is at most a second ahead.
 const OVERRUN_MS: f32 = 2_000.0;
 
 /// One input of a seat, as the gateway sent it.
@@ -37,19 +39,19 @@ pub(in crate::room) struct Input {
     pub(super) n: u64,
     pub(super) id: Option<i64>,
     pub(super) data: Bytes,
-    /// It came in a frame of synced state, so the step that shows it acknowledges it.
+    /// Whether the input came in a frame of synced state. If so, the state step that reflects it also acknowledges it.
     pub(super) is_in_frame: bool,
-    /// The match time that its client was showing.
+    /// The match time that the client was displaying when it sent the input.
     pub(super) seen_ms: Option<u64>,
 }
 
-/// The buffers of one match.
+/// The jitter buffers for one match's paced inputs, one per seat.
 #[derive(Debug)]
 pub(super) struct Pacing {
     rule: StepRule,
     tick_ms: f32,
     seats: BTreeMap<Seat, Buffer>,
-    /// The time of the tick whose turns were dealt last, and the seats that have not taken theirs.
+    /// The time of the last tick for which seats were assigned their turns. `turns` has the turns not taken yet.
     dealt_ms: Option<u64>,
     turns: VecDeque<Seat>,
     ticks: usize,
@@ -58,21 +60,21 @@ pub(super) struct Pacing {
 
 #[derive(Debug, Default)]
 struct Buffer {
-    /// The connection whose inputs wait.
+    /// The attachment number of the connection whose inputs are in this buffer.
     attachment: u64,
     waiting: VecDeque<Waiting>,
     steps: u32,
     bytes: usize,
     /// The number of the last numbered input that was put in.
     last_n: u64,
-    /// When the last step arrived.
+    /// When the last paced input (step) arrived.
     arrived_ms: Option<u64>,
     not_before_ms: u64,
-    /// Whether the turn that the seat is taking has had its step.
+    /// Whether the seat has already applied a paced input (step) in its current turn.
     has_stepped: bool,
-    /// Turns that found no step since the last one arrived.
+    /// The number of turns that found no paced input to apply, since the last one arrived.
     missed: u64,
-    /// The request by which the player leaves, after these inputs.
+    /// The id of the player's leave request, if one is queued behind the buffered inputs.
     leaving: Option<u64>,
     governor: Governor,
 }
@@ -84,24 +86,24 @@ struct Waiting {
     since_ms: u64,
 }
 
-/// What became of an input that was offered.
+/// The result of offering an input to its seat's buffer.
 #[derive(Debug)]
 pub(super) enum Offered {
-    /// It is no step, and nothing waits before it.
+    /// The input should be applied at once: it is exempt from pacing, and nothing is buffered before it.
     Passes(Input),
-    /// `missed` is how many turns of the seat have passed without a step because this one was late.
+    /// The input was buffered. `missed` is how many of the seat's turns passed without a step because this input was late.
     Waits {
         missed: u64,
     },
-    /// It waits, and is the first in this match to wait far too long.
+    /// The input was buffered, and is the first in this match that will wait longer than `OVERRUN_MS`.
     Overruns,
     Dropped,
 }
 
-/// The next thing to do before a tick.
+/// A buffered input or leave that must be applied before a tick.
 #[derive(Debug)]
 pub(in crate::room) enum Due {
-    /// `waited_ms` is there for a step.
+    /// A buffered input to apply. `waited_ms` is its time in the buffer, or `None` if it is exempt from pacing.
     Input {
         input: Input,
         waited_ms: Option<u64>,
@@ -140,7 +142,7 @@ impl Pacing {
         buffer.map_or(0, |buffer| buffer.last_n)
     }
 
-    /// Takes the next input of a seat. The next tick is due at `tick_due_ms`.
+    /// Offers a seat's next input to its buffer. The next tick is due at `tick_due_ms`.
     pub(super) fn offer(&mut self, now_ms: u64, tick_due_ms: u64, input: Input) -> Offered {
         let (is_step, step_ms) = (self.rule.is_step(&input.data), self.step_ms());
         let buffer = self.seats.entry(input.seat).or_default();
@@ -192,7 +194,7 @@ impl Pacing {
         }
     }
 
-    /// Input `n` has come again, as a request. Unlike an input in a frame, it needs an acknowledgement of its own.
+    /// Records that the buffered input `n` was resent as a request. Unlike an input in a frame, it then needs its own acknowledgement.
     pub(super) fn repeated(&mut self, seat: Seat, n: u64) {
         let waiting = self
             .seats
@@ -204,7 +206,7 @@ impl Pacing {
         }
     }
 
-    /// Puts a leave behind the inputs that wait. Returns false if none do.
+    /// Queues a seat's leave behind its buffered inputs. Returns false if it has none.
     pub(super) fn leave_later(&mut self, seat: Seat, attachment: u64, req: u64) -> bool {
         let waits = |buffer: &&mut Buffer| buffer.attachment == attachment && !buffer.waiting.is_empty();
         let buffer = self.seats.get_mut(&seat).filter(waits);
@@ -225,7 +227,7 @@ impl Pacing {
         }
     }
 
-    /// The request numbers of a seat's waiting inputs that nobody would send again.
+    /// The request ids of a seat's buffered unnumbered inputs. Such inputs are never resent.
     pub(super) fn unnumbered_ids(&self, seat: Seat) -> Vec<i64> {
         let waiting = self.seats.get(&seat).into_iter().flat_map(|buffer| &buffer.waiting);
         let unnumbered = waiting.filter(|waiting| waiting.input.n == 0);
@@ -243,13 +245,13 @@ impl Pacing {
         waiting.map(|waiting| &waiting.input)
     }
 
-    /// The seats of which inputs wait.
+    /// The seats that have buffered inputs.
     pub(super) fn waiting_seats(&self) -> impl Iterator<Item = Seat> + '_ {
         let waiting = self.seats.iter().filter(|(_, buffer)| !buffer.waiting.is_empty());
         waiting.map(|(seat, _)| *seat)
     }
 
-    /// Returns the next thing to do before the tick of `tick_due_ms`; none when the tick may begin.
+    /// Returns the next buffered input or leave to apply before the tick at `tick_due_ms`. `None` when the tick may begin.
     pub(super) fn next(&mut self, now_ms: u64, tick_due_ms: u64) -> Option<Due> {
         if self.dealt_ms.replace(tick_due_ms) != Some(tick_due_ms) {
             self.deal();
@@ -278,7 +280,7 @@ impl Pacing {
         self.tick_ms / self.rule.per_tick() as f32
     }
 
-    /// Gives each seat its turns. Another seat begins each time, so that none always wins a tie.
+    /// Assigns each seat its turns for the next tick. The first seat rotates, so that none always wins a tie.
     fn deal(&mut self) {
         self.ticks += 1;
         self.turns.clear();
@@ -289,7 +291,7 @@ impl Pacing {
             .rotate_left(self.ticks.checked_rem(self.seats.len()).unwrap_or(0));
     }
 
-    /// The paces that are due to clients, in thousandths.
+    /// Returns the sending rates that clients should now be told, in thousandths of the nominal rate.
     pub(super) fn advice(&mut self, now_ms: u64) -> impl Iterator<Item = (Seat, u16)> + '_ {
         let step_ms = self.step_ms();
         let seats = self.seats.iter_mut();

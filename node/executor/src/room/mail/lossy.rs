@@ -1,4 +1,5 @@
-//! Mail that may be lost. It is sent at once to the match that had its target's name a moment ago, and so waits for no store.
+//! Routes lossy mail between matches. It is sent at once to the match that recently had the target's name, so it does not wait for the
+//! database.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,24 +8,24 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rookery_protocol::MatchId;
 
-/// How long a name counts as known before it is looked up again.
+/// How long a resolved match name is cached before it is looked up again.
 const KNOWN_FOR_MS: u64 = 2_000;
 
-/// When a match writes to more names, all are forgotten.
+/// The most target names that one match caches. The whole cache is cleared when it sends to more.
 const NAMES_MAX: usize = 256;
 
-/// Larger mail is not kept until its target is found.
+/// The largest lossy message that is kept while its target's name is looked up.
 const KEPT_BYTES_MAX: usize = 16 << 10;
 
 #[derive(Debug)]
 struct Name {
     to: Option<MatchId>,
     asked_ms: u64,
-    /// The newest mail, while no match is known.
+    /// The newest message to this name, kept while the name is not resolved to a match.
     kept: Option<Bytes>,
 }
 
-/// The names to which a match has sent such mail.
+/// A cache of the names to which a match has sent lossy mail, and the matches that have them.
 #[derive(Debug, Default)]
 pub(super) struct Lossy(BTreeMap<String, Name>);
 

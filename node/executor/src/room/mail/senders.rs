@@ -1,7 +1,7 @@
-//! Whose mail and transfers a match takes, by `accepts` in its manifest.
+//! Decides whose mail and transfers a match accepts, according to `accepts` in its manifest.
 //!
-//! Pure. Invariants: a sender that is unknown is a stranger. A refusal is an event, so the same message gets the same
-//! answer after a move, a take-over or an upgrade to a version that would take it.
+//! Pure. Invariants: an unknown sender counts as outside the namespace. A refusal is an event, so the same message gets the same answer
+//! after a move, a take-over or an upgrade to a version that would accept it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,7 +13,7 @@ use rookery_runtime::matches::part::HostPart;
 
 use crate::room::config::Kin;
 
-/// What the receivers of a match's mail are told of it.
+/// The sender information (module and world) that goes with this match's mail.
 pub(super) fn as_sender(part: &HostPart, kin: &Kin) -> MailSender {
     MailSender {
         module: part.start().module.clone(),
@@ -29,7 +29,8 @@ pub(super) fn stamp_of(message: &MailMessage) -> Stamp {
     }
 }
 
-/// For a stranger's message, the event that refuses it without a call of the match logic, and a line for the log.
+/// If the manifest does not accept a message's sender, returns the event that refuses it without calling the match logic, and a line for
+/// the log.
 pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage) -> Option<(Event, String)> {
     let is_kin = |MailSender { module, world }: &MailSender| {
         *module == game.part().start().module || kin.modules.contains(module) || world.is_some() && *world == kin.world

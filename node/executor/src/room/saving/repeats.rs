@@ -1,22 +1,23 @@
-//! Which effects of a match can still be repeated, so that the store may forget the others.
+//! Tracks which effects of a match can still be repeated, so that the database may drop its deduplication records of the others.
 //!
-//! Pure. Whoever continues a match repeats the outbox of the state that it continues from: the room's own, the backup's, or
-//! the one in the store. The first of an outbox only rises. The backup's is covered because `RoomEffect::Forget` waits for
-//! the backup like the effects of its event. The store's is known only once this room has been saved.
+//! Pure. A node that continues a match repeats the outbox of the state that it continues from: the room's own, the backup's, or the one in
+//! the database. The first effect id in an outbox only rises. The backup's outbox is covered because `RoomEffect::Forget` waits for the
+//! backup, like the effects of its event. The outbox in the database is known only once this room has been saved.
 
 #![deny(clippy::disallowed_methods)]
 
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::part::HostPart;
 
-/// How often a match that writes has its older effects forgotten. The store keeps about this much of its writes, plus
-/// those since its last save.
+/// How often the database drops the deduplication records of a writing match's older effects. It keeps about this much time's worth, plus
+/// those since the match's last save.
 pub(in crate::room) const FORGET_EVERY_MS: u64 = 5_000;
 
 #[derive(Debug)]
 pub(super) struct Repeats {
     due_ms: u64,
-    /// The first effect that the save in progress would repeat, and that the save in the store would.
+    /// The first effect that a restore from the save in progress would repeat. `saved` is the equivalent for the save that is in the
+    /// database.
     saving: Option<EffectId>,
     saved: Option<EffectId>,
 }
@@ -38,7 +39,7 @@ impl Repeats {
         self.saved = self.saving.take().filter(|_| written).or(self.saved);
     }
 
-    /// The effect before which nobody can repeat any, if it is time to forget those.
+    /// If a clean-up is due, returns the id before which no effect can be repeated any more.
     pub(super) fn take_forgettable(&mut self, part: &HostPart, is_saved: bool) -> Option<EffectId> {
         if part.now_ms() < self.due_ms {
             return None;

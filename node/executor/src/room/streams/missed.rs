@@ -1,8 +1,7 @@
-//! What a client that comes back has missed: it gets that together with the answer to its join, as long as the match's
-//! ring of recent outputs has it.
+//! Adds the outputs that a reconnecting client missed to the answer to its join, if the match's ring buffer still has them.
 //!
-//! Pure. The answer is an output of the match like any other, and may be sent again after a loss. What was missed is no
-//! part of it there, and is added each time it enters a stream, so that a replay does not depend on what the ring held.
+//! Pure. The answer is an ordinary output of the match, and may be resent after a loss. The missed outputs are not stored in it. They are
+//! added each time it enters a stream, so that a replay does not depend on what the ring buffer held.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -15,14 +14,14 @@ use rookery_runtime::matches::part::HostPart;
 
 use crate::stream::Stream;
 
-/// From where the client of this join gets what it missed. None if it was not in the match before, or if some of that
-/// is gone: then the match logic is asked for the full view.
+/// The sequence number after which a rejoining client gets the outputs that it missed. `None` if it was not in the match before, or some of
+/// those outputs are gone. The match logic is then asked for the full view.
 pub(in crate::room) fn resumes_from(part: &HostPart, seat: Seat, request: &JoinRequest) -> Option<u64> {
     let since = request.returning?.seq;
     part.missed_since(seat, since, u64::MAX).map(|_| since)
 }
 
-/// Adds an output to a stream, and what was missed to the answer to a join.
+/// Adds an output to a stream. If it is the answer to a rejoin, attaches the outputs that the client missed.
 pub(super) fn collect(stream: &mut Stream, part: &HostPart, output: &Arc<Output>) {
     match &output.body {
         Body::Joined(joined) => match with_missed(stream, part, output, joined) {
@@ -52,8 +51,8 @@ fn with_missed(stream: &Stream, part: &HostPart, output: &Output, joined: &Joine
     })
 }
 
-/// The seats whose answer has to be sent again to a gateway that has everything up to `last`, and for which the ring no
-/// longer has what their clients missed. They get the answer alone, and need a full view from the match logic.
+/// Finds the seats whose join answer must be resent to a gateway that has the outputs up to `last`, but whose missed outputs have left the
+/// ring buffer. They get the answer without those, and need a full view from the match logic.
 pub(in crate::room) fn give_up_unserved(stream: &mut Stream, part: &HostPart, last: u64) -> Vec<Seat> {
     let is_unserved = |seat: &Seat| {
         let since = stream

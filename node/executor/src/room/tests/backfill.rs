@@ -1,4 +1,5 @@
-//! A running match that asks for players: how many it gets, how long their seats are kept, and what its copy knows.
+//! Tests of backfill, where a running match asks for more players: how many it gets, how long their seats are reserved, and what its backup
+//! knows of that.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,8 @@ use rookery_protocol::peer::backfill::{Invitee, Reservation};
 
 use super::*;
 
-/// Takes nobody, and asks for two players. It publishes each signal's topic under its data, and stops asking on `operator`.
+/// A test module that is not joinable and opens backfill for two players. It publishes each signal's topic with the signal's data as the
+/// key, and closes backfill on the signal `operator`.
 fn asking() -> &'static Module {
     static ASKING: OnceLock<Module> = OnceLock::new();
     ASKING.get_or_init(|| {

@@ -1,11 +1,11 @@
-//! Players whose calls keep failing, beside players who are silent or fail too.
+//! Tests of how a room treats players whose inputs keep making the guest fail, while other players are silent or cause failures too.
 
 use rookery_protocol::output::Body;
 
 use super::versions::{Played, compiled};
 use super::*;
 
-/// Fails on `!` and on every answer, and makes a request for any other input.
+/// A test guest that traps on the input `!` and on every answer to an effect. For any other input it requests an effect.
 fn guest() -> Guest {
     let message = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then unreachable))
         (call $claim (i32.const 3) @'throne')";
@@ -19,7 +19,7 @@ fn removing() -> Guest {
     guest().extra("failing-players", "remove")
 }
 
-/// Seat 1 sends, and seat 2 is silent.
+/// Returns a room with two players. Tests send from seat 1 and keep seat 2 silent.
 fn pair(guest: &Guest) -> Played {
     let mut played = Played::of(&compiled(guest));
     join(&mut played.room, "b", 2);
@@ -35,7 +35,7 @@ fn reasons(room: &mut Room) -> Vec<String> {
     items(&frames(room), "a").into_iter().filter_map(reason).collect()
 }
 
-/// Player 1 asks for a seat. Returns the code of the refusal.
+/// Sends a join request for player 1. Returns the error code if it is refused.
 fn ask(room: &mut Room, now_ms: u64, req: u64, ctx: &'static str) -> Option<ErrorCode> {
     let request = JoinRequest {
         req,

@@ -1,4 +1,4 @@
-//! The order of a room's effects, which of them the store may forget, and when its end is reported.
+//! Tests of the order of a room's effects, which of them the database may forget, and when the match's end is reported.
 
 use rookery_protocol::peer::Receipt;
 
@@ -6,7 +6,8 @@ use super::*;
 use crate::room::lifecycle::MAIL_BEFORE_END_MS;
 use crate::room::saving::repeats::FORGET_EVERY_MS;
 
-/// Claims a name when it is loaded, and says a line for each message. A message with a payload also has it write to `post`, and finish.
+/// A test module that claims a name when it is loaded, and posts a chat line for each message. On a non-empty message it also sends mail to
+/// the match `post`, and finishes.
 fn clerk() -> &'static Module {
     static CLERK: OnceLock<Module> = OnceLock::new();
     CLERK.get_or_init(|| {
@@ -59,7 +60,7 @@ fn has_end(out: &[RoomEffect]) -> bool {
     out.iter().any(|effect| matches!(effect, RoomEffect::Over(_)))
 }
 
-/// What a room does that continues from this state.
+/// Restores a room from `saved`, opens it, and returns its effects.
 fn continued(saved: SavedState) -> Vec<RoomEffect> {
     let part = HostPart::decode(&saved.part).unwrap().resumed(1, 0);
     let (mut next, mut out) = (Room::new(Match::restore(clerk(), part).unwrap(), config(2)), Vec::new());
@@ -120,7 +121,7 @@ fn a_match_that_is_never_saved_has_all_before_its_outbox_forgotten() {
     assert_eq!(forgotten(&input(&mut room, FORGET_EVERY_MS, "")), Some(open));
 }
 
-/// A room that has finished with a message to `post`, which is on its way.
+/// Returns a finished room whose last mail to the match `post` is still in flight, and the receipt for that mail.
 fn finished_with_mail() -> (Room, Receipt) {
     let (mut room, post) = (seated(), MatchId::from_u128(9));
     let mut out = input(&mut room, 0, "last");

@@ -1,4 +1,4 @@
-//! The signals `match.ending` and `operator`, and the cursor of a scan for modules that know none.
+//! Tests of the signals `match.ending` and `operator`, and of the cursor of a storage scan for modules that do not support cursors.
 
 use rookery_runtime::matches::scan;
 use rookery_test_guest::{KEEP_PLAYER, STORE_SIGNAL, tape};
@@ -6,14 +6,14 @@ use rookery_test_guest::{KEEP_PLAYER, STORE_SIGNAL, tape};
 use super::versions::{Played, compiled};
 use super::*;
 
-/// Stores its signals. The input 1 finishes it, and any other fails.
+/// A test guest that writes each signal to storage. The input `1` finishes the match, and any other input traps.
 fn scribe() -> Guest {
     let message = "(if (i32.ne (i32.load8_u (local.get $ptr)) (i32.const 49)) (then unreachable)) (call $finish @'1')";
     let guest = tape("1").on("join", KEEP_PLAYER).on("message", message);
     guest.on("signal", STORE_SIGNAL)
 }
 
-/// The writes and the end, in their order.
+/// Describes the storage writes and the match's end among these effects, in order.
 fn written(out: &[RoomEffect]) -> Vec<String> {
     let text = |effect: &RoomEffect| match effect {
         RoomEffect::Perform {

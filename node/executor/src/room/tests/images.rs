@@ -1,8 +1,8 @@
-//! When a room stores images in place of states, and how it resumes from one.
+//! Tests when a room stores a memory snapshot (an image) instead of a saved state, and how it resumes from one.
 
 use super::*;
 
-/// Wakes the room after an input, and tells it that what it saves is written.
+/// Sends an input, wakes the room so that it saves, and confirms that the save was written.
 fn save_after_input(room: &mut Room, now_ms: u64) -> Vec<RoomEffect> {
     let n = room.game().part().seat(1).expect("somebody sits there").last_n + 1;
     input(room, "a", 1, n, None, b".");

@@ -8,7 +8,7 @@ use rookery_test_guest::Guest;
 
 use crate::room::*;
 
-/// Publishes each signal that it gets: the topic, under the data.
+/// A test module that publishes the topic of each signal it gets, with the signal's data as the key.
 fn herald() -> &'static Module {
     static HERALD: OnceLock<Module> = OnceLock::new();
     HERALD.get_or_init(|| {

@@ -57,15 +57,15 @@ struct Place {
     answers: Vec<String>,
     held: Vec<u64>,
     told: u64,
-    /// The highest output that the gateway has of the match. A new owner repeats some.
+    /// The highest output `seq` that the gateway has received from this match. A new owner resends some outputs.
     last: u64,
 }
 
-/// A player's connection, and where it was told that its player is.
+/// A player's connection, with the match in which it was last told that its player is.
 #[derive(Debug, Clone, Copy)]
 struct Connection {
     at: usize,
-    /// None while it asks.
+    /// The connection's seat. `None` while it is asking to join.
     seat: Option<Seat>,
 }
 
@@ -76,11 +76,11 @@ struct World {
     connections: Vec<Connection>,
     /// How often a match was moved.
     moves: usize,
-    /// Sessions whose nodes were told where their players are.
+    /// The sessions whose nodes were notified of their player's new match.
     calls: Vec<SessionId>,
-    /// When it arrives, at which place, from which node.
+    /// The messages in flight between matches: arrival time, index of the target match, sending node, and content.
     post: VecDeque<(u64, usize, NodeLife, Word)>,
-    /// When the last message from one place to another arrives: most messages stay in order.
+    /// The arrival time of the last message between each pair of matches. It keeps most messages in order.
     last_ms: BTreeMap<(usize, usize), u64>,
     faults: bool,
 }
@@ -332,7 +332,7 @@ impl World {
         self.follow();
     }
 
-    /// Connections without a seat ask the match where they were last told that their player is.
+    /// Makes each connection without a seat ask to join the match in which it was last told that its player is.
     fn follow(&mut self) {
         for player in 0..PLAYERS {
             let Connection { at, seat: None } = self.connections[player as usize] else {
@@ -359,7 +359,7 @@ impl World {
         self.up(place, UpBody::Join(Box::new(request)));
     }
 
-    /// What the player is to a match, according to its owner.
+    /// Asks the owner of a match for this player's status in that match.
     fn standing(&self, match_id: MatchId, player: u128) -> Standing {
         let place = self.places.iter().find(|place| place.room.id() == match_id);
         let place = place.expect("one of the three");
@@ -397,7 +397,7 @@ impl World {
         }
     }
 
-    /// The match continues on another node from the handed-over state. Messages that were under way to it are lost.
+    /// Moves a match to another node, where it continues from the handed-over state. Messages in flight to it are lost.
     fn move_place(&mut self, place: usize) {
         self.moves += 1;
         let (now_ms, mut out) = (self.now_ms, Vec::new());
@@ -670,7 +670,7 @@ fn an_input_that_sends_its_player_away_is_answered_before_the_player_is_gone() {
     }
 }
 
-/// What the gateway gets now.
+/// Flushes the room, and returns the items that it sends to the gateway.
 fn said(room: &mut Room) -> Vec<Item> {
     let mut items = Vec::new();
     room.flush(|_, frame| {

@@ -1,8 +1,8 @@
-//! A room whose module paces its inputs: what is applied and acknowledged when, and what becomes of inputs that wait.
+//! Tests of a room whose module paces its inputs: when they are applied and acknowledged, and what happens to buffered inputs.
 
 use super::*;
 
-/// Fails on an input that begins with `!`.
+/// Builds a test module that traps on an input beginning with `!`. `paced_hz` turns on input pacing at that rate.
 fn module(paced_hz: Option<&'static str>, version: &str) -> Module {
     let mut guest = Guest::new("paced").ticking(20).on("load", "(call $ok)").on(
         "message",
@@ -16,7 +16,7 @@ fn module(paced_hz: Option<&'static str>, version: &str) -> Module {
     engine.compile(&guest.component()).unwrap()
 }
 
-/// A room with one player, of whom these inputs wait.
+/// Returns a room with paced inputs and one player, with these inputs buffered for that player.
 fn waiting(inputs: &[&'static str]) -> (Room, Seat) {
     static PACED: OnceLock<Module> = OnceLock::new();
     let mut room = room_of(PACED.get_or_init(|| module(Some("20"), "1")));
@@ -39,7 +39,7 @@ fn send(room: &mut Room, seat: Seat, (attachment, n): (u64, u64), data: &'static
     say(room, 1, "a", body);
 }
 
-/// What the gateway hears at this time, without outputs.
+/// Wakes the room at `now_ms`, and returns the items that it sends to the gateway, except for outputs.
 fn tick(room: &mut Room, now_ms: u64) -> Vec<Item> {
     room.wake(now_ms, || true, &mut Vec::new());
     let items = frames(room).into_iter().flat_map(|(_, frame)| frame.items);

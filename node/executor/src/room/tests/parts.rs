@@ -1,4 +1,4 @@
-//! The parts of a room, each alone: with a match, and without a room.
+//! Tests each component of a room in isolation, with a match but without a room.
 
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::audience::Subscription;

@@ -1,4 +1,4 @@
-//! A room with a backup: what waits for whom, and what its copy knows.
+//! Tests of a room with a backup: what is held until the backup acknowledges it, and what the backup's replica contains.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use rookery_protocol::peer::replication::{Replication, ReplicationBody};
 use super::*;
 use crate::primary::{BackupChoice, KnownPages, OwnerInput, Pass, Primary, PrimaryIo};
 
-/// The last place that was sent to the backup, and the swap that was asked for.
+/// A mock `PrimaryIo` that records the last position sent to the backup, and the requested compare-and-swap of the match's row.
 #[derive(Default)]
 struct Asked(RefCell<(u64, Option<Swap<NodeLife>>)>);
 
@@ -47,7 +47,7 @@ struct Owning {
 }
 
 impl Owning {
-    /// With one player, and a node that has acknowledged its snapshot.
+    /// Creates a replicated room with one player, whose backup node has acknowledged its snapshot.
     fn new() -> Self {
         Self::of(room())
     }
@@ -65,7 +65,7 @@ impl Owning {
         owning
     }
 
-    /// Returns how many frames and effects leave.
+    /// Runs one round of replication, and returns how many frames and effects were cleared for sending.
     fn pass(&mut self, is_writing: bool) -> (usize, usize) {
         let pass = Pass {
             moment: Moment::without_lease(0),
@@ -106,7 +106,7 @@ impl Owning {
         })));
     }
 
-    /// An input on which the match claims a name.
+    /// Sends an input on which the match claims a name, and asserts that this effect is held back.
     fn claim(&mut self, n: u64) {
         let mut effects = numbered(&mut self.room, n, "x");
         self.primary.hold(&self.room, &mut effects);
@@ -151,7 +151,7 @@ fn nothing_leaves_before_the_backup_has_it_and_the_room_runs_256_events_ahead() 
     assert!(!owning.primary.is_blocked(&owning.room));
 }
 
-/// A match with a backup, which answers only the input `!`.
+/// Returns a match with a backup. The match sends an output only for the input `!`.
 fn reticent(tick_hz: u32) -> Owning {
     let answer = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then (call $send_all @'heard')))";
     let guest = Guest::new("reticent").ticking(tick_hz).on("message", answer);
@@ -210,7 +210,7 @@ fn no_write_is_on_its_way_while_the_epoch_changes() {
     assert_eq!((owning.pass(false).1, owning.room.epoch()), (1, 2));
 }
 
-/// Plays these inputs, and returns the room that a backup makes of them, with what it does first.
+/// Plays these inputs, and rebuilds the room from its replicated data as a backup would. Returns the new room and its first effects.
 fn copied(module: &Module, inputs: &[&'static str]) -> (Room, Vec<RoomEffect>) {
     let mut room = room_of(module);
     room.begin_copying();

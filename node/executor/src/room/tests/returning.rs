@@ -1,4 +1,4 @@
-//! What a room keeps for a client that comes back.
+//! Tests of what a room keeps for a client that reconnects.
 
 use rookery_protocol::output::Body;
 use rookery_protocol::peer::{Asked, Returning};
@@ -100,7 +100,8 @@ fn a_join_wins_over_a_connection_that_follows_a_transfer_in_whichever_order_they
     }
 }
 
-/// Has a player of the gateway `a` come back. Returns whether they continue without a reset, and whether the logic was asked for a view.
+/// Reconnects a player through the gateway `a`. Returns whether they continue without a reset, and whether the match logic was asked for a
+/// view.
 fn come_back(room: &mut Room, now_ms: u64, who: u64, seq: u64) -> (bool, bool) {
     let request = JoinRequest {
         req: 100 + who,

@@ -1,4 +1,5 @@
-//! Whose mail and transfers a room takes, and what its match logic is told of the sender. A backup follows each match.
+//! Tests which senders' mail and transfers a room accepts, and what its match logic learns about the sender. Each match is replicated to a
+//! backup.
 
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::{MailBody, MailMessage, MailSender, TransferredPlayer};
@@ -9,7 +10,8 @@ use super::*;
 
 const SENDER: u128 = 5;
 
-/// Appends the length of a mail's `sender` to the tape, or how many properties a player has.
+/// Extends the `tape` test guest and compiles it. It appends to its tape the length of each mail's `sender`, and the number of properties
+/// of each joining player that has any.
 fn counting(guest: Guest) -> Module {
     let append = |what| {
         format!(
@@ -26,7 +28,8 @@ fn of(module: &str, world: Option<&str>) -> Option<MailSender> {
     Some(MailSender { module, world })
 }
 
-/// Delivers mail with the number 1 and a player with the number 2. Returns the last number of the receipt, and those that are refused.
+/// Delivers mail as message 1 and a transferred player as message 2. Returns the last number that the receipt acknowledges, and the numbers
+/// that were refused.
 fn deliver(room: &mut Room, sender: Option<MailSender>) -> (u64, Vec<u64>) {
     let traveller = TransferredPlayer {
         player: player(9),

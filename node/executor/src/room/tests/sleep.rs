@@ -1,4 +1,4 @@
-//! A room that falls asleep whenever it may, and is woken by its alarm or by a player. A failing run prints its seed.
+//! Simulates a room that goes to sleep whenever it can, and is woken by its alarm or by a player. A failing run prints its seed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use crate::executor::WokenRoom;
 
 const SLEEP_AFTER_MS: u64 = 500;
 const GRACE_MS: u64 = 15_000;
-/// An input is the id of a timer, which is due after so many steps.
+/// The unit of timer delays in this test. An input is a timer's id, and that timer is due after id × `STEP_MS`.
 const STEP_MS: u64 = 173;
 
-/// Writes the ids of its timers on a tape. A tick fails if it makes up for a sleep.
+/// A test guest that appends the id of each fired timer to its tape. Its tick traps if the elapsed time includes time spent asleep.
 fn guest() -> Guest {
     let id = "(i32.load8_u (local.get $ptr))";
     let append = TAPE_APPEND.replace(id, "(local.get $id)");
@@ -45,7 +45,7 @@ fn woken(module: &Module, sleeper: Sleeper, now_ms: u64) -> Room {
     room
 }
 
-/// The player comes, sets a timer, and goes without giving up the seat.
+/// Makes the player join, set a timer, and disconnect without giving up the seat.
 fn visit(room: &mut Room, now_ms: u64, number: u64, timer: u8) {
     let request = JoinRequest {
         player: player(1),
@@ -83,7 +83,7 @@ fn visit(room: &mut Room, now_ms: u64, number: u64, timer: u8) {
     );
 }
 
-/// Returns how often the room has slept as a state, and as an image.
+/// Runs one seed. Returns how often the room slept as a saved state, and how often as a memory snapshot.
 fn play(module: &Module, seed: u64) -> [u32; 2] {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
     let (mut room, mut now_ms, mut sleeps) = (room_of(module), 0, [0, 0]);

@@ -1,4 +1,5 @@
-//! Upgrades that are tried, watched and rolled back, and timers whose calls fail. A backup follows each match.
+//! Tests of module upgrades that are tried, monitored and rolled back, and of timers whose calls fail. Each match is replicated to a
+//! backup.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ pub(super) fn compiled(guest: &Guest) -> Module {
     engine().compile(&guest.component()).unwrap()
 }
 
-/// A room with one player, and what its backup has got.
+/// A room with one player, and the data that was replicated to its backup.
 pub(super) struct Played {
     pub(super) room: Room,
     pub(super) out: Vec<RoomEffect>,
@@ -70,7 +71,7 @@ impl Played {
         }
     }
 
-    /// Lets time pass, until the room asks to be rolled back at most. Returns whether it has.
+    /// Advances time by `ms`, stopping early if the room requests a rollback. Returns whether it did.
     pub(super) fn advance(&mut self, ms: u64) -> bool {
         let until_ms = self.now_ms + ms;
         loop {
@@ -101,7 +102,8 @@ impl Played {
         self.replicate();
     }
 
-    /// As the node does it. Returns how the match returned, or why it did not.
+    /// Rolls the room back to its previous module, as the node does. Returns the room's description of the rollback, or why it could not be
+    /// done.
     pub(super) fn roll_back(&mut self) -> Result<String, String> {
         let rollback = self.room.rollback(self.now_ms, &mut self.out).expect("it has asked");
         self.replicate();
@@ -125,7 +127,7 @@ impl Played {
         self.room.view().upgrade.unwrap().state
     }
 
-    /// The room that the backup makes. It has the same state.
+    /// Rebuilds the room from the backup's data, and asserts that it has the same state. Returns it with its effects.
     pub(super) fn copy(&mut self) -> (Room, Vec<RoomEffect>) {
         self.replicate();
         let rebuilt = Rebuilt::new(&self.snapshot, &self.changes, &self.modules).unwrap();
@@ -296,7 +298,8 @@ fn a_version_is_kept_after_a_few_failures_and_after_a_minute() {
     assert_eq!((played.tape().as_str(), played.state()), ("12", UpgradeState::Kept));
 }
 
-/// Its timer counts in the tape every 50 ms, and fails between these times: before it has set itself again, or after.
+/// A test module with a 50 ms timer that counts its runs, and traps during `fails_ms`. `is_set_first` tells whether the timer re-arms
+/// itself before the trap.
 fn metronome(fails_ms: std::ops::Range<u32>, is_set_first: bool) -> Module {
     let set = "(call $set_timer (i32.const 7) (i32.const 50))";
     let fail = format!(
@@ -337,7 +340,7 @@ fn a_timer_that_always_fails_ends_no_match_and_is_dropped_unless_it_sets_itself(
     }
 }
 
-/// Appends a random digit to the tape, and fails on one draw of forty.
+/// A guest function body that appends a random digit to the test guest's tape. It traps once in forty calls, at random.
 const DRAW: &str = "
     (if (i32.eqz (call $below (i32.const 40))) (then unreachable))
     (i32.store8 offset=8193 (i32.load (i32.const 768)) (i32.add (i32.const 48) (call $below (i32.const 10))))
@@ -376,7 +379,7 @@ fn a_rollback_draws_the_numbers_that_were_drawn_after_a_failed_call() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
-    /// The input 9 fails in the new version.
+    /// Upgrades to a version that traps on the input `9`, and whose ticks begin to fail, which causes a rollback.
     #[test]
     fn no_applied_input_is_lost_or_doubled_by_a_rollback(
         before in "[0-9]{0,3}",

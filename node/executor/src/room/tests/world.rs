@@ -57,7 +57,7 @@ fn land() -> &'static Module {
     })
 }
 
-/// What is under way. All but mail belongs to the zone that has caused it, under its epoch.
+/// A message in flight in the simulation. Every kind except mail is tied to the zone that caused it, and to that zone's epoch.
 enum Word {
     Mail(Box<MailMessage>),
     Receipt(Receipt),
@@ -73,19 +73,19 @@ struct Zone {
     id: MatchId,
     epoch: u64,
     incarnation: u32,
-    /// None while its node is down.
+    /// The zone's room. `None` while its node is down.
     room: Option<Room>,
-    /// The match's time is the simulation's less this.
+    /// How far the match's clock is behind the simulation's.
     behind_ms: u64,
-    /// Its requests to the database, which keep their order.
+    /// The zone's pending database requests, which are processed in order.
     requests: VecDeque<Word>,
 }
 
-/// A client on its way in.
+/// A client that is entering the world.
 struct Device {
     player: u64,
     version: u64,
-    /// What the gate has read, some time after the place.
+    /// The player's inventory as the join gate read it, some time after the player's place row was read. `None` until then.
     bag: Option<Bytes>,
     zone: usize,
 }
@@ -101,9 +101,9 @@ struct World {
     store: Store,
     network: Vec<(u64, usize, u64, Word)>,
     devices: Vec<Device>,
-    /// What lay on the ground of zones that have ended.
+    /// The items that lay on the ground in zones when those ended.
     ended_with: Vec<String>,
-    /// What was in letters of zones that had ended. If the target refuses one, nobody is there to take it back.
+    /// The items in mail from zones that had already ended. If the target refuses such mail, no zone is left to take the item back.
     last_parcels: Vec<String>,
     counts: BTreeMap<&'static str, u64>,
 }
@@ -162,7 +162,7 @@ impl World {
         }
     }
 
-    /// Starts a zone from what the database has of it.
+    /// Starts a zone from its state in the database.
     fn restore(&mut self, at: usize) {
         let (Zone { id, incarnation, .. }, mut out) = (&self.zones[at], Vec::new());
         let room = if let Some(journal) = self.store.journals.get(id) {
@@ -197,7 +197,7 @@ impl World {
         self.step(at, |room, now_ms, out| room.open(now_ms, out));
     }
 
-    /// Gives the zone a new epoch. What it had under way is refused, or its answer is lost.
+    /// Gives the zone a new epoch, and takes its room. Its requests in flight are refused, or their answers are lost.
     fn depose(&mut self, at: usize) -> Option<Room> {
         let zone = &mut self.zones[at];
         zone.epoch += 1;
@@ -223,7 +223,7 @@ impl World {
         self.open(at, room);
     }
 
-    /// One step of a room, as its thread makes it.
+    /// Runs one step of a zone's room, as the executor thread does.
     fn step(&mut self, at: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>)) {
         let Zone {
             id, room, behind_ms, ..
@@ -391,7 +391,7 @@ impl World {
         }
     }
 
-    /// Each device takes its next step: the gate reads, or the zone is asked once more.
+    /// Advances each entering client by one step: the join gate reads its inventory, or it asks the zone again for a seat.
     fn enter(&mut self) {
         for mut device in std::mem::take(&mut self.devices) {
             let who = player(device.player);
@@ -487,7 +487,7 @@ impl World {
         }
     }
 
-    /// Lets everybody leave, and returns how often each thing exists.
+    /// Makes all players leave, and returns how many copies of each item exist.
     fn count_things(&mut self) -> BTreeMap<String, usize> {
         self.crashes = 0;
         let is_calm = |world: &Self| {

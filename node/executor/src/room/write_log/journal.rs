@@ -1,7 +1,7 @@
-//! What the store gets of a consistent zone: the records of its events, and now and then a base in their place.
+//! Produces a consistent zone's journal for the database: the records of its events, and occasionally a base snapshot that replaces them.
 //!
-//! Pure. The match keeps the records that were not written. If it keeps none, the next write is a base: so it is for each owner's first,
-//! after an upgrade, and after the store has lost writes.
+//! Pure. The match buffers the records that are not written yet. If it is not buffering any, the next write is a base snapshot. That is the
+//! case for each owner's first write, after an upgrade, and after the database has lost writes.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -16,16 +16,17 @@ use crate::room::copy::CapturedRoom;
 use crate::room::copying::renew_base;
 use crate::room::effect::{JournalWrite, MatchEnd};
 
-/// Records are replaced by a base when they take more space than it, and at least this much.
+/// A zone's stored event records are replaced by a new base snapshot once they exceed both this size and that of the last snapshot.
 const RECORDS_BYTES_MIN: usize = 256 << 10;
 
-/// What a row of records costs the store beside them.
+/// The estimated overhead of one database row of event records, in bytes.
 const ROW_BYTES: usize = 256;
 
-/// Records are also replaced when a restore would take this long for them, as far as `matches.image_rate` allows.
+/// A zone's stored event records are replaced by a new base snapshot if replaying them would take longer than this, as far as
+/// `matches.image_rate` allows.
 const REPLAY_MAX: Duration = Duration::from_secs(2);
 
-/// The cost of what the store has since the last base.
+/// Tracks the size and replay time of the event records stored since a zone's last base snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Journal {
     base_bytes: usize,
@@ -48,7 +49,7 @@ impl Journal {
         self.lacks_base(game) || game.unstored().is_some_and(|records| !records.is_empty())
     }
 
-    /// Drops records that a base would replace anyway, so that an outage does not fill the memory.
+    /// Drops unwritten event records that a base snapshot would replace anyway, so that a database outage does not fill the memory.
     pub(super) fn bound(&self, game: &mut Match) {
         if game.unstored().is_some_and(|records| records.len() > self.bytes_max()) {
             game.end_storing();
@@ -59,7 +60,7 @@ impl Journal {
         self.base_bytes.max(RECORDS_BYTES_MIN)
     }
 
-    /// Takes all that the store lacks.
+    /// Takes everything that the database lacks, as new event records or as a base snapshot.
     pub(super) fn cut(
         &mut self,
         now_ms: u64,

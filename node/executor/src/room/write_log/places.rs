@@ -1,8 +1,9 @@
-//! The places of a zone's players in their world: which are to be claimed, taken and freed.
+//! Tracks the places of a zone's players, and decides which to claim, take over and free. A place is the database row that says which zone
+//! of a world holds a player.
 //!
-//! Pure. Nothing here is part of the match: each owner begins with the places of all whom the match holds, and frees the rest.
-//! Invariants: a newcomer is seated only with a place. A place is freed only when the match does not hold its player, and the writes up to
-//! their leaving are done.
+//! Pure. Nothing here is part of the match's state: each owner starts with the places of all players whom the match holds, and frees the
+//! rest. Invariants: a newcomer is seated only once the zone has their place. A place is freed only when the match no longer holds its
+//! player, and the writes up to their leaving are done.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,17 +18,18 @@ use rookery_store::{PlaceChanges, Title};
 
 use crate::room::lifecycle::is_commit;
 
-/// How long a place is kept for a join. Its gateway repeats the join at once.
+/// How long a zone keeps its claim on a joining player before it frees the claim unused. The gateway repeats the join at once.
 const CLAIM_KEPT_MS: u64 = 5_000;
 
-/// A seated player whose place another zone has is removed after so many tries. That zone may have been restored too, and free it.
+/// How often a zone tries to claim a seated player whom the database assigns to another zone, before it removes them. The other zone may
+/// have been restored too, and may still free the player.
 const TRIES: u32 = 4;
 const TRY_AGAIN_MS: u64 = 1_000;
 
-/// Those who wait for one claim. Further ones are repeated by their senders.
+/// The most joins and transfers that wait for the claim on one player. Further ones are retried by their senders.
 const WAITERS_MAX: usize = 4;
 
-/// Who waits for a claim.
+/// A join or an incoming transfer that waits until the zone has claimed its player in the database.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::room) enum Waiter {
     Join {
@@ -42,7 +44,7 @@ pub(in crate::room) enum Waiter {
     },
 }
 
-/// What has become of a claim.
+/// Whether the zone has claimed a player in the database, which it must do before seating them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::room) enum Claimed {
     Yes,
@@ -66,30 +68,33 @@ struct Claim {
 
 #[derive(Debug)]
 struct Gone {
-    /// The event at which they left.
+    /// The number of the event at which the player left.
     event: u64,
-    /// Somebody may wait for the place. That of a traveller has mostly been taken by the next zone.
+    /// Whether the player's place (the row that names their zone) should be freed at once, because somebody may be waiting for it. After a
+    /// transfer, the next zone has usually taken it already.
     is_urgent: bool,
 }
 
 #[derive(Debug, Default)]
 pub(in crate::room) struct Places {
     claims: BTreeMap<PlayerId, Claim>,
-    /// Players who were seated without a claim, and those of them whose write is under way.
+    /// Players who were seated without a prior claim, and whose arrival must still be written to the database. `arriving` has those whose
+    /// write is in flight.
     arrived: BTreeMap<PlayerId, Title>,
     arriving: BTreeSet<PlayerId>,
-    /// Seated players whose places other zones have: how often that was so, and when the next try is due.
+    /// Seated players whom the database assigns to another zone, each with the number of failed claims and the time of the next try.
     contested: BTreeMap<PlayerId, (u32, Option<u64>)>,
     gone: BTreeMap<PlayerId, Gone>,
-    /// The places that the match does not hold are to be freed once the writes up to this event are done.
+    /// If set, the zone frees all players that the database assigns to it but that the match no longer holds, once the writes up to this
+    /// event are done.
     sweep_after: Option<u64>,
-    /// Waiters of claims that were answered, with whether the zone has got the place.
+    /// The joins and transfers whose claim the database has answered, each with whether the claim succeeded.
     answered: Vec<(Waiter, bool)>,
 }
 
 impl Places {
-    /// Has all places of the zone written anew. A match that was restored from less than it had sent may have seats of players who have
-    /// gone on, so it is not `certain` of them.
+    /// Schedules a rewrite of all rows that assign players to this zone. `is_certain` is false for a match that was restored from a state
+    /// older than what it had sent, since it may still seat players who have moved on.
     pub(in crate::room) fn renew(&mut self, part: &HostPart, is_certain: bool) {
         let have_all_left = part.have_all_left();
         let seated = part
@@ -115,7 +120,8 @@ impl Places {
         self.sweep_after = Some(part.event_no());
     }
 
-    /// Claims a place, unless that was done. The waiter is answered when the store has.
+    /// Claims a player for this zone in the database, unless that is already done or in progress. `waiter` is answered once the database
+    /// has replied.
     pub(in crate::room) fn claim(&mut self, player: PlayerId, title: Title, waiter: Waiter) -> Claimed {
         let claim = self.claims.entry(player).or_insert(Claim {
             title,
@@ -134,7 +140,7 @@ impl Places {
         }
     }
 
-    /// The player of a claim was offered to the match logic, which may have refused them.
+    /// Consumes the claim on a player who was offered to the match logic. If they got no seat, the claim is freed in the database.
     pub(in crate::room) fn use_claim(&mut self, player: PlayerId, part: &HostPart) {
         self.claims.remove(&player);
         if part.seat_of(player).is_none() {
@@ -142,7 +148,7 @@ impl Places {
         }
     }
 
-    /// A player was seated without a claim: they have come from a zone of the world, or their place was waived.
+    /// Records that a player was seated without a prior claim: they came from another zone of the world, or the claim was waived.
     pub(in crate::room) fn arrive(&mut self, player: PlayerId, from: Option<MatchId>, part: &HostPart) {
         let Some(role) = part
             .seat_of(player)
@@ -170,18 +176,18 @@ impl Places {
         self.contested.remove(&player);
     }
 
-    /// Whether the player has no seat and still has their place here. If so, it is freed as soon as it may be.
+    /// Whether the player has no seat here, but the database still assigns them to this zone. If so, freeing that row becomes urgent.
     pub(in crate::room) fn is_leaving(&mut self, player: PlayerId, part: &HostPart) -> bool {
         let gone = self.gone.get_mut(&player).filter(|_| part.seat_of(player).is_none());
         gone.map(|gone| gone.is_urgent = true).is_some()
     }
 
-    /// Whether the player has a seat here, and their place is another zone's.
+    /// Whether the player has a seat here, but the database assigns them to another zone.
     pub(in crate::room) fn is_contested(&self, player: PlayerId) -> bool {
         self.contested.contains_key(&player)
     }
 
-    /// Whether the store may lack this player's arrival.
+    /// Whether the database may not have recorded this player's arrival in the zone yet.
     pub(in crate::room) fn is_arriving(&self, player: PlayerId) -> bool {
         self.arrived.contains_key(&player) || self.arriving.contains(&player)
     }
@@ -198,13 +204,15 @@ impl Places {
         self.sweep_after.is_some_and(|event| !has_writes(part, event))
     }
 
-    /// A claim comes after the sweep: until then a place may name this zone because of a seat that is long gone.
+    /// The players whose claims go into the next write. Claims wait until the zone's stale rows have been swept, because a row may still
+    /// name this zone for a seat that is long gone.
     fn wanted_claims(&self) -> impl Iterator<Item = PlayerId> {
         let wanted = self.claims.iter().filter(|(_, claim)| claim.stage == Stage::Wanted);
         wanted.filter(|_| self.sweep_after.is_none()).map(|(player, _)| *player)
     }
 
-    /// The places that may be freed. One write never both takes and frees a place, since its repeat would take it from the next zone.
+    /// The departed players whose places (the rows that name their zone) may be freed. One write never both takes and frees a place, since
+    /// a retry of it would take the place from the next zone.
     fn free<'a>(&'a self, part: &'a HostPart) -> impl Iterator<Item = (&'a PlayerId, &'a Gone)> {
         self.gone.iter().filter(move |(player, gone)| {
             let is_wanted = self.claims.contains_key(player) || self.arrived.contains_key(player);
@@ -212,7 +220,7 @@ impl Places {
         })
     }
 
-    /// Whether somebody waits for a change.
+    /// Whether a change to the rows that assign players to this zone should be written at once, because somebody is waiting for it.
     pub(super) fn is_urgent(&self, part: &HostPart) -> bool {
         self.has_unwritten_arrivals()
             || self.wanted_claims().next().is_some()
@@ -228,7 +236,7 @@ impl Places {
         self.is_urgent(part) || self.free(part).next().is_some()
     }
 
-    /// Takes the changes for the next write.
+    /// Takes the pending changes to the rows that assign players to this zone, for the next write.
     pub(super) fn cut(&mut self, part: &HostPart) -> PlaceChanges {
         let freed = Vec::from_iter(self.free(part).map(|(player, _)| *player));
         self.gone
@@ -256,7 +264,7 @@ impl Places {
         }
     }
 
-    /// The store has these changes, except that the zone has not got the places that are `lost`.
+    /// Records that the database has written `changes`. `lost` lists the players that the zone failed to claim.
     pub(super) fn written(&mut self, now_ms: u64, changes: &PlaceChanges, lost: &[PlayerId]) {
         for (player, _) in &changes.wanted {
             let is_got = !lost.contains(player);
@@ -297,7 +305,8 @@ impl Places {
             .min()
     }
 
-    /// Gives up claims that nobody has used, and tries again for contested places. Returns the players who are to lose their seats.
+    /// Frees claims that expired unused, and retries those for seated players whom another zone holds. Returns the players who must lose
+    /// their seats.
     pub(in crate::room) fn wake(&mut self, now_ms: u64, part: &HostPart) -> Vec<PlayerId> {
         let is_over = |claim: &Claim| matches!(claim.stage, Stage::Got { until_ms } if now_ms >= until_ms);
         for player in Vec::from_iter(
@@ -320,7 +329,8 @@ impl Places {
     }
 }
 
-/// In an ordinary world a player may watch other zones.
+/// Whether a seat with this role needs the row that assigns its player to this zone. In a world that is not consistent, spectators need
+/// none, so a player may watch other zones.
 fn has_place(part: &HostPart, role: Role) -> bool {
     role == Role::Player || part.is_consistent()
 }
@@ -333,13 +343,13 @@ fn held_by(part: &HostPart, player: PlayerId) -> bool {
     is_seated(part, player) || part.leavers().chain(part.travellers()).any(|held| held == player)
 }
 
-/// Whether writes or commits of the events up to this one have no answer.
+/// Whether any storage write or commit caused by the events up to `event` is still unanswered.
 fn has_writes(part: &HostPart, event: u64) -> bool {
     let mut earlier = part.outbox().iter().take_while(|(id, _)| id.event <= event);
     earlier.any(|(_, effect)| matches!(effect, Effect::StorageWrite { .. }) || is_commit(effect))
 }
 
-/// Whether this effect of that event is a transfer that waits for its player's `leave`, or for the zone's earlier writes.
+/// Whether `effect`, caused by `event`, is a transfer that must wait for its player's `leave`, or for the zone's earlier writes.
 pub(in crate::room) fn waits_for_writes(part: &HostPart, event: u64, effect: &Effect) -> bool {
     let Effect::Transfer { seat, player, .. } = effect else {
         return false;

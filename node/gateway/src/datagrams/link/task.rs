@@ -1,4 +1,5 @@
-//! The task of a link. It hands the client's datagrams to the socket's intake, and has the outbox write when the sequencer is due.
+//! The task that serves a client's datagram link. It passes the client's datagrams to the WebSocket's intake, and makes the outbox write
+//! when the sequencer has something due.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -15,39 +16,39 @@ use super::Link;
 use crate::datagrams::counters::{Counters, Outcome};
 use crate::outbox::Outbox;
 
-/// While the socket is full nothing can be flushed. What is due is tried again after this time.
+/// The retry delay for a flush that is due while the WebSocket is full.
 const BLOCKED_PAUSE_MS: u64 = 20;
 
-/// How often a link counts for the metrics and checks the client's packets: while datagrams come, and at the least.
+/// How often a link updates the metrics and checks the client's packet rate: the interval while datagrams arrive, and the longest interval.
 const AUDIT_EVERY_MS: (u64, u64) = (500, 5_000);
 
-/// What a link needs of its socket's receiving side.
+/// The receiving side of a WebSocket connection, as its datagram link uses it.
 pub(crate) trait Socket: Send + Sync {
-    /// Has the socket's frames pass through the link from now on. None if its session is over.
+    /// Routes the WebSocket's frames through `link` from now on. `None` if its session is over.
     fn attach(&self, link: &Arc<Link>) -> Option<Attached>;
 
     /// Takes a datagram, and handles the frames that are next in order.
     fn take_datagram(&self, now: Instant, datagram: &Bytes) -> Result<(), Damaged>;
 }
 
-/// What a socket tells its new link.
+/// What a WebSocket connection returns to a datagram link that has attached to it.
 pub(crate) struct Attached {
     pub(crate) outbox: Arc<Outbox>,
-    /// How many frames its limits let the client send in a second, bursts included.
+    /// How many frames per second the connection's rate limits let the client send, including bursts.
     pub(crate) frames_per_s: u64,
 }
 
-/// The task's side of a link. When it is dropped, the socket takes over.
+/// The state of the task that serves a datagram link. When it is dropped, all frames fall back to the WebSocket.
 pub(crate) struct Running {
     link: Arc<Link>,
-    /// Weak, so that the socket is closed when its own task ends.
+    /// The WebSocket's receiving side. The reference is weak, so that the socket is closed when its own task ends.
     socket: Weak<dyn Socket>,
     outbox: Arc<Outbox>,
     frames_per_s: u64,
     audited: Audited,
 }
 
-/// QUIC's counts of packets at the last audit.
+/// QUIC's packet counts at the last check of the client's packet rate.
 #[derive(Default)]
 struct Audited {
     at_ms: u64,
@@ -57,7 +58,7 @@ struct Audited {
 }
 
 impl Running {
-    /// Makes the link of a socket. None if that is gone.
+    /// Creates a datagram link and attaches it to a WebSocket. `None` if that socket is gone.
     pub(crate) fn attach(socket: Weak<dyn Socket>, datagrams: Datagrams, counters: &Arc<Counters>) -> Option<Self> {
         let link = Arc::new(Link::new(datagrams, counters));
         let Attached { outbox, frames_per_s } = socket.upgrade()?.attach(&link)?;
@@ -114,7 +115,7 @@ impl Running {
         self.audit(link.ms(now), &connection);
     }
 
-    /// Returns when the task has to wake.
+    /// Flushes the link if its sequencer has something due. Returns the time at which the task must next wake.
     fn flush_if_due(&self, now_ms: u64) -> u64 {
         let mut state = self.link.state.lock();
         let mut due_ms = state.sequencer.next_wake();
@@ -136,8 +137,8 @@ impl Running {
         state.wake_ms
     }
 
-    /// Moves the metrics. Returns whether the client has sent no more packets than its frames, their repeats and its answers need. The
-    /// session's limits count only frames, so this bounds repeats and whatever else QUIC lets a client send.
+    /// Updates the metrics, and returns whether the client's packet rate is acceptable: no more than its frames, their repeats and its
+    /// answers need. The session's rate limits count only frames, so this check bounds repeats and whatever else QUIC lets a client send.
     fn audit(&mut self, now_ms: u64, connection: &quinn::Connection) -> bool {
         let (stats, counters) = (connection.stats(), &self.link.counters);
         let now = Audited {

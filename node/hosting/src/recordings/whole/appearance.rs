@@ -1,18 +1,18 @@
-//! The players whom a recording names, whether they got a seat or not.
+//! Finds the players who are named in a recording, whether they got a seat or not.
 
 use rookery_protocol::{PlayerId, Seat};
 use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::journal::Recorded;
 use rookery_runtime::matches::part::HostPart;
 
-/// A player in a base or in an event.
+/// One mention of a player in a recording's snapshot or event.
 #[derive(Debug)]
 pub struct Appearance {
     pub(super) event: u64,
     pub player: PlayerId,
-    /// Empty for a reservation.
+    /// The player's name. Empty for a seat reservation.
     pub name: String,
-    /// None without a seat. The record of a transfer has none either.
+    /// The player's seat. `None` if they got none, and in the record of a transfer.
     pub seat: Option<Seat>,
 }
 

@@ -1,4 +1,4 @@
-//! The players and bots of a recording, whose views a replay may show.
+//! Lists the players and bots of a recording, from whose viewpoints a replay can be shown.
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, PlayerInfo, Role};
@@ -6,12 +6,13 @@ use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::journal::Recorded;
 use rookery_runtime::matches::part::HostPart;
 
-/// The players and bots of one piece. The seat of a bot, or of a player whose transfer has failed, is known only from the next base.
+/// The players and bots of one piece. The seat of a bot, or of a player whose transfer has failed, is known only from the next snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Cast {
-    /// Each with an event and a time at which they had their seat.
+    /// The players and bots, each with an event number and a match time at which they held their seat.
     pub(super) members: Vec<(u64, u64, PlayerInfo)>,
-    /// The seat of the last member, while only follow-ups have come since their join.
+    /// The seat of the player who joined last, as long as only follow-up events of that join have come since. A player who is kicked in
+    /// that time is not listed.
     joining: Option<Seat>,
 }
 

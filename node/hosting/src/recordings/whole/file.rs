@@ -1,5 +1,6 @@
-//! A whole recording as a file: the number of its chapters, and each as a recording of its own after its length. The first chapter of
-//! each version has its component. A single chapter with its end is written as that recording alone, which every release reads.
+//! Encodes and decodes the file format of a whole-match recording: the number of chapters, then each chapter as a length-prefixed recording
+//! of its own. The first chapter of each module version includes its component. A single chapter that has the final state is written as
+//! that recording alone, which every release reads.
 //!
 //! Invariant: a file with one flipped bit is refused.
 
@@ -13,12 +14,12 @@ use super::{Piece, WholeRecording};
 
 const MAGIC: [u8; 8] = *b"rookrec\x02";
 
-/// A recording with the components that replay it.
+/// A recording, with the WebAssembly components needed to replay it.
 #[derive(Debug)]
 pub struct RecordingFile {
-    /// It has a chapter.
+    /// The recording, which has at least one chapter.
     pub whole: WholeRecording,
-    /// One for each version that a chapter has.
+    /// The component of each module version that a chapter uses.
     pub components: BTreeMap<Digest, Bytes>,
 }
 
@@ -53,10 +54,10 @@ impl RecordingFile {
         out.into()
     }
 
-    /// Decodes a file of either version.
+    /// Decodes a recording file, in either the single-chapter or the multi-chapter format.
     ///
     /// # Errors
-    /// It is no recording, or is damaged.
+    /// The file is not a recording, or is damaged.
     pub fn decode(file: Bytes) -> Result<Self, FileError> {
         let (mut pieces, mut components) = (Vec::new(), BTreeMap::new());
         for chapter in chapters(file)? {

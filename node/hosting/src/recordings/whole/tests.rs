@@ -16,7 +16,7 @@ fn arena() -> Module {
     Engine::new(EngineConfig::default()).unwrap().compile(ARENA).unwrap()
 }
 
-/// A match and the pieces of its tape.
+/// A simulated owner of a recorded match, which produces the pieces of the recording.
 struct Owner {
     game: Match,
     epoch: u64,

@@ -17,7 +17,7 @@ fn life(name: &str) -> NodeLife {
     }
 }
 
-/// A ticking match, and the node that has its copy.
+/// A ticking match, and the backup node that holds its replica.
 struct Pair {
     room: Room,
     copies: Copies,

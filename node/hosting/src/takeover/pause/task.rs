@@ -1,4 +1,4 @@
-//! Tells players, the log and the metrics when matches are paused because of the store, and when they continue.
+//! Tells players, the log and the metrics when matches are paused because the database is unreachable, and when they continue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use rookery_executor::fence::Holds;
 use super::{Notice, PauseNotices};
 use crate::matches::Matches;
 
-/// How often the fence is checked while it is closed, or may close before the next beat.
+/// How often the lease's fence is checked while it is closed, or may close before the next regular check (the 900 ms beat).
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// The reason that players are told.
+/// The reason for a pause that is sent to players.
 const REASON: &str = "store";
 
-/// Runs until the node stops.
+/// Watches the node's lease, and announces the pauses of matches. Runs until the node stops.
 pub(crate) async fn run(matches: Arc<Matches>) {
     let (mut notices, mut of_pairs) = (PauseNotices::default(), PauseNotices::default());
     let (mut of_support, mut is_steady) = (PauseNotices::default(), false);
@@ -69,7 +69,7 @@ pub(crate) async fn run(matches: Arc<Matches>) {
     }
 }
 
-/// A match with a backup plays on.
+/// Whether a match pauses when the node's lease expires: it is held under the lease and has no backup. A match with a backup keeps running.
 fn stands_still(listing: &Listing) -> bool {
     listing.leased && listing.backup.is_none()
 }

@@ -1,4 +1,4 @@
-//! The search on simulated nodes, whose trials are noisy, lucky and unlucky.
+//! Tests the capacity search on simulated nodes, whose trial results are noisy and sometimes lucky or unlucky.
 
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;

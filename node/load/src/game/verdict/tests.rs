@@ -10,7 +10,7 @@ const BOUNDS: Bounds = Bounds {
 
 type Change = fn(&mut Figures);
 
-/// Two nodes that serve their players. The changes are made to the second.
+/// Returns the verdict on the figures of two healthy nodes after applying `changes`. Changes to a node's figures affect the second node.
 fn judged(changes: &[Change]) -> Option<Shortage> {
     let node = |name: &str| NodeFigures {
         name: name.into(),
@@ -42,7 +42,7 @@ fn errors(code: &str, count: u64) -> Errors {
     Errors::from([(code.into(), Counted { count, message })])
 }
 
-/// Adds 100 calls among a million inputs that were all served.
+/// Adds a million successful inputs and 100 successful function calls to the figures. Returns the calls' outcomes for the test to modify.
 fn calls(figures: &mut Figures) -> &mut Outcomes {
     let served = |count| Outcomes {
         count,

@@ -1,4 +1,4 @@
-//! Tests that need no compiler for the guest. scripts/build-modules covers the rest.
+//! Tests of building a module that need no guest compiler. scripts/build-modules covers the rest.
 
 use std::fs;
 use std::path::Path;

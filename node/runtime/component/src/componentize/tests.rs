@@ -1,4 +1,4 @@
-//! Components made from small core modules in text form.
+//! Tests of making components from small core modules written as WebAssembly text.
 
 use wit_component::StringEncoding;
 use wit_parser::Resolve;
@@ -9,7 +9,7 @@ fn core_module(text: &str) -> Vec<u8> {
     wat::parse_str(text).unwrap()
 }
 
-/// What a compiler produces: a core module with the contract in a custom section.
+/// Builds a core module as a compiler would, with the WIT `contract` in a custom section.
 fn with_contract(text: &str, contract: &str) -> Vec<u8> {
     let mut resolve = Resolve::default();
     let package = resolve.push_str("contract.wit", contract).unwrap();

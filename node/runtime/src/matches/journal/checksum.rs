@@ -1,21 +1,21 @@
-//! The checksum of what comes out of an event.
+//! Computes the checksum of an event's outputs and effects.
 
 use rookery_protocol::output::{Audience, Body, Output};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::matches::effect::Effect;
 
-/// A checksum of what came out of an event: runs with the same outputs and effects have the same checksum. What it
+/// A checksum of an event's results: runs with the same outputs and effects have the same checksum. What it
 /// covers is listed here explicitly, because the encodings of outputs and effects get new fields. The connection of a
 /// seat is not covered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checksum(u64);
 
 impl Checksum {
-    /// The checksum of an event from which nothing came out.
+    /// The checksum of an event without outputs or effects.
     pub const EMPTY: Checksum = Checksum(0);
 
-    /// The checksum as a record has it.
+    /// The checksum's value, as it is stored in a journal record.
     pub fn value(self) -> u64 {
         self.0
     }

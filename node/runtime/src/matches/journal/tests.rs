@@ -340,7 +340,7 @@ fn a_sum_tells_outputs_and_effects_apart_and_not_connections() {
 }
 
 proptest! {
-    /// Reading any bytes ends, and records that were read can be written and are read again as the same.
+    /// Reading arbitrary bytes as a journal terminates. Any records that were read survive being written and read again unchanged.
     #[test]
     fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         check_any(bytes)?;

@@ -1,6 +1,6 @@
-//! Changes that the host makes in the name of the match logic: a timer that is set again and new random numbers after a
-//! failed call, failures that a player pays for, mail and inputs that are refused, and the timers and values of a version that the match
-//! returns to. The owner decides them; a replay only repeats them.
+//! Applies amendments: changes that the host makes on behalf of the match logic. They set a timer again and skip random numbers after a
+//! failed call, excuse a failure that a player caused, refuse mail and inputs, and restore timers and published values when the match
+//! returns to an earlier version. The owner decides them; a replay only repeats them.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ impl Match {
 }
 
 impl HostPart {
-    /// What gives this part the timers, the published values, the label and the openness of another one.
+    /// Returns the amendment that gives this part the timers, published values, label and joinable flag of `other`.
     pub fn amendment_to(&self, other: &HostPart) -> Amendment {
         let ids: BTreeSet<u32> = self.timers.ids().chain(other.timers.ids()).collect();
         let timers = ids.into_iter().map(|id| (id, other.timers.due_ms(id)));

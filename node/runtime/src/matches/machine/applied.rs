@@ -1,4 +1,4 @@
-//! What comes out of an event: outputs, effects and follow-ups, and why an event or a replay failed.
+//! The results of applying an event: outputs, effects and follow-up events, and why an event or a replay failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,29 +20,29 @@ use crate::wasm::host::LogLevel;
 #[derive(Debug, Default)]
 pub struct Applied {
     pub record: Record,
-    /// Numbered, and already in the ring.
+    /// The event's outputs. They are numbered, and already in the ring buffer for resending.
     pub outputs: Vec<Arc<Output>>,
     /// The change of the synced state.
     pub step: Option<Step>,
-    /// The checksum of the tables that were put. The step's encoding is not covered, so that it can change.
+    /// The checksum of the synced tables that the guest has put. It does not cover the encoding of `step`, so that the encoding can change.
     pub put: Checksum,
-    /// New entries of the outbox.
+    /// The effects that this event has added to the outbox.
     pub effects: Vec<(EffectId, Effect)>,
-    /// Events to apply next, in this order and before other events of this match. Only answers ("busy") may wait for
-    /// their turn.
+    /// The events that must be applied next, in this order and before other events of this match. Only "busy" answers to requests may be
+    /// delayed.
     pub follow_ups: Vec<Event>,
     /// The reason that `start` or `join` gave for a refusal.
     pub refused: Option<String>,
     pub ended: Option<Ending>,
-    /// Why the guest's share was undone.
+    /// Why the guest's call failed and its changes were undone.
     pub failure: Option<Failure>,
-    /// Processor time of the guest's calls. Below a millisecond it is the time that has passed.
+    /// The processor time of the guest's calls. Below a millisecond, the elapsed time is used instead.
     pub cpu: Duration,
-    /// Only of `save`, whether or not it has failed.
+    /// What the guest's `save` call reported about its timers. Set only by `Event::Save`, whether or not the call failed.
     pub timer_notes: TimerNotes,
-    /// The failed call was that of a timer, and had set it again for this time.
+    /// If the failed call was a timer's and had set that timer again, the time for which it did.
     pub timer_again_ms: Option<u64>,
-    /// The failed call had drawn random numbers, which the next call would get again.
+    /// Whether the failed call had drawn random numbers, which the next call would get again.
     pub has_undone_draws: bool,
     /// Processor time of the failed call and of undoing it.
     pub cost: Duration,
@@ -51,7 +51,7 @@ pub struct Applied {
     /// The state that [`Event::Save`] returned.
     pub saved: Option<Bytes>,
     pub log: Vec<(LogLevel, String)>,
-    /// The trouble of this event, apart from a failed call.
+    /// The errors and warnings of this event, apart from a failed call.
     pub trouble: Vec<Occurrence>,
 }
 
@@ -73,7 +73,7 @@ impl Applied {
         self.trouble.clear();
     }
 
-    /// The checksum of all that came out of the event, as the journal stores it.
+    /// The checksum of all results of the event, as the journal stores it.
     pub fn checksum(&self) -> Checksum {
         let mut sum = self.put;
         self.outputs.iter().for_each(|output| sum.output(output));
@@ -102,7 +102,7 @@ pub enum Ending {
 }
 
 /// The processor time that undoing failed calls of one match may take within a minute. A guest that has filled 64 MiB
-/// takes a hundred times as long as others (per MiB 0.7 ms for the image and 0.9 ms for an instance made of it), and
+/// takes a hundred times as long as others (per MiB, 0.7 ms for the snapshot and 0.9 ms for an instance made from it), and
 /// the other matches of the thread wait meanwhile.
 pub(super) const UNDO_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -113,27 +113,27 @@ pub enum GivenUp {
     AtTheStart,
     #[error("too many calls have failed lately")]
     TooOften,
-    /// The other matches of the thread wait while this one is rebuilt.
+    /// Undoing this match's failed calls has taken too much time lately. The other matches of the thread wait while it is rebuilt.
     #[error("putting the match back took too long lately: more than {} ms within a minute", UNDO_TIME_MAX.as_millis())]
     TooSlow,
     /// There is no history to rebuild the match from.
     #[error("the call cannot be undone: {0}")]
     NoHistory(String),
-    /// The replay came to another state.
+    /// The replay that was to undo the call reached a different state.
     #[error("the call could not be undone: the match {0}")]
     Diverged(#[source] Diverged),
 }
 
-/// A replay gave something else than what was recorded.
+/// The error of a replay whose results differ from what was recorded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("diverged at event {event}: {how}")]
 pub struct Diverged {
-    /// The number of the event at which it was found.
+    /// The number of the event at which the difference was found.
     pub event: u64,
     pub how: Divergence,
 }
 
-/// What differs.
+/// How a replay differs from its record.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Divergence {
     #[error("the record is that of another event than the next one, or of another time")]

@@ -1,4 +1,4 @@
-//! The end of every event: what it has collected gets its numbers and takes effect, or is rolled back.
+//! Finishes every event: the outputs and effects that it has collected are numbered and take effect, or are rolled back.
 
 use std::sync::Arc;
 
@@ -106,7 +106,7 @@ impl Match {
 }
 
 impl HostState {
-    /// Numbers the outputs, around the number that a step has taken.
+    /// Assigns sequence numbers to the event's outputs, skipping `step_seq`, which the update of the synced state has taken.
     fn number_outputs(&mut self, outputs: &mut Vec<Arc<Output>>, step_seq: Option<u64>) {
         let part = &mut self.part;
         let at_ms = part.now_ms;

@@ -1,8 +1,7 @@
-//! The same small match in six languages (examples/languages), and the table of what all of them must answer:
-//! `conformance.txt` there. In it, a line `> ..` is an event, and the lines after it are everything that comes out of
-//! it. The committed components (Rust, C, AssemblyScript) and the script are always played.
-//! Others (JavaScript, Python, fresh builds)
-//! are played if `ROOKERY_CONFORMANCE` lists them, as scripts/languages does.
+//! Tests that the same small match behaves identically in six languages (examples/languages). The expected transcript is `conformance.txt`
+//! there: a line `> ..` is an event, and the lines after it are all of its results. The committed components (Rust, C, AssemblyScript) and
+//! the script are always played. Others (JavaScript, Python, fresh builds) are played if `ROOKERY_CONFORMANCE` lists them, as
+//! scripts/languages does.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -24,18 +23,19 @@ use crate::wasm::host::LogLevel;
 mod handed_over;
 mod kept;
 
-/// Read when the tests run, so that a changed table or component needs no new build.
+/// The directory of the conformance examples. It is read when the tests run, so that a changed table or component needs no new build.
 const LANGUAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/languages");
 const TABLE: &str = "conformance.txt";
 const COMMITTED: &[&str] = &["rust", "c", "assemblyscript"];
 
-/// Paths of more components, separated by colons.
+/// The environment variable with the paths of more components to test, separated by colons.
 const MORE: &str = "ROOKERY_CONFORMANCE";
 
-/// Interpreters need milliseconds for their first call. These tests check the answers, not the speed.
+/// A generous CPU budget for each call, since interpreters need milliseconds for their first one. These tests check the answers, not the
+/// speed.
 const CALL_CPU_US: u64 = 200_000;
 
-/// The language is the one that the component's manifest states.
+/// A component under test, with the language that its manifest states.
 struct Candidate {
     language: String,
     module: Module,
@@ -103,7 +103,7 @@ fn every_language_gives_the_answers_that_are_written_down() {
     }
 }
 
-/// Compares line by line, so that a failure shows the first difference.
+/// Compares a transcript with the expected one line by line, so that a failure shows the first difference.
 fn check(language: &str, played: &str, expected: &str) {
     for (line, (said, expected)) in played.lines().zip(expected.lines()).enumerate() {
         assert_eq!(said, expected, "{language}, line {}; all of it:\n{played}", line + 1);
@@ -130,7 +130,8 @@ fn every_language_describes_the_same_module() {
     }
 }
 
-/// Every verb of the messages occurs in the table, so that none is implemented without a test.
+/// Every verb that the test match understands, and every kind of event, occurs in `conformance.txt`, so that none is implemented without a
+/// test.
 #[test]
 fn the_table_uses_every_import_and_every_export() {
     let table = table();
@@ -216,7 +217,7 @@ impl<'a> Play<'a> {
         }
     }
 
-    /// Plays the events of a script. Returns the script with what came of them, in place of the answers in it.
+    /// Plays the events of a script. Returns the script with the actual results in place of the expected ones.
     fn script(mut self, script: &str) -> String {
         self.run(script);
         self.transcript
@@ -270,7 +271,7 @@ impl<'a> Play<'a> {
         }
     }
 
-    /// Replaces `~K` by a seat that is taken, the Kth in a circle: a random script does not know who has left.
+    /// Replaces `~K` by the Kth occupied seat, wrapping around, because a random script does not know who has left.
     fn with_seats(&self, line: &str) -> String {
         let seats = self.stage.iter().flat_map(|stage| stage.game.part().seats());
         let seats: Vec<Seat> = seats.map(|(seat, _)| seat).collect();
@@ -340,7 +341,7 @@ impl<'a> Play<'a> {
         self.apply(Event::Join { seat, occupant, ctx });
     }
 
-    /// Events that are given completely by one line.
+    /// Parses a script line that fully describes its event.
     fn plain_event(&mut self, word: &str, rest: &str) -> Event {
         let (first, last) = split(rest);
         let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
@@ -406,8 +407,8 @@ impl<'a> Play<'a> {
         }
     }
 
-    /// `error WORD`, or `ok` and for each entry its key, version and data. Answers the pending request with this
-    /// number.
+    /// Builds the answer to the pending request with this number. `rest` is `error WORD`, or `ok` followed by each entry's key, version and
+    /// data.
     fn answer(&mut self, request: u32, rest: &str) -> Event {
         let outbox = self.stage().game.part().outbox();
         let waits = outbox.iter().find(|(_, effect)| effect.request() == Some(request));
@@ -574,7 +575,7 @@ fn effect_text(effect: &Effect) -> String {
     }
 }
 
-/// Every verb, with arguments in which `S` stands for a seat and `N` for a number.
+/// Every command that the test match understands, with arguments in which `S` stands for a seat and `N` for a number.
 const VERBS: &[&str] = &[
     "send everyone hello to N",
     "send players N",
@@ -636,7 +637,7 @@ fn random_script(seed: u64, events: usize) -> String {
     )
 }
 
-/// Events of every kind except those that end a match.
+/// Generates a script of random events of every kind, except those that end a match.
 fn random_events(seed: u64, events: usize) -> String {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut script = String::new();

@@ -1,7 +1,7 @@
-//! Copies of a match on other nodes and in the store. The original hands out the records of its events. A copy begins with the base of
-//! the original's history, and follows these records.
+//! Supports copies of a match on other nodes and in the database. The original hands out the records of its events. A copy starts from the
+//! base snapshot of the original's history, and replays these records.
 //!
-//! Invariant: a copy that has followed all records has the state of the original, and a history of its own.
+//! Invariant: a copy that has replayed all records has the state of the original, and a history of its own.
 
 use bytes::Bytes;
 use rookery_state::Replica;
@@ -12,11 +12,11 @@ use crate::matches::journal::{Journal, Recorded};
 use crate::matches::part::HostPart;
 use crate::wasm::{Image, Module};
 
-/// The buffer that is kept between two batches of records. Most batches have a few small inputs.
+/// The capacity of the buffer that is kept between two batches of records. Most batches have a few small inputs.
 const BUFFER_BYTES: usize = 1 << 10;
 
 impl Match {
-    /// Keeps the records of all events from now on, until they are taken. Only a match with a history has records.
+    /// Starts buffering the records of all events for a backup, until they are taken. Only a match with a history has records.
     pub fn begin_copying(&mut self) {
         let (event_no, now_ms) = (self.part().event_no(), self.part().now_ms());
         self.uncopied
@@ -27,17 +27,18 @@ impl Match {
         self.uncopied = None;
     }
 
-    /// The records that were not taken yet.
+    /// The records that have not been taken for the backup yet.
     pub fn uncopied(&self) -> Option<&Journal> {
         self.uncopied.as_deref()
     }
 
-    /// Takes these records, as an encoded journal.
+    /// Takes the records that are buffered for the backup, as an encoded journal.
     pub fn take_uncopied(&mut self) -> Option<Bytes> {
         Some(take(self.uncopied.as_mut()?, &self.instance.state().part))
     }
 
-    /// Keeps the records of all events from now on for the store, in place of those that were kept. An upgrade ends that.
+    /// Starts buffering the records of all events for the database, discarding any that were buffered before. An upgrade ends the
+    /// buffering.
     pub fn begin_storing(&mut self) {
         self.unstored = Some(Box::new(Journal::after(self.part().event_no(), self.part().now_ms())));
     }
@@ -46,17 +47,18 @@ impl Match {
         self.unstored = None;
     }
 
-    /// The records that were not taken for the store yet.
+    /// The records that have not been taken for the database yet.
     pub fn unstored(&self) -> Option<&Journal> {
         self.unstored.as_deref()
     }
 
-    /// Takes these records, as an encoded journal.
+    /// Takes the records that are buffered for the database, as an encoded journal.
     pub fn take_unstored(&mut self) -> Option<Bytes> {
         Some(take(self.unstored.as_mut()?, &self.instance.state().part))
     }
 
-    /// Makes a copy that may lack the original's last events a new incarnation. One that is over stays as it is, since it has no further outputs.
+    /// Turns a copy that may lack the original's last events into a new incarnation. A match that is over stays as it is, since it has no
+    /// further outputs.
     pub fn reincarnate(&mut self, incarnation: u32, unix_now_ms: u64) {
         if self.is_running() {
             self.host().part = self.part().clone().resumed(incarnation, unix_now_ms);
@@ -65,7 +67,7 @@ impl Match {
         }
     }
 
-    /// Creates a copy from the base of a match's history. Without an image, the guest is a fresh instance.
+    /// Creates a copy of a match from the base snapshot of its history. Without `image`, the guest is a fresh instance.
     pub fn from_base(module: &Module, part: HostPart, image: Option<Image>) -> Result<Match, Failure> {
         let mut copy = Self::assemble(module, part.clone(), image.as_ref())?;
         copy.keep_history();
@@ -99,7 +101,7 @@ impl Match {
         Ok(())
     }
 
-    /// The approximate size of a base that would be made now, by the last one.
+    /// The approximate size of a snapshot taken now, estimated from the last one.
     pub fn base_bytes(&self) -> usize {
         let image = self.history().and_then(|history| history.image());
         let state = self.part().state().map_or(0, Replica::bytes);

@@ -1,8 +1,7 @@
-//! The last call of a match: the signal `match.ending`. It is an event of its own after the one that ended the match,
-//! so journals without it replay as they were recorded.
+//! Makes a match's final call to its guest: the signal `match.ending`. It is an event of its own after the one that ended the match, so
+//! journals without it replay as they were recorded.
 //!
-//! Its outputs, writes and mail count as those of any call. No call follows it, so it gets no answers and transfers
-//! nobody.
+//! Its outputs, writes and mail count like those of any call. No call follows it, so it gets no answers and transfers nobody.
 
 use bytes::Bytes;
 
@@ -15,7 +14,8 @@ use crate::matches::event::{Event, Topic};
 use crate::matches::part::Finishing;
 
 impl Match {
-    /// Whether the guest of a match that was given up can get its last call. Rebuilds it if that is still to do.
+    /// Whether the guest of a match that was given up after failures can still get its final call, `match.ending`. Rebuilds the guest first
+    /// if that is still needed.
     pub fn prepare_last_call(&mut self, given_up: &GivenUp) -> bool {
         match given_up {
             GivenUp::AtTheStart | GivenUp::NoHistory(_) | GivenUp::Diverged(_) => false,

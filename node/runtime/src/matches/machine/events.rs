@@ -1,4 +1,4 @@
-//! What each event does: first the host's share, then the call of the guest. Events that seat players are in `seating`.
+//! Implements each event: first the host's own changes, then the call of the guest. Events that seat players are in `seating`.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub(super) enum CallResult {
     Saved(Vec<u8>),
     /// `start` or `join` returned an error.
     Refused(String),
-    /// The guest was not called.
+    /// The guest was not called, because the event no longer applies.
     Stale,
     /// The match was ended from outside.
     Ended(EndReason),
@@ -49,7 +49,7 @@ impl From<Result<Result<(), String>, Failure>> for CallResult {
 }
 
 impl Match {
-    /// Applies the host's share, then calls the guest.
+    /// Runs an event: applies the host's own changes, then calls the guest.
     pub(super) fn run(&mut self, event: &Event) -> CallResult {
         if self.part().is_finishing() {
             match event {
@@ -161,7 +161,7 @@ impl Match {
         }
     }
 
-    /// A match that has ended only gets its last call, finishes the delivery of its mail, and can be saved.
+    /// Runs an event on a match that has ended. Such a match only gets its final call, finishes delivering its mail, and can be saved.
     pub(super) fn run_after_end(&mut self, event: &Event) -> CallResult {
         if matches!(event, Event::Save) && self.state == State::Ended {
             return self.save();
@@ -204,7 +204,8 @@ impl Match {
         }
     }
 
-    /// Both calls belong to one event: a version that loads the state and then fails has not taken over.
+    /// Calls the new version's `load`, then signals `match.resumed`. Both calls belong to one event, so a version that loads the state and
+    /// then fails has not taken over.
     fn load_upgraded(&mut self, saved_by: &str, state: &[u8]) -> CallResult {
         let setup = setup(&self.part().start);
         let loaded = self.call_guest(|guest, store| guest.call_load(store, &setup, saved_by, state));
@@ -337,7 +338,7 @@ impl Match {
         self.attach(seat, attachment, Vec::new()).into()
     }
 
-    /// Gives the seat to another connection, which is told where it sits.
+    /// Attaches another connection to the seat, and sends it the `Joined` output with the outputs that it has missed.
     fn attach(&mut self, seat: Seat, attachment: &Attachment, missed: Vec<Arc<Output>>) -> Result<(), Failure> {
         let host = self.host();
         host.part.seats.attach(seat, attachment.clone());

@@ -1,7 +1,6 @@
-//! Malicious match logic. Each case of the table is aborted with the expected kind of failure and message, in bounded
-//! time, and is undone: the host's part is as if the guest had not been called, the guest's memory is as before, and
-//! the match continues. None of these tests depends on the machine's speed: without a working budget, a case would
-//! never end or take gigabytes.
+//! Tests the sandbox against malicious match logic. Each case of the table is aborted with the expected kind of failure and message, in
+//! bounded time, and is undone: the host's part is as if the guest had not been called, the guest's memory is as before, and the match
+//! continues. None of these tests depends on the machine's speed: without a working budget, a case would never end or take gigabytes.
 
 mod cases;
 
@@ -20,7 +19,7 @@ use super::stage::{Stage, module, occupant};
 use crate::wasm::Module;
 use cases::{Case, EXPORTS};
 
-/// Exceeds the time limit.
+/// An endless loop in WebAssembly text, which exceeds the time limit.
 const LOOP: &str = "(loop $again (br $again))";
 
 /// Plays until the export is about to be called, and returns the event that calls it.
@@ -90,7 +89,8 @@ fn hostile(export: &'static str, body: &str) -> Guest {
     )
 }
 
-/// Counted budgets get more time than they need, because an unoptimised host must not exceed the time limit first.
+/// The CPU budget in microseconds for a case that expects this kind of trap. Cases of other limits get more time than they need, because an
+/// unoptimised host must not exceed the time limit first.
 fn time_for(kind: Option<TrapKind>) -> u64 {
     match kind {
         Some(TrapKind::Time) => 10_000,
@@ -112,7 +112,8 @@ fn check_guest(guest: &Guest, export: &'static str, kind: TrapKind, message: &st
     cut_off(guest, export, kind, message);
 }
 
-/// The export is aborted, and the guest's memory is as before. Returns the match, and its host part before the call.
+/// Calls the export, and asserts that it is aborted and that the guest's memory is as before. Returns the match, and its `HostPart` from
+/// before the call.
 fn cut_off(guest: &Guest, export: &'static str, kind: TrapKind, message: &str) -> (Stage, Vec<u8>) {
     let mut stage = with_history(guest, time_for(Some(kind)));
     let event = approach(&mut stage, export);
@@ -276,7 +277,7 @@ fn there_is_an_end_to_bots() {
     }
 }
 
-/// Whether the page for authors lists this message among the exact words.
+/// Whether docs/reference/matches.md lists this failure message under "The exact words".
 fn is_shown_to_authors(failure: &str) -> bool {
     let page = include_str!("../../../../../docs/reference/matches.md");
     let words = page

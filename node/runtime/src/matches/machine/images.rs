@@ -1,4 +1,4 @@
-//! Images of real matches. A copy that is made of a match's image and its host part continues exactly as the original,
+//! Tests memory snapshots of real matches. A copy made from a match's snapshot and its `HostPart` continues exactly like the original,
 //! whatever language the guest is written in and whatever happened before.
 
 use bytes::Bytes;
@@ -96,7 +96,7 @@ const COMPONENTS: &[Component] = &[
     ),
 ];
 
-/// Random events that fit the state of the match.
+/// Generates random events that fit the state of the match.
 struct Play {
     chance: Xoshiro256PlusPlus,
     messages: &'static [&'static [u8]],
@@ -232,7 +232,7 @@ impl Playing {
         playing
     }
 
-    /// A copy made of bytes only, as on another node.
+    /// Copies the match through its encoded bytes only, as another node would.
     fn copy(&mut self, module: &Module, image: &Image) -> Playing {
         let image = Image::decode(&image.encode()).unwrap();
         let part = HostPart::decode(&self.game.encode_part(IncludeRing::Yes)).unwrap();

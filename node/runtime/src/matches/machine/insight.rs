@@ -1,4 +1,4 @@
-//! What an author can learn of a match: where a call failed, and where the time goes. Nothing here changes the match.
+//! Helps an author debug a match: finds where a call failed, and profiles where the time goes. Nothing here changes the match.
 
 use bytes::Bytes;
 use rookery_protocol::peer::MatchFailure;
@@ -9,13 +9,13 @@ use crate::matches::incident::Incidents;
 use crate::wasm::profile::Samples;
 
 impl Match {
-    /// Gives the failure of a call that was just aborted the frames of the guest's interpreter, if it had any.
+    /// Adds the stack frames of the guest's interpreter, if it had any, to the failure of a call that was just aborted.
     pub(super) fn name_frames(&mut self, failure: &mut Failure) {
         let places = std::mem::take(&mut self.host().call.places);
         self.module.name_frames(places, failure);
     }
 
-    /// Applies an event to a copy of the match, within its budgets. Returns how that fails.
+    /// Applies an event to a copy of the match, within its budgets. Returns the resulting failure, if there is one.
     pub(crate) fn fail_on_copy(&mut self, at_ms: u64, event: Event) -> Option<MatchFailure> {
         let image = self.image(None).ok()?;
         let mut copy = Self::from_image(&self.module, self.part().clone(), &image).ok()?;
@@ -28,7 +28,7 @@ impl Match {
         incidents.last().cloned()
     }
 
-    /// What the match logic would save now. A copy is asked, so the match can be replayed further.
+    /// The state that the match logic would save now. `save` is called on a copy, so that the match itself can be replayed further.
     pub fn saved_on_copy(&mut self) -> Option<Bytes> {
         let image = self.image(None).ok()?;
         let mut copy = Self::from_image(&self.module, self.part().clone(), &image).ok()?;
@@ -37,7 +37,7 @@ impl Match {
         applied.saved
     }
 
-    /// Samples the match's calls from now on. False if that is being done already.
+    /// Starts profiling the match's calls. Returns `false` if they are being profiled already.
     ///
     /// # Errors
     /// The system could not start a thread.
@@ -49,12 +49,13 @@ impl Match {
         Ok(is_first)
     }
 
-    /// Adds samples of this match's calls to those of another match of its module.
+    /// Profiles this match's calls, adding to `samples` from another match of the same module.
     pub fn continue_profile(&mut self, samples: Samples) {
         self.host().samples = Some(samples.sampler);
     }
 
-    /// None if the match was not sampled, or has got another version of its module since.
+    /// Stops profiling and returns the samples. `None` if the match was not being profiled, or has changed to another version of its module
+    /// since.
     pub fn end_profile(&mut self) -> Option<Samples> {
         let (module, sampler) = (self.module.clone(), self.host().samples.take()?);
         Some(Samples { module, sampler })

@@ -1,5 +1,5 @@
-//! The event that frees a seat. In a consistent zone it is also the `leave` of a seat at the zone's end, and the next try of one that has
-//! trapped.
+//! Implements the `Leave` event, which frees a seat. In a consistent zone, the same event also calls each seat's `leave` when the zone
+//! ends, and retries a `leave` that has trapped.
 
 use rookery_protocol::client::{Departure, LeaveReason};
 use rookery_protocol::output::{Audience, Body};
@@ -86,8 +86,8 @@ impl HostState {
         self.send_to_others(seat, news);
     }
 
-    /// Gives a traveller their seat back, because their `leave` has trapped. The guest still has their belongings, so the transfer must
-    /// not carry them away.
+    /// Cancels a player's transfer and gives them their seat back, because their `leave` call has trapped. The guest still has their
+    /// belongings, so the transfer must not carry those away.
     fn cancel_transfer(&mut self, seat: Seat, state: SeatState) {
         self.call.host_outputs = 0;
         self.roll_back();

@@ -1,4 +1,4 @@
-//! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what
+//! Tests scripts (the crate `rookery_script`) as matches. The conformance suite covers the calls of `match.wit`; these tests cover what
 //! only a script can do.
 
 mod carry;
@@ -89,7 +89,7 @@ fn project(dir: &Path) -> Project {
     })
 }
 
-/// Of the `match.ts` in this directory.
+/// Builds the component of the `match.ts` in this directory.
 pub(super) fn component(dir: &Path) -> Result<Vec<u8>, String> {
     let bundle = project(dir)
         .match_logic("match.ts")
@@ -113,10 +113,10 @@ fn module(text: &str) -> Module {
     engine().compile(&of_text(text).unwrap()).unwrap()
 }
 
-/// A match that evaluates its messages, and replies with their values.
+/// The `message` method of a test match that evaluates each message as code, and replies with the value.
 const EVALUATES: &str = "message(ctx, from, code) { ctx.send(from, eval(code)); }";
 
-/// With one player. The budget of time is wide, since the host's functions are not optimised here.
+/// Starts a match with one player. Its time budget is generous, since the host's functions are not optimised in tests.
 fn started(module: &Module, seed: u64) -> Stage {
     started_with(module, seed, 500_000)
 }
@@ -220,7 +220,7 @@ fn a_match_is_upgraded_with_its_fields_and_replayed_bit_for_bit() {
     );
 }
 
-/// Plays `code` under one version of a script, and returns the match under the next.
+/// Runs `code` in a match under the version `before`, and returns the match after an upgrade to `next`.
 fn upgraded(before: &Module, code: &str, next: &Module) -> Result<Stage, String> {
     let mut stage = started(before, 1);
     stage.run(code);

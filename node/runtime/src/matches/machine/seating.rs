@@ -112,8 +112,8 @@ impl Match {
         }
     }
 
-    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `extra` has the [`origin`] of a player
-    /// who was transferred: then that match wrote `ctx`. Without it, the client did.
+    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. For a transferred player, `extra` has their [`origin`],
+    /// and `ctx` was written by that match. Otherwise `ctx` comes from the client.
     fn seat_player(&mut self, seat: Seat, state: SeatState, ctx: &[u8], extra: Vec<(String, String)>) -> CallResult {
         let next_seat_was = self.part().next_seat;
         let role = state.role;
@@ -187,7 +187,7 @@ impl Match {
         ));
     }
 
-    /// A player who arrives without a connection is away from the start: the signal for it follows.
+    /// Queues the signal `seat.away` for a transferred player who is away or arrives without a connection.
     fn signal_if_away(&mut self, seat: Seat, traveller: &TransferredPlayer) -> CallResult {
         if traveller.is_away || traveller.attachment.is_none() {
             let topic = Topic::SeatAway { seat };
@@ -203,7 +203,7 @@ impl Match {
 
 /// Outputs about seats that the host itself sends.
 impl HostState {
-    /// Sends the seat's connection where it sits and what it may see. `missed` is none for a new seat.
+    /// Sends a seat's connection the `Joined` output, with its seat and the state that it may see. `missed` is `None` for a new seat.
     pub(super) fn send_joined(&mut self, seat: Seat, missed: Option<Vec<Arc<Output>>>) {
         let Some(state) = self.part.seats.get(seat) else { return };
         let Some(attachment) = state.attachment.clone() else {
@@ -266,7 +266,7 @@ impl HostState {
     }
 }
 
-/// The properties of a player whom a match has transferred. For a player who returns, that is this match itself.
+/// The extra properties that tell `join` which match a player was transferred from. For a player who returns, that is this match itself.
 fn origin(from: MatchId, module: Option<&str>) -> Vec<(String, String)> {
     let mut extra = vec![("from".to_owned(), from.to_string())];
     extra.extend(module.map(|module| (sender::FROM_MODULE.to_owned(), module.to_owned())));

@@ -19,7 +19,8 @@ pub(super) fn engine() -> &'static Engine {
     ENGINE.get_or_init(|| Engine::new(caches()).unwrap())
 }
 
-/// Under nextest each test is a process, and would compile the engine of scripts for seconds. It is kept by its digest.
+/// The engine's cache settings for tests. Under nextest each test is a process, and would otherwise spend seconds compiling the script
+/// engine. The compiled code is cached by its digest.
 pub(super) fn caches() -> EngineConfig {
     EngineConfig {
         cache_dir: std::env::var_os("ROOKERY_TEST_COMPILED").map(Into::into),
@@ -58,7 +59,7 @@ impl Stage {
         }
     }
 
-    /// The same, with a compiled module.
+    /// Creates a match of an already compiled module, without starting it.
     pub(super) fn playing(module: &Module) -> Stage {
         Stage {
             game: Match::create(module, start_record(module)).unwrap(),
@@ -67,7 +68,7 @@ impl Stage {
         }
     }
 
-    /// The same, with a history, so that failed calls are undone.
+    /// Creates a match that has not started and keeps a history, so that failed calls are undone.
     pub(super) fn with_history(guest: &Guest) -> Stage {
         let mut stage = Self::of(guest);
         stage.game.keep_history();

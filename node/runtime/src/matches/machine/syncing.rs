@@ -1,11 +1,12 @@
-//! The step of synced state that an event leads to.
+//! Computes the update of synced state (a step) that an event leads to.
 //!
-//! A step says which inputs the state shows. So none is made while the guest has run without putting its tables: the copy lacks what it did then.
+//! A step states which inputs the state reflects. So none is made while the guest has run without putting its tables, since the host's copy
+//! then lacks the guest's changes.
 //!
-//! A step takes a number among the outputs, but is not kept in the ring: a gateway that has missed one gets a snapshot, and its clients get
-//! a whole view.
+//! A step takes a sequence number among the outputs, but is not kept in the ring buffer for resending. A gateway that has missed one gets a
+//! snapshot, and its clients get a full view.
 //!
-//! Invariant: no guest makes a step. The host compares what the guest puts with its own copy.
+//! Invariant: no guest makes a step. The host computes it by comparing what the guest puts with its own copy.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
@@ -18,16 +19,17 @@ use crate::matches::event::{Event, Outcome};
 use crate::wasm::give_way::give_way;
 use crate::wasm::host::HostState;
 
-/// To add this many rows takes about as long as a call may keep other matches waiting.
+/// A call that puts more rows of synced state than this yields to other matches first. Adding this many takes about as long as a call may
+/// keep them waiting.
 const QUICK_ROWS_MAX: u64 = 20_000;
 
 /// A change of the synced state, for gateways.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// The `seq` of the state that it applies to, and of the state that it leads to.
+    /// The `seq` of the state to which this update applies. The field `seq` is that of the resulting state.
     pub after: u64,
     pub seq: u64,
-    /// How many outputs of its event come before it.
+    /// How many outputs of the same event come before this update.
     pub place: usize,
     pub bytes: Bytes,
 }
@@ -45,7 +47,8 @@ impl Match {
 }
 
 impl HostState {
-    /// Makes the step of an event whose outputs have no numbers yet. It comes before the guest's messages, which may refer to it.
+    /// Computes the event's update of the synced state, before its outputs are numbered. The update is ordered before the guest's messages,
+    /// which may refer to it.
     pub(super) fn sync_state(&mut self, event: &Event, outcome: Outcome, applied: &mut Applied) {
         let (part, call) = (&mut self.part, &mut self.call);
         let next_seq = part.next_seq();

@@ -15,7 +15,7 @@ use super::stage::{Stage, module, occupant, start_record};
 use super::{Applied, Ending, IncludeRing, Match};
 use crate::wasm::host::LogLevel;
 
-/// Sends each message back to its sender.
+/// A test guest that sends each message back to its sender.
 fn echo() -> Guest {
     Guest::new("echo").on(
         "message",
@@ -23,12 +23,12 @@ fn echo() -> Guest {
     )
 }
 
-/// A guest that does this on every message.
+/// A test guest that runs the WebAssembly text `body` on every message.
 fn on_message(body: &str) -> Guest {
     Guest::new("guest").on("message", body)
 }
 
-/// The outputs of a message to such a guest, with two people seated.
+/// Starts `guest` with a player and a spectator, sends it one message, and returns its outputs.
 fn outputs_of(guest: &Guest) -> Vec<String> {
     let mut stage = Stage::started(guest);
     let seat = stage.join(1, Role::Player);
@@ -912,8 +912,8 @@ fn saving_changes_nothing_in_the_hosts_part() {
     assert!(stage.output_lines().is_empty());
 }
 
-/// A guest that does what the first byte of a message says, with the second byte as its argument, and counts its
-/// actions in its own memory.
+/// A test guest whose action is selected by the first byte of a message, with the second byte as the argument. It counts its actions in its
+/// own memory.
 pub(super) fn puppet() -> Guest {
     let deeds: &[(&str, &str)] = &[
         ("send its count", "(call $send_all (i32.const 800) (i32.const 8))"),
@@ -1010,7 +1010,7 @@ pub(super) fn happenings() -> impl Strategy<Value = Vec<(u16, Happening)>> {
     proptest::collection::vec((0_u16..100, one), 1..60)
 }
 
-/// The event for it in this state; none if it cannot happen now.
+/// Converts a generated `Happening` into an event for the match's current state. `None` if it cannot happen now.
 pub(super) fn event_of(happening: &Happening, part: &HostPart, now_ms: u64) -> Option<Event> {
     Some(match happening {
         Happening::Join(person, spectates) => {
@@ -1080,7 +1080,7 @@ pub(super) fn event_of(happening: &Happening, part: &HostPart, now_ms: u64) -> O
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 
-    /// Replays and take-overs rely on this.
+    /// Two matches that get the same events behave identically. Replays and take-overs rely on this determinism.
     #[test]
     fn the_same_events_do_the_same(seed in any::<u64>(), script in happenings()) {
         thread_local! {

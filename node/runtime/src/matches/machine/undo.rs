@@ -1,10 +1,10 @@
-//! Undoing aborted calls. The guest's memory is rebuilt from the match's [`History`]: a new instance is made of the
-//! base, and the journal is replayed on it. The match then continues with its own host part, which was rolled back
-//! already. The history is kept and renewed here too, and recordings are made of it.
+//! Undoes aborted calls. The guest's memory is rebuilt from the match's [`History`]: a new instance is made from the base snapshot, and the
+//! journal is replayed on it. The match then continues with its own `HostPart`, which was rolled back already. This file also keeps and
+//! renews the history, and makes recordings from it.
 //!
-//! The time that an undo takes is bounded by the length of the journal: a new base is made before too much was played
-//! since the last one (`History`). It depends on how much memory the guest has changed: some 100 ms for 64 MiB that do
-//! not compress. A match whose undoing took more than a second of a minute is not continued, unless it is a consistent zone.
+//! The time that an undo takes is bounded by the length of the journal: a new snapshot is taken before too much was played since the last
+//! one (`History`). It also depends on how much memory the guest has changed: some 100 ms for 64 MiB that do not compress. A match whose
+//! undos took more than one second within a minute is not continued, unless it is a consistent zone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::wasm::Limits;
 use crate::wasm::cpu_time::thread_cpu_time;
 use crate::wasm::give_way::give_way;
 
-/// To restore more memory than this takes longer than other matches should wait.
+/// An undo of a guest with more memory than this yields to other matches first, since it takes longer than they should wait.
 const QUICK_UNDO_BYTES_MAX: u64 = 8 << 20;
 
 /// The processor time spent on undoing failed calls, as a leaky bucket: [`UNDO_TIME_MAX`] drains within a minute. It is
@@ -28,7 +28,7 @@ const QUICK_UNDO_BYTES_MAX: u64 = 8 << 20;
 pub(super) struct UndoTime {
     took: Duration,
     at_ms: u64,
-    /// The share of the last undo in `took`.
+    /// How much of `took` the last undo contributed.
     last: Duration,
 }
 
@@ -87,7 +87,8 @@ impl Match {
         })
     }
 
-    /// Counts the time that the last events took. Returns whether a new base is due: then call [`Match::renew_base`].
+    /// Counts the time that the last events took. Returns whether a new base snapshot is due, in which case the caller must call
+    /// [`Match::renew_base`].
     pub fn note_event_time(&mut self, took: Duration) -> bool {
         let is_idle = self.part().human_count() == 0;
         self.state == State::Running
@@ -97,9 +98,8 @@ impl Match {
                 .is_ok_and(|history| history.is_base_due(took, is_idle))
     }
 
-    /// Makes the current state the new base from which the match is rebuilt and recorded. This takes time: see
-    /// [`Match::note_base_time`]. A match that has ended or failed keeps its last base, because a recording of it must
-    /// start from a base of a running match.
+    /// Takes a new base snapshot, from which the match is rebuilt and recorded. This takes time: see [`Match::note_base_time`]. A match
+    /// that has ended or failed keeps its last snapshot, because a recording must start from a snapshot of a running match.
     pub fn renew_base(&mut self) {
         let Ok(history) = &mut self.history else { return };
         if self.state != State::Running {
@@ -119,7 +119,7 @@ impl Match {
         }
     }
 
-    /// Stores how long the last base took to make.
+    /// Records how long the last base snapshot took to make.
     pub fn note_base_time(&mut self, took: Duration) {
         if let Ok(history) = &mut self.history {
             history.set_base_time(took);
@@ -180,7 +180,7 @@ impl Match {
         }
     }
 
-    /// Takes over the guest of a copy that had the same events.
+    /// Replaces this match's guest with that of a copy that has replayed the same events.
     fn adopt_guest(&mut self, mut again: Match) -> Result<(), Diverged> {
         let (ours, theirs) = (self.part(), again.part());
         let marks = |part: &HostPart| (part.event_no, part.now_ms, part.last_seq(), part.next_seat);

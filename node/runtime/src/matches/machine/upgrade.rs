@@ -9,7 +9,7 @@ use crate::wasm::{Failure, Module};
 /// The logical state of a match, for another version of its module.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Saved {
-    /// The version of the module that saved it.
+    /// The version of the module that saved the state.
     pub by: String,
     pub state: Bytes,
 }
@@ -21,8 +21,8 @@ pub enum NotUpgraded {
     Over,
     #[error("the match runs {ours}, and this is a version of {theirs}")]
     OtherModule { ours: String, theirs: String },
-    /// These cannot change: clients learnt the codec when they joined, and the match's row in the database states its
-    /// durability.
+    /// The new version changes the named property, which must stay the same. Clients learnt the codec when they joined, and the match's row
+    /// in the database states its durability.
     #[error("the new version says another {0}: that is for new matches only")]
     OtherPromise(&'static str),
     #[error("the new version does not go on from what this one saved: {0}")]
@@ -79,7 +79,7 @@ impl Match {
     /// Checks whether another version may take over this match at all.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason why it may not.
     pub fn may_upgrade(&self, module: &Module) -> Result<(), NotUpgraded> {
         let (start, manifest) = (&self.part().start, module.manifest());
         // A consistent zone may need a version whose `leave` works before it can end.

@@ -1,11 +1,11 @@
-//! Recording a match whole. Nothing here changes the match.
+//! Records a whole match into its recording buffer. Nothing here changes the match.
 
 use super::{Match, State};
 use crate::matches::recording_buffer::{RecordingBuffer, RecordingPiece};
 
 impl Match {
-    /// Keeps all records from the base of the history on, until they are taken. Without effect if that is being done, or if the match has
-    /// no history.
+    /// Starts buffering the match's recording, from the base snapshot of its history on. Does nothing if it is being recorded already, or
+    /// has no history.
     pub fn begin_recording(&mut self) {
         if let (None, Ok(history)) = (&self.recording_buffer, &self.history) {
             self.recording_buffer = Some(Box::new(RecordingBuffer::of(history.first_piece())));
@@ -20,7 +20,7 @@ impl Match {
         self.recording_buffer.is_some()
     }
 
-    /// Takes what the tape has. The last piece of a match that is over has its final state.
+    /// Takes the pieces that the recording buffer holds. The last piece of a match that is over has its final state.
     pub fn cut_piece(&mut self) -> Vec<RecordingPiece> {
         let Some(mut recording_buffer) = self.recording_buffer.take() else {
             return Vec::new();
@@ -33,7 +33,7 @@ impl Match {
         pieces
     }
 
-    /// Continues the tape of the match as it was under another version of its module.
+    /// Takes over the recording buffer from before an upgrade of the match's module, and starts a new chapter in it.
     pub(super) fn continue_recording(&mut self, recording_buffer: Option<Box<RecordingBuffer>>) {
         self.recording_buffer = recording_buffer;
         if let (Some(recording_buffer), Ok(history)) = (&mut self.recording_buffer, &self.history) {

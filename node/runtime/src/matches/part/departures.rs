@@ -1,5 +1,5 @@
-//! Players who have left a zone and whose `leave` is not finished: it has open requests, or has trapped and is called again. Until then the
-//! zone holds them, and they get no other seat in its world.
+//! Tracks players who have left a zone but whose `leave` is not finished, because it has open requests, or has trapped and will be retried.
+//! Until then the zone still holds them, and they get no other seat in its world.
 //!
 //! Invariant: a consistent zone ends only after every seat's `leave` has succeeded, and its requests are answered.
 
@@ -13,16 +13,17 @@ use super::HostPart;
 use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::Event;
 
-/// How many requests in a row, each made on the answer to the one before, belong to a `leave`. A loop must not hold a player for ever.
+/// How many chained requests, each made in the answer to the one before, count as part of a `leave`. The limit keeps a loop from holding a
+/// player for ever.
 const STEPS_MAX: u32 = 8;
 
-/// The player for whom a call or a request is made.
+/// A leaving player, on whose behalf a guest call or a request is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Leaver {
     pub(crate) seat: Seat,
     pub(crate) player: PlayerId,
     pub(crate) reason: LeaveReason,
-    /// The answers between `leave` and this call.
+    /// How many answers lie between the `leave` call and this call.
     pub(crate) steps: u32,
 }
 
@@ -30,11 +31,12 @@ pub(crate) struct Leaver {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Departures {
     requests: BTreeMap<EffectId, Leaver>,
-    /// Leaves that have failed. Only a consistent zone keeps them. One that failed at a later step is not called again, since its first call counts.
+    /// The `leave` calls that have failed, by seat. Only a consistent zone keeps them. A `leave` that failed in a later answer is not
+    /// called again, since its first call has taken effect.
     owed: BTreeMap<Seat, Leaver>,
     /// The event at which a consistent zone began to end.
     ending_since: Option<u64>,
-    /// The seats up to this one have had their `leave` for that end.
+    /// The highest seat that has had its `leave` call because the zone is ending.
     ended_to: Seat,
 }
 
@@ -51,7 +53,7 @@ impl Departures {
         self.owed.remove(&seat);
     }
 
-    /// A write of this player has succeeded. It makes up for one that had failed at an earlier step.
+    /// Records that a write for a leaving player has succeeded. This clears a failed write from an earlier step of the same `leave`.
     pub(crate) fn note_written(&mut self, leaver: Leaver) {
         if (self.owed.get(&leaver.seat)).is_some_and(|owed| (1..leaver.steps).contains(&owed.steps)) {
             self.owed.remove(&leaver.seat);
@@ -67,7 +69,7 @@ impl Departures {
         self.ended_to = self.ended_to.max(seat);
     }
 
-    /// Takes a request that is settled. Returns the player whose `leave` its answer continues.
+    /// Removes a settled request. Returns the player whose `leave` its answer continues, if any.
     pub(super) fn settle(&mut self, effect: EffectId) -> Option<Leaver> {
         let leaver = self.requests.remove(&effect)?;
         let steps = leaver.steps + 1;
@@ -81,18 +83,19 @@ impl HostPart {
         self.start.name.as_ref().is_some_and(|name| name.contains('/'))
     }
 
-    /// Whether the match is a zone that is restored together with its world.
+    /// Whether the match is a zone of a consistent world, which is restored together with that world.
     pub fn is_consistent(&self) -> bool {
         self.start.is_consistent
     }
 
-    /// The players whose `leave` is not finished. One may come more than once.
+    /// The players whose `leave` is not finished. A player may appear more than once.
     pub fn leavers(&self) -> impl Iterator<Item = PlayerId> {
         let Departures { requests, owed, .. } = &*self.departures;
         requests.values().chain(owed.values()).map(|leaver| leaver.player)
     }
 
-    /// The leaves that have failed, each with the event that calls it again, unless only an operator can finish it.
+    /// The `leave` calls that have failed, each with the event that retries it. The event is `None` if only an operator can finish the
+    /// `leave`.
     pub fn owed_leaves(&self) -> impl Iterator<Item = (Seat, PlayerId, Option<Event>)> {
         self.departures.owed.values().map(
             |&Leaver {
@@ -109,12 +112,13 @@ impl HostPart {
         self.is_consistent() && self.is_finishing() && !self.has_open_departures() && !self.has_open_transfers()
     }
 
-    /// Takes the player whose `leave` the answer to this request continues.
+    /// Removes and returns the player whose `leave` is continued by the answer to this request.
     pub(crate) fn take_leaver(&mut self, effect: EffectId) -> Option<Leaver> {
         self.departures.settle(effect)
     }
 
-    /// Notes whether a call for a player who leaves, or the write that it answers, has failed, and the requests that it has made.
+    /// Records the result of a call for a leaving player: whether the call, or the write that it answers, has failed, and which requests it
+    /// has made.
     pub(crate) fn note_departure(&mut self, leaver: Leaver, has_failed: bool, effects: &[(EffectId, Effect)]) {
         // The belongings of a traveller are in the transfer.
         if has_failed && self.is_consistent() && leaver.reason != LeaveReason::Transferred {
@@ -129,8 +133,8 @@ impl HostPart {
         self.departures.requests.extend(requests.map(|(id, _)| (*id, leaver)));
     }
 
-    /// The next `leave` of a consistent zone that is to end. The answers to its earlier requests come first, since they may change what
-    /// players have.
+    /// Returns the next `Leave` event of a consistent zone that is ending. The answers to the zone's earlier requests come first, since
+    /// they may change the players' belongings.
     pub(crate) fn next_last_leave(&mut self) -> Option<Event> {
         if !self.is_consistent() || !self.is_finishing() {
             return None;
@@ -141,7 +145,7 @@ impl HostPart {
         (self.pending.is_empty() && !self.has_requests_before_the_end()).then_some(Event::Leave { seat, reason })
     }
 
-    /// Whether the zone must not end yet.
+    /// Whether this is a consistent zone that cannot end yet, because requests or `leave` calls are outstanding.
     pub(crate) fn has_open_departures(&self) -> bool {
         self.is_consistent()
             && (self.has_requests_before_the_end()

@@ -1,7 +1,7 @@
-//! The players whose grace period has run out, so that they get their team again when they come back.
+//! Remembers the players whose grace period has run out, so that they get their team again when they come back.
 //!
-//! Invariant: no event depends on them. The owner reads them, and puts what it decides into the join. So recordings of 0.3.0,
-//! which keep none, replay alike.
+//! Invariant: no event depends on this list. The owner reads it, and puts what it decides into the `Join` event. So recordings of 0.3.0,
+//! which keep no such list, replay the same.
 
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::seats::Via;
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::HostPart;
 use crate::matches::seats::SeatState;
 
-/// The oldest are forgotten first. Each save of a zone has them all, in about 20 KB.
+/// How many players whose grace period has run out are remembered. The oldest are forgotten first. Each save of a zone includes them all,
+/// in about 20 KB.
 const LAPSED_MAX: usize = 256;
 
 /// A seat whose grace period has run out.
@@ -24,12 +25,12 @@ pub struct Lapsed {
 }
 
 impl HostPart {
-    /// The players who have had no player's seat since their grace period ran out.
+    /// The players whose grace period has run out, and who have not rejoined as players since.
     pub fn lapsed(&self) -> &[Lapsed] {
         &self.lapsed
     }
 
-    /// Spectators are not kept: a crowd of them would displace the players.
+    /// Remembers a player whose grace period has run out. Spectators are not remembered, since a crowd of them would displace the players.
     pub(crate) fn note_lapse(&mut self, seat: Seat, state: &SeatState) {
         let (Some(player), Role::Player) = (state.player, state.role) else {
             return;

@@ -1,4 +1,4 @@
-//! Mail between matches, as far as the host's part keeps track of it: numbers of sent and received mail, and where
+//! Keeps `HostPart`'s records of mail between matches: the numbers of sent and received mail, and where
 //! transferred players are. The mail itself is an effect in the outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,18 +18,18 @@ const SENDERS_MAX: usize = 4_096;
 /// that are opened again. The oldest is dropped first.
 pub(super) const FORWARDS_MAX: usize = 1_024;
 
-/// How long such a transfer is remembered. After this time the player has lost the seat in the other match anyway: its
-/// connection counts as gone after 10 s, and the grace period after that is usually a few seconds.
+/// How long a match remembers to which match it has transferred a player. After this time the player has lost the seat in the other match
+/// anyway: its connection counts as gone after 10 s, and the grace period after that is usually a few seconds.
 pub const FORWARDED_FOR_MS: u64 = 120_000;
 
-/// What was received from one sender of mail.
+/// What a match has received from one sender of mail, for detecting duplicates and repeating refusals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// The number of the last mail.
     pub last: u64,
-    /// Numbers of the mail and the transfers that were refused, until the sender knows of it.
+    /// The numbers of this sender's mail and transfers that were refused. Each is kept until the sender has settled it.
     pub refused: BTreeSet<u64>,
-    /// Why, for those that have a reason.
+    /// The reasons for the refusals that have one, by mail number.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub reasons: BTreeMap<u64, String>,
     /// The event that received the last mail. The sender that has been silent longest is forgotten first.
@@ -47,9 +47,9 @@ pub struct Posted {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forward {
     pub to: MatchId,
-    /// When this match learnt that the player is seated there, in match time.
+    /// The match time at which this match learnt that the player is seated in the target match.
     pub at_ms: u64,
-    /// The transfer. A player may return and leave again before the first transfer is confirmed, so the newest wins.
+    /// The id of the transfer's effect. A player may return and leave again before the first transfer is confirmed, so the newest wins.
     pub by: EffectId,
 }
 
@@ -59,7 +59,7 @@ impl HostPart {
         &self.posted
     }
 
-    /// What was received from a sender of mail.
+    /// The number of the last mail received from a sender, and which of its mails were refused.
     pub fn mark(&self, sender: MatchId) -> Mark {
         self.inbox.get(&sender).cloned().unwrap_or_default()
     }
@@ -187,7 +187,7 @@ impl HostPart {
         self.now_ms >= forward.at_ms + FORWARDED_FOR_MS
     }
 
-    /// Drops transfers that are too old to be asked for. This has no observable effect.
+    /// Forgets the targets of transfers that are too old to be looked up. This has no observable effect.
     pub(crate) fn drop_expired_forwards(&mut self) {
         let now_ms = self.now_ms;
         self.forwards

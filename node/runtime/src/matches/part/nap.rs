@@ -1,7 +1,8 @@
-//! The host's part of a match that sleeps. Its clock goes on with the wall clock, while its ticks and repeating timers pause.
+//! The state of `HostPart` while a match sleeps. The match's clock keeps up with the wall clock, while its ticks and repeating timers
+//! pause.
 //!
-//! Invariant: only a stored part has a [`Nap`], until the signal that wakes the match. So the time has passed for whoever continues the
-//! match from that part, also after a crash.
+//! Invariant: a part has a [`Nap`] only from when it is stored until the signal that wakes the match. So any node that continues the match
+//! from that part accounts for the time asleep, even after a crash.
 
 use rookery_protocol::output::Body;
 use rookery_protocol::peer::LastUpgrade;
@@ -10,35 +11,36 @@ use serde::{Deserialize, Serialize};
 use super::{HostPart, TIME_MS_MAX};
 use crate::matches::ring::Ring;
 
-/// A client may lack outputs from this long before its seat was marked as away.
+/// How long a lost connection may go unnoticed. A client may lack the outputs from this long before its seat was marked as away.
 const NOTICED_WITHIN_MS: u64 = 60_000;
 
 /// What a sleeping match must know when it wakes. Times are those of the match.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Nap {
     pub since_ms: u64,
-    /// The timers that pause.
+    /// The ids of the timers that pause while the match sleeps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pausing: Vec<u32>,
-    /// Since when nobody has had a seat.
+    /// Since when the match has had no occupied seat, if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub empty_since_ms: Option<u64>,
-    /// The upgrade that is being watched. That time pauses, so that the next players try the new version.
+    /// The recent upgrade that may still be rolled back if it fails. Its observation period pauses during sleep, so that the next players
+    /// try the new version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<LastUpgrade>,
 }
 
-/// What a call of `save` has said of the match's timers, by cancelling and setting them. Neither takes effect.
+/// What a call of `save` has reported about the match's timers, by cancelling and setting them. Neither action takes effect.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TimerNotes {
-    /// Those that it has cancelled: they repeat, and pause while the match sleeps.
+    /// The timers that `save` has cancelled, which marks them as repeating. They pause while the match sleeps.
     pub pausing: Vec<u32>,
-    /// It has set one: the saved state lacks the code that waits for it.
+    /// Whether `save` has set a timer, which signals that the saved state lacks the code that waits for that timer.
     pub has_unsaved: bool,
 }
 
 impl HostPart {
-    /// Set from when a sleeping match is loaded until it is told that it has woken.
+    /// The match's sleep record. It is present from when a sleeping match is loaded until the match is told that it has woken.
     pub fn nap(&self) -> Option<&Nap> {
         self.nap.as_deref()
     }
@@ -49,7 +51,7 @@ impl HostPart {
         waking.filter_map(|id| Some((self.timers.due_ms(id)?, id))).min()
     }
 
-    /// This part as a sleeping match stores it. It wakes as if it had slept for `skip_ms` longer.
+    /// Returns a copy of this part as it is stored for a sleeping match. The match will wake as if it had slept `skip_ms` longer.
     pub fn asleep(&self, nap: Nap, skip_ms: u64) -> HostPart {
         let mut part = self.clone();
         part.now_ms = part.now_ms.max(nap.since_ms);
@@ -67,7 +69,7 @@ impl HostPart {
         part
     }
 
-    /// Sets the clock of a sleeping match forward to this time of day.
+    /// Advances the clock of a sleeping match to this Unix time, and postpones its paused timers accordingly.
     pub(super) fn sleep_until(&mut self, unix_ms: u64) {
         let Some(nap) = &self.nap else { return };
         let slept_ms = unix_ms

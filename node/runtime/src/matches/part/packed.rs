@@ -1,5 +1,5 @@
-//! The encoding of a host's part for backups: the usual one without the ring, after its length, and then the ring in a
-//! compact form. It is never stored.
+//! The compact encoding of a `HostPart` for backups: the usual encoding without the ring of recent outputs, prefixed by its length, and
+//! then the ring in a compact form. It is never stored in the database.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use super::{DecodeError, HostPart};
 use crate::matches::ring::Ring;
 use crate::matches::varint::{Reader, put_number};
 
-/// The first byte. The versions of the usual encoding stay below it.
+/// The first byte of a packed `HostPart`. The version bytes of the usual encoding stay below it.
 const PACKED: u8 = 0x80;
 
 impl HostPart {

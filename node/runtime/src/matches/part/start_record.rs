@@ -37,10 +37,10 @@ pub struct StartRecord {
     pub unix_start_ms: u64,
     /// How often the match was restored from a state older than its last output.
     pub incarnation: u32,
-    /// The match has a password. Its hash is in the match's row alone, so no copy or recording has it.
+    /// Whether the match has a password. Its hash is only in the match's database row, so no backup copy or recording has it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_locked: bool,
-    /// The match is a zone of a consistent world. A running zone becomes one by an amendment, and stays one.
+    /// Whether the match is a zone of a consistent world. A running zone becomes one through `Event::Amend`, and then stays one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_consistent: bool,
 }

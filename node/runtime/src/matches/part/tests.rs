@@ -1,4 +1,4 @@
-//! The rules of the host's part that need no guest.
+//! Tests of `HostPart`, the host's share of a match's state (seats, timers and the like), that need no guest.
 
 use std::sync::Arc;
 
@@ -149,15 +149,15 @@ fn the_ring_drops_what_is_too_old_and_what_every_gateway_has() {
     assert_eq!(ring.len(), CONFIRMED_MAX);
 }
 
-/// What happens to two rings, of which one drops all that it may.
+/// A generated step for two output ring buffers. One keeps all outputs, and the other drops them as early as it may.
 #[derive(Debug, Clone)]
 enum Heard {
-    /// So many outputs, and so much later.
+    /// The match emits this many outputs, after this many milliseconds.
     Said(u16, u32),
     Arrived,
-    /// The connection of one of those who have arrived comes.
+    /// The connection of a transferred player claims its seat. The number selects the player.
     Claimed(u8),
-    /// All gateways but for so many outputs.
+    /// All gateways have acknowledged all outputs except the last this many.
     Confirmed(u16),
 }
 
@@ -171,7 +171,8 @@ fn heard() -> impl Strategy<Value = Heard> {
 }
 
 proptest! {
-    /// Versions before kept every output as long as there was room. Their recordings must come to the same state.
+    /// Earlier versions kept every output as long as there was room. Their recordings must replay to the same state, so dropping outputs
+    /// early must not change what a player missed.
     #[test]
     fn what_a_player_missed_does_not_depend_on_what_was_dropped(script in proptest::collection::vec(heard(), 1..80)) {
         let (mut all, mut few) = (part(0), part(0));

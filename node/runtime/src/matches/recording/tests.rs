@@ -71,7 +71,7 @@ impl Play {
         }
     }
 
-    /// One thing that may happen in a running match.
+    /// Plays one random event of a running match.
     fn step(&mut self, inputs: &[&'static [u8]]) {
         let seats: Vec<Seat> = self.game.part().seats().map(|(seat, _)| seat).collect();
         match self.below(64) {
@@ -248,7 +248,7 @@ fn what_does_not_belong_together_is_refused_and_what_differs_is_found() {
     assert_eq!(player.finish().unwrap_err().how, Divergence::State);
 }
 
-/// A match at some moment, as another machine gets it.
+/// A serialized snapshot of a match after some event, as another machine would receive it.
 struct Moment {
     event_no: u64,
     part: Bytes,
@@ -270,8 +270,8 @@ impl Moment {
     }
 }
 
-/// Long enough for many renewals of the base, as an owner makes them. The arena never traps by itself, so some of its
-/// calls are aborted in their middle.
+/// Plays a match that is long enough to renew its base snapshot many times, as an owner does. The arena never traps by itself, so the test
+/// aborts some of its calls midway.
 #[test]
 fn a_long_match_with_traps_is_the_same_from_its_start_from_its_base_and_from_any_moment() {
     let (events, one_in) = scaled((12_000, 100), (1_000_000, 2_000));

@@ -1,8 +1,8 @@
-//! A compact encoding of a ring, for the snapshots of backups. The ring is most of a busy match's snapshot, and after a
-//! node's death hundreds are read and written at once.
+//! A compact encoding of a match's ring of recent outputs, for the snapshots sent to backups. The ring is most of a busy match's snapshot,
+//! and after a node dies hundreds of snapshots are read and written at once.
 //!
-//! The number that was last dropped comes first. Each output is a tag, then for a plain message the distances of its
-//! number and time from the output before and its seat, then a length and the payload. All numbers are varints.
+//! The encoding starts with the last dropped sequence number. Each output is then a tag, a length and the payload. A plain message also
+//! has, after the tag, the deltas of its sequence number and time from the previous output, and its seat. All numbers are varints.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use rookery_protocol::peer;
 use super::{OUTPUTS_MAX, Ring, size_of_output};
 use crate::matches::varint::{Reader, put_number};
 
-/// Any other output: the payload is all of it, as a MessagePack map.
+/// The tag of an output that is not a plain message. Its payload is the whole output, as a MessagePack map.
 const NAMED: u8 = 0;
 const TO_EVERYONE: u8 = 1;
 const TO_ONE: u8 = 2;
@@ -41,7 +41,7 @@ impl Ring {
         }
     }
 
-    /// Reads to the end. Plain messages share the reader's bytes.
+    /// Decodes a ring from all remaining bytes of `reader`. The payloads of plain messages are not copied: they share the reader's buffer.
     pub(in crate::matches) fn unpack(mut reader: Reader) -> Result<Ring, &'static str> {
         let mut ring = Ring::starting_after(reader.number_up_to(u64::MAX)?);
         let mut before = (0, 0);

@@ -12,9 +12,9 @@ use wasmparser::{
 
 use super::{NotCapturable, RESERVED};
 
-/// A component in pieces.
+/// The result of analysing a component: its bytes split into pieces, and its core modules and instances.
 pub(super) struct Survey<'a> {
-    /// The whole component in order. Only core modules are analysed.
+    /// All bytes of the component, split into pieces in their original order. Only the core modules among them are analysed.
     pub(super) pieces: Vec<Piece<'a>>,
     pub(super) modules: Vec<CoreModule>,
     /// Core instances that were made of a module: the instance's index, and the module's index in `modules`.
@@ -24,13 +24,13 @@ pub(super) struct Survey<'a> {
 
 pub(super) enum Piece<'a> {
     Raw(&'a [u8]),
-    /// The bytes of the next one of the modules.
+    /// The bytes of a core module. Its analysis is the next entry of `Survey::modules`.
     Module(&'a [u8]),
-    /// The next one of the modules, which the caller knows.
+    /// A core module that the caller has already analysed. Its analysis is the next entry of `Survey::modules`.
     Known,
 }
 
-/// What a core module defines that a call may change, by the module's own indices.
+/// The memories and mutable globals that a core module defines, by their indices in that module.
 #[derive(Debug, Clone, Default)]
 pub(in crate::wasm) struct CoreModule {
     pub(super) memories: Vec<u32>,
@@ -47,7 +47,7 @@ pub(super) enum NumberType {
     V128,
 }
 
-/// How many items of each sort a component has at its end. That is the index of the next one.
+/// The size of each index space at the end of a component, which is the index that the next appended item of that sort gets.
 #[derive(Debug, Default)]
 pub(super) struct IndexSpaces {
     pub(super) core_functions: u32,
@@ -72,7 +72,7 @@ impl IndexSpaces {
     }
 }
 
-/// Takes a component apart. Core modules that are `known` are not read again.
+/// Splits a component into pieces and analyses its core modules. Modules for which `known` returns a result are not parsed again.
 pub(super) fn survey<'a>(
     component: &'a [u8],
     mut known: impl FnMut(&'a [u8]) -> Option<CoreModule>,
@@ -226,8 +226,7 @@ fn canonical(function: &CanonicalFunction) -> Result<Canonical, NotCapturable> {
     }
 }
 
-/// A nested component may pass functions on, as type adapters do. State of its own would be out of the accessor's
-/// reach.
+/// Rejects a nested component that has state of its own, which the accessor could not reach. It may forward functions, as type adapters do.
 fn check_nested(component: &[u8]) -> Result<(), NotCapturable> {
     for payload in Parser::new(0).parse_all(component) {
         match payload? {
@@ -318,7 +317,7 @@ fn number_type(ty: ValType) -> Result<NumberType, NotCapturable> {
     }
 }
 
-/// What a function does that an image cannot hold.
+/// An instruction that changes state which a snapshot of guest memory cannot capture.
 enum Refusal {
     Table(&'static str),
     Data,
@@ -333,8 +332,8 @@ impl Refusal {
     }
 }
 
-/// The first such instruction. `memory.init` is allowed: it writes to memory, which is captured, and it reads a data
-/// segment, which changes only when it is dropped.
+/// Finds the first instruction in a function that changes state which a snapshot cannot capture. `memory.init` is allowed: it writes to
+/// memory, which is captured, and it reads a data segment, which changes only when it is dropped.
 fn refusal(body: &FunctionBody<'_>) -> Result<Option<Refusal>, BinaryReaderError> {
     for operator in body.get_operators_reader()? {
         let refusal = match operator? {

@@ -1,4 +1,5 @@
-//! What can be captured, what cannot and what its author is told, and that a component with an accessor is valid.
+//! Tests of the accessor module, which captures a guest's state: what it can capture, how the author is told of what it cannot, and that
+//! the extended component is valid.
 
 use rookery_test_guest::Guest;
 use wasmparser::Validator;

@@ -1,5 +1,5 @@
-//! The directory of a cache of native code. It opens a file only if both belong to this process's user or to root, and nobody else may
-//! write to either.
+//! Manages the directory of the native code cache. A file is opened only if both it and the directory belong to this process's user or to
+//! root, and nobody else may write to either.
 
 use std::fs::File;
 use std::io;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use rookery_platform::ownership;
 use tracing::warn;
 
-/// The extension of code that is being written.
+/// The file extension of a cache file that is still being written.
 pub(super) const UNFINISHED: &str = ".cwasm-part";
 const WRITTEN_WITHIN: Duration = Duration::from_hours(1);
 
@@ -28,7 +28,7 @@ impl Directory {
         &self.0
     }
 
-    /// Creates the directory if it is missing. Fails if files in it would not be opened.
+    /// Creates the directory if it is missing. Fails if its owner or permissions would make its files untrusted.
     pub(super) fn create(&self) -> io::Result<()> {
         ownership::Directory::create(&self.0).map(drop)
     }
@@ -37,7 +37,8 @@ impl Directory {
         ownership::Directory::open(&self.0)?.open_trusted(name)
     }
 
-    /// Removes the code that was used longest ago, until the rest has at most so many bytes, and what killed processes were writing.
+    /// Evicts the least recently used cache files until the rest total at most `bytes_max`. Also removes unfinished files that killed
+    /// processes left behind.
     pub(super) fn trim(&self, bytes_max: u64) -> io::Result<()> {
         let paths = std::fs::read_dir(&self.0)?.filter_map(|entry| Some(entry.ok()?.path()));
         let (abandoned, paths): (Vec<_>, Vec<_>) = paths.partition(|path| is_abandoned(path));
@@ -61,7 +62,8 @@ impl Directory {
         Ok(())
     }
 
-    /// Closes a directory of our own that others may write to. Its code goes, since they may have given a file the name of another module.
+    /// If the directory is ours but writable by other users, removes their write access. Its cached code is then deleted, since they could
+    /// have renamed one module's file to another's.
     fn repair(&self) -> io::Result<()> {
         if !ownership::Directory::open(&self.0)?.close_to_others()? {
             return Ok(());

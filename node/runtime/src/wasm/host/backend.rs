@@ -1,4 +1,4 @@
-//! The import of backend.wit. It only collects the request; the node reads it when it performs the effect.
+//! Implements the import of backend.wit. It only queues the request; the node parses the request when it performs the effect.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::Linker;

@@ -1,4 +1,4 @@
-//! What the running event has requested so far, and the usage of its current call.
+//! Tracks what the guest has requested during the current event, and the resources that its current call has used.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,9 +30,9 @@ pub(crate) struct Call {
     pub(crate) puts: Puts,
     /// Whether the event has reached the guest.
     pub(crate) has_called_guest: bool,
-    /// How far in the past the sender of this input was showing the match.
+    /// How many milliseconds the sender's view of the match lagged behind when they sent this input.
     pub(crate) lag_ms: u32,
-    /// In the order of the changes; rolled back from the end.
+    /// The undo log of this event, in the order of the changes. It is rolled back from the end.
     pub(crate) undo: Vec<Undo>,
     pub(crate) random_was: Xoshiro256PlusPlus,
     /// Whether random draws of this event were rolled back.
@@ -40,38 +40,40 @@ pub(crate) struct Call {
     pub(crate) timer_notes: TimerNotes,
     /// Why the host aborts the call.
     pub(crate) abort_reason: Option<Failure>,
-    /// The first so many outputs come from the host itself. They remain if the guest's call is aborted.
+    /// How many of the first entries of `outputs` come from the host itself. They remain if the guest's call is aborted.
     pub(crate) host_outputs: usize,
-    /// The same for follow-ups.
+    /// How many of the first entries of `follow_ups` come from the host itself. They remain if the guest's call is aborted.
     pub(crate) host_follow_ups: usize,
-    /// No time limit: a recorded call is replayed, and is known to return.
+    /// Whether the CPU time limit is off, because this is the replay of a recorded call that is known to return.
     pub(crate) is_untimed: bool,
-    /// How many causes the event has behind it; see [`FOLLOW_UP_DEPTH_MAX`](crate::matches::part::FOLLOW_UP_DEPTH_MAX).
+    /// This event's depth in a chain of follow-up events, each caused by the one before; see
+    /// [`FOLLOW_UP_DEPTH_MAX`](crate::matches::part::FOLLOW_UP_DEPTH_MAX).
     pub(crate) depth: u32,
     /// The match was empty when the event came.
     pub(crate) was_empty: bool,
-    /// The player of a zone whose `leave` this event is, or continues.
+    /// The player who is leaving a zone, if this event is their `leave` or the answer to a request that followed from it.
     pub(crate) leaver: Option<Leaver>,
-    /// Whether the write that this event answers has ended well, if that decides about a `leave` whatever the guest does.
+    /// Whether the leaving player's write that this event answers succeeded. Set only if that alone decides whether the `leave` failed,
+    /// whatever the guest does with the answer.
     pub(crate) is_written: Option<bool>,
-    /// The former seat of a traveller who was refused, and what this event sends to it.
+    /// After a refused transfer: the traveller's former seat, and the messages that this event sends to that seat.
     pub(crate) returning: Option<(Seat, Vec<Bytes>)>,
     /// The payload size of the outbox, with the effects of this call. Calculated on first use.
     pub(super) outbox_bytes: Option<usize>,
-    /// Tests: the next call is aborted at its host call with this number.
+    /// For tests: aborts the next guest call at the host call with this number.
     #[cfg(test)]
     pub(crate) abort_at: Option<u32>,
-    /// Before the guest's code runs, the host works for it: it maps the memory of a new instance, or copies much input.
-    /// That is not the guest's time.
+    /// Whether the host does work before the guest's code runs, such as mapping a new instance's memory or copying a large input. That time
+    /// is not charged to the guest.
     pub(crate) host_works_first: bool,
-    /// The thread's CPU time from which the call's budget counts; none until the first check of a call for which the
-    /// host works first.
+    /// The thread's CPU time from which the call's budget is counted. If `host_works_first` is set, it is `None` until the call's first
+    /// time check.
     cpu_from: Option<Duration>,
     /// The CPU time that the calls of this event have used.
     pub(crate) cpu_used: Duration,
-    /// The CPU time at which a call of this event is cut.
+    /// The CPU time after which a guest call of this event is aborted.
     pub(crate) cpu_budget: Duration,
-    /// Where an interpreter was when its call was aborted; see [`stack`](crate::wasm::stack).
+    /// The script's stack frames when the call was aborted, if the guest is an interpreter; see [`stack`](crate::wasm::stack).
     pub(crate) places: Vec<u32>,
     /// The number of the host call that wrote the last log line.
     pub(super) logged_at: u32,
@@ -132,7 +134,8 @@ impl Call {
         self.log_lines = 0;
     }
 
-    /// Counts trouble that the host has found. A call may cause thousands, so those of a kind are added up here.
+    /// Counts an error or warning that the host has detected. One call may cause thousands, so occurrences of the same kind are summed
+    /// here.
     pub(crate) fn count(&mut self, kind: TroubleKind, example: &str) {
         match self.trouble.iter_mut().find(|it| it.kind == kind && it.place.is_none()) {
             Some(before) => before.count += 1,
@@ -140,7 +143,7 @@ impl Call {
         }
     }
 
-    /// Counts trouble that the host has found, and logs it.
+    /// Counts an error or warning that the host has detected, and writes it to the match's log.
     pub(crate) fn warn(&mut self, kind: TroubleKind, line: String) {
         self.count(kind, &line);
         self.log.push((LogLevel::Warn, line));
@@ -151,7 +154,8 @@ impl Call {
         cpu_now.saturating_sub(*self.cpu_from.get_or_insert(cpu_now))
     }
 
-    /// The error that the guest has logged with its last call of the host. So SDKs tell of a panic or an exception before they trap.
+    /// The error message that the guest logged in its last host call, if any. SDKs report a panic or an exception this way just before they
+    /// trap.
     pub(crate) fn last_words(&self) -> Option<&str> {
         let (level, line) = self.log.last()?;
         (*level == LogLevel::Error && self.logged_at > 0 && self.logged_at == self.host_calls).then_some(line)

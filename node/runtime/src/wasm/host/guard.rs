@@ -5,8 +5,8 @@ use wasmtime::ResourceLimiter;
 use crate::wasm::give_way::give_way;
 use crate::wasm::limits::Limits;
 
-/// The first touch of more new memory than this takes longer than other matches should wait. One `memory.fill` can touch all of it,
-/// and nothing interrupts an instruction, so the call gives way beforehand.
+/// How much a guest's memory may grow in one call before other matches are handed to another thread. Faulting in more new memory takes
+/// longer than they should wait. One `memory.fill` can touch all of it and cannot be interrupted, so the handover happens beforehand.
 const QUICK_GROWTH_BYTES_MAX: u64 = 8 << 20;
 
 /// Limits the growth of memories and tables, over all core instances of the match.
@@ -18,9 +18,9 @@ pub(crate) struct ResourceGuard {
     instances_max: usize,
     /// The size of the memories when this call began.
     memory_bytes_before: u64,
-    /// Growth was refused in this call. That is often the cause of a trap that follows.
+    /// Whether a memory or table was refused growth in this call. That is often the cause of a trap that follows.
     pub(crate) memory_refused: bool,
-    /// The size of all memories with the last one that was made, or was refused.
+    /// The total size of all memories at the time the last one was created, including that one even if it was refused.
     pub(crate) initial_bytes: u64,
 }
 

@@ -13,7 +13,7 @@ use crate::matches::event::Event;
 use crate::matches::part::player_info;
 use crate::matches::seats::SeatState;
 
-/// The most keys in a match's label, and the longest key or value.
+/// The most keys in a match's label.
 const LABEL_KEYS_MAX: usize = 16;
 const LABEL_TEXT_BYTES_MAX: usize = 256;
 

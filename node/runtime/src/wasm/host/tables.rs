@@ -1,4 +1,5 @@
-//! The imports of state.wit. `put` only collects; `matches::machine` makes the step when it commits the event.
+//! Implements the imports of state.wit. `put` only collects rows; `matches::machine` applies them to the synced state when it commits the
+//! event.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::Linker;
@@ -8,10 +9,11 @@ use super::HostState;
 /// The interface's name, without its version.
 pub(crate) const INTERFACE: &str = "rookery:state/tables@";
 
-/// In place of the table of `past`: whether this call may put patches. Earlier nodes answer as for any unknown table, with nothing.
+/// A special table index for `past`, with which the guest asks whether this call may `put` patches. Older nodes return nothing, as for any
+/// unknown table.
 const MAY_PATCH: u32 = u32::MAX;
 
-/// Added to the table of `past`: there are several keys.
+/// A flag in the table index of `past`, which means that the call passes several keys.
 const MANY: u32 = 1 << 31;
 
 type Host<'a> = StoreContextMut<'a, HostState>;

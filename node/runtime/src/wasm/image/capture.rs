@@ -19,8 +19,8 @@ use crate::wasm::trap::Failure;
 /// How much memory is read at once. A list of the component model may not be as long as a whole memory.
 const READ_BYTES_MAX: u64 = 64 << 20;
 
-/// How many adjacent pages are written at once. A buffer of so many (64 KiB) comes from the allocator's own memory; a
-/// larger one would be mapped each time.
+/// How many adjacent pages are written at once. The allocator serves a buffer of this size (64 KiB) from its own heap; a larger one would
+/// need a new memory mapping each time.
 const WRITE_PAGES_MAX: usize = 16;
 
 /// What is needed to take images of a module's instances, with the state of a fresh instance. Shared by all matches of
@@ -53,7 +53,7 @@ struct Base {
     words: Vec<u64>,
 }
 
-/// Pages of zeros, which most of a fresh memory consists of, are stored as none.
+/// One linear memory of a fresh instance. All-zero pages, which make up most of it, are stored as `None`.
 struct BaseMemory {
     pages: Vec<Option<Box<[u8]>>>,
 }
@@ -65,7 +65,7 @@ impl BaseMemory {
     }
 }
 
-/// A part of a page outside of which it is as it was. None if all of it is.
+/// Returns a range of the page that covers every byte in which `now` differs from `was`. `None` if they are equal.
 fn changed(now: &[u8], was: &[u8]) -> Option<std::ops::Range<usize>> {
     const BLOCK: usize = 256;
     let differs = |block: &usize| now[block * BLOCK..][..BLOCK] != was[block * BLOCK..][..BLOCK];
@@ -171,7 +171,8 @@ impl Capture {
         })
     }
 
-    /// Where the guest's stack begins, if its first global is the stack pointer as with LLVM. Its static data is usually next to it.
+    /// The memory around the top of the guest's stack, assuming that its first global is the stack pointer, as with LLVM. The guest's
+    /// static data is usually next to it.
     pub(in crate::wasm) fn stack_top(&self, store: &mut Store<HostState>, instance: &Instance) -> Option<Region> {
         let top = u32::try_from(*self.base.words.first()?).ok()?;
         let show = instance.get_typed_func::<(u32, u32), ()>(&mut *store, &self.access.memories.first()?.show);
@@ -180,7 +181,8 @@ impl Capture {
         Some(Region::at(memory.addr() + top as usize, 1))
     }
 
-    /// The first bytes of the guest's first memory, to be read at any later time.
+    /// Returns a view of the first `bytes` bytes of the guest's memory, which can be read at any later time. `None` unless the guest has
+    /// exactly one memory.
     pub(in crate::wasm) fn view(
         &self,
         store: &mut Store<HostState>,
@@ -270,8 +272,8 @@ impl Capture {
         self.write(store, instance, &image.words).map_err(failed)
     }
 
-    /// Makes an instance equal to a fresh one. False if it has written more than `pages_max`, or if a memory has grown, which cannot
-    /// be taken back. Then it must be dropped.
+    /// Resets an instance to the state of a fresh one. Returns false if it has written more than `pages_max` pages, or if a memory has
+    /// grown, which cannot be undone. The instance must then be dropped.
     pub(in crate::wasm) fn reset(
         &self,
         store: &mut Store<HostState>,
@@ -346,7 +348,7 @@ impl Capture {
         call().unwrap_or_else(|error: wasmtime::Error| Err(Failure::from_wasmtime(&error, None, None)))
     }
 
-    /// Writes only the pages that differ. The others stay shared with the module's initial memory, or are never
+    /// Writes an image's pages into one linear memory. All other pages stay shared with the module's initial memory, or are never
     /// allocated.
     fn put(
         &self,
@@ -383,7 +385,7 @@ impl Capture {
     }
 }
 
-/// Collects the pages of one memory that differ.
+/// Collects the pages of one memory that differ from a fresh instance.
 struct Collector<'a> {
     packer: &'a mut Packer,
     written: fn(&[u8]) -> Written,

@@ -1,5 +1,5 @@
-//! Images of components that no compiler would produce (every type of global, several memories, modules and instances),
-//! and damaged encodings.
+//! Tests of guest memory snapshots (images) of components that no compiler would produce, with every type of global and several memories,
+//! modules and instances. Also tests damaged encodings.
 
 use proptest::prelude::*;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -15,10 +15,10 @@ use crate::matches::part::{HostPart, StartRecord};
 use crate::wasm::host::HostState;
 use crate::wasm::{Engine, EngineConfig, Manifest, accessor};
 
-/// `state` is instantiated twice, and has two memories and a global of each type. `mixer` uses the memory and the
-/// function of the first instance, and has a memory of its own. It calls the second instance in the way in which
-/// compilers let a module call one that is instantiated after it: through a table of `shim` that `fixup` fills. `poke`
-/// changes all of this state and returns a value that depends on it.
+/// A test component with state in several core modules. `state` is instantiated twice, and has two memories and a global of each type.
+/// `mixer` uses the memory and the function of the first instance, and has a memory of its own. It calls the second instance in the way in
+/// which compilers let a module call one that is instantiated after it: through a table of `shim` that `fixup` fills. `poke` changes all of
+/// this state and returns a value that depends on it.
 const COMPONENT: &str = r#"(component
   (core module $state
     (memory (export "memory") 1 40)
@@ -110,7 +110,7 @@ impl Poked {
         capture.image(&mut self.store, &self.instance, previous).unwrap()
     }
 
-    /// The same, but every page is looked at.
+    /// Takes a memory snapshot by comparing every page, instead of only the pages known to be written.
     fn image_of_all(&mut self, capture: &Capture, previous: Option<&Image>) -> Image {
         let mut packer = Packer::new();
         let (store, instance) = (&mut self.store, &self.instance);
@@ -236,8 +236,8 @@ fn successive_images_share_what_did_not_change() {
     assert!(shared < second.len());
 }
 
-/// Random writes, growth and restored copies. The image of an instance that few have touched comes first, because
-/// looking at all pages touches them.
+/// Checks, over random writes, memory growth and restores, that a snapshot of the written pages equals one of all pages. It is taken first,
+/// because scanning all pages touches them.
 #[test]
 fn an_image_of_the_written_pages_is_an_image_of_all_pages() {
     let world = World::new();

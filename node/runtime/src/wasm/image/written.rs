@@ -1,38 +1,38 @@
-//! Which pages of linear memory have been written since they were mapped. The others are as in every fresh instance, so
-//! an image need not look at them: that would map each one, and most guests write few.
+//! Finds the pages of linear memory that have been written since they were mapped. The others are the same as in a fresh instance, so a
+//! snapshot can skip them. Reading them would fault each one in, and most guests write few pages.
 //!
-//! Linear memory is mapped privately: pages of the module's initial memory belong to a file until they are written,
-//! and all others are absent until they are touched. The kernel says so in `/proc/self/pagemap` (the bits are in its
-//! Documentation/admin-guide/mm/pagemap.rst). Invariant: a page that was written is never called unwritten. Where the
-//! kernel does not say, every page counts as written.
+//! Linear memory is mapped privately: pages of the module's initial memory belong to a file until they are written, and all others are
+//! absent until they are touched. The kernel reports this in `/proc/self/pagemap` (the bits are in its
+//! Documentation/admin-guide/mm/pagemap.rst). Invariant: a page that was written is never reported as unwritten. Where the kernel gives no
+//! information, every page counts as written.
 
 use std::io;
 use std::sync::OnceLock;
 
 use rookery_platform::linux;
 
-/// As much memory as is asked about at once.
+/// The most memory that one query of the kernel's page map covers.
 pub(super) const PIECE_BYTES: usize = 2 << 20;
 
 const ENTRY_BYTES: usize = 8;
 
 const PRESENT: u64 = 1 << 63;
 const SWAPPED: u64 = 1 << 62;
-/// The page belongs to a file, or is shared: a private one has not been written.
+/// The page map bit for a page that is file-backed or shared. In a private mapping, such a page has not been written.
 const OF_A_FILE: u64 = 1 << 61;
 
-/// What is known about the pages of one piece of memory.
+/// The kernel's page map entries for one range of memory, which show which pages may have been written.
 pub(super) struct Written {
-    /// One for each page of the machine.
+    /// The raw page map entries, one for each OS page.
     entries: Vec<u8>,
-    /// The size of the machine's pages; none if nothing is known.
+    /// The OS page size. `None` if no page map information is available.
     page_bytes: Option<usize>,
-    /// Where the piece begins within the first page.
+    /// The offset of the memory range within its first OS page.
     offset: usize,
 }
 
 impl Written {
-    /// Asks about a piece of at most [`PIECE_BYTES`].
+    /// Queries the kernel for which pages of `piece` have been written. `piece` may be at most [`PIECE_BYTES`] long.
     pub(super) fn of(piece: &[u8]) -> Written {
         static PAGEMAP: OnceLock<Option<Pagemap>> = OnceLock::new();
         let asked = PAGEMAP.get_or_init(Pagemap::open).as_ref();
@@ -41,7 +41,7 @@ impl Written {
             .unwrap_or_else(|| Self::unknown(piece))
     }
 
-    /// Every page counts as written.
+    /// The fallback when there is no page map information: every page counts as written.
     pub(super) fn unknown(_: &[u8]) -> Written {
         Written {
             entries: Vec::new(),
@@ -50,7 +50,7 @@ impl Written {
         }
     }
 
-    /// Whether no page of the piece is mapped, as in most of a package's large memory. This is faster than asking for each.
+    /// Whether no page of this memory range is mapped, as in most of a package's large memory. This is faster than checking each page.
     pub(super) fn is_untouched(&self) -> bool {
         let Some(first) = self.entries.first_chunk() else {
             return false;
@@ -58,7 +58,7 @@ impl Written {
         u64::from_le_bytes(*first) & (PRESENT | SWAPPED) == 0 && self.entries.starts_with(&self.entries[ENTRY_BYTES..])
     }
 
-    /// Whether the page of the machine that has this byte of the piece may have been written.
+    /// Whether the OS page that contains byte `at` of this memory range may have been written.
     pub(super) fn has(&self, at: usize) -> bool {
         let Some(page_bytes) = self.page_bytes else { return true };
         let entry = (self.offset + at) / page_bytes * ENTRY_BYTES;
@@ -74,7 +74,7 @@ struct Pagemap {
 }
 
 impl Pagemap {
-    /// None where there is no such file, or where it does not tell the truth about memory that was just written.
+    /// Opens `/proc/self/pagemap`. `None` if the file does not exist, or if it fails to report a test buffer that was just written.
     fn open() -> Option<Pagemap> {
         let pagemap = Pagemap {
             file: linux::Pagemap::open()?,
@@ -106,7 +106,7 @@ impl Pagemap {
 mod tests {
     use super::*;
 
-    /// A piece that begins 100 bytes into its first page.
+    /// Builds a `Written` from page map entries, for a memory range that begins 100 bytes into its first page.
     fn written(entries: &[u64], page_bytes: usize) -> Written {
         Written {
             entries: entries.iter().flat_map(|entry| entry.to_le_bytes()).collect(),

@@ -1,5 +1,5 @@
-//! Serves the WebAssembly that an input instantiates while it is evaluated: reads each module, compiles it as shared code, and runs it
-//! beside the interpreter. `wasm-sdk/typescript/sdk/wasm-instance.ts` asks the questions.
+//! Runs the WebAssembly modules that a script instantiates while it is evaluated at build time: parses each module, compiles it as shared
+//! code, and runs it beside the interpreter. The requests come from `wasm-sdk/typescript/sdk/wasm-instance.ts`.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -16,10 +16,11 @@ use crate::wasm::cpu_time::thread_cpu_time;
 use crate::wasm::engine::Engine;
 use crate::wasm::limits::{INITIAL_MEMORY_BYTES_MAX, lack_of_default_memory};
 
-/// Compiling a smaller module takes no time worth a word.
+/// The module size above which the author is told that compiling may take a while.
 const SLOW_BYTES: usize = 256 << 10;
 
-/// The time of so many answers does not count against the budget. A loop of questions still meets it.
+/// How many of the interpreter's requests are answered without charging their time to the CPU budget. An endless loop of requests therefore
+/// still hits the budget.
 const FREE_QUESTIONS: u32 = 48;
 
 #[derive(Deserialize)]
@@ -28,20 +29,21 @@ enum Question {
     Validate {},
     Read {},
     Instantiate(Place),
-    /// Asks for so much memory beyond the budget, for a large window.
+    /// Requests `bytes` of memory beyond the budget, for a package that needs a large region of the interpreter's memory.
     Allow {
         bytes: u64,
     },
 }
 
-/// A package that has been read, with its machine code once it has been instantiated. It serves later evaluations too.
+/// A package's parsed WebAssembly, with its machine code once it has been instantiated. Later evaluations reuse it.
 #[derive(Debug)]
 pub(in crate::wasm) struct ReadPackage {
     package: Package,
     code: OnceLock<wasmtime::Module>,
 }
 
-/// Of a module that was read: its window, and its dispatcher's element in the interpreter's table.
+/// Where to instantiate a package's parsed module: its region of the interpreter's memory, and the slot for its dispatcher function in the
+/// interpreter's table.
 #[derive(Deserialize)]
 struct Place {
     module: usize,
@@ -62,16 +64,17 @@ struct Beside {
 #[derive(Default)]
 pub(super) struct Packages {
     read: Vec<Arc<ReadPackage>>,
-    /// With the number of the module, and the element.
+    /// The instantiated packages, each with its index in `read` and the slot of its dispatcher function in the interpreter's table.
     instances: Vec<(Instance, usize, u32)>,
     asked: u32,
     answer: String,
-    /// It does not count against the evaluation's budget.
+    /// The CPU time spent on parsing and compiling packages. It does not count against the evaluation's budget.
     pub(super) compiling: Duration,
 }
 
 impl Packages {
-    /// Lets the interpreter ask, if it can.
+    /// Installs the callback through which the interpreter asks the host to load packages' WebAssembly. Does nothing if the interpreter
+    /// lacks the needed exports.
     pub(super) fn serve(
         engine: &Engine,
         store: &mut Store<Evaluation>,
@@ -104,7 +107,7 @@ impl Packages {
         self.instances.is_empty()
     }
 
-    /// The instances as they are now.
+    /// Lists the instantiated packages, with the current values of their mutable globals.
     pub(super) fn instantiated(&self, store: &mut Store<Evaluation>) -> Vec<Instantiated<'_>> {
         let mut all = Vec::new();
         for (instance, module, element) in &self.instances {
@@ -128,7 +131,8 @@ impl Packages {
 }
 
 impl Beside {
-    /// See `build` in `wasm-sdk/typescript/engine/webassembly.c`.
+    /// Handles one request of the interpreter about a package, and returns the length of the JSON answer. A call with an empty request
+    /// fetches that answer. See `build` in `wasm-sdk/typescript/engine/webassembly.c`.
     fn ask(&self, caller: &mut Caller<'_, Evaluation>, places: [usize; 4]) -> wasmtime::Result<u32> {
         let [at, len, bytes_at, bytes_len] = places;
         if len == 0 {
@@ -188,7 +192,7 @@ impl Beside {
         Ok(json!({}))
     }
 
-    /// Compiles the code as nodes have it, so that it is compiled once for both.
+    /// Compiles a package's WebAssembly in the same form that nodes use, so that one compilation serves both the build and the node.
     fn compile(&self, package: &Package, owner: &str, log: fn(&str)) -> wasmtime::Result<wasmtime::Module> {
         let (id, data) = (ComponentSectionId::CoreModule as u8, &offered(package));
         let (mut alone, shared) = (Component::new(), self.engine.shared_code());

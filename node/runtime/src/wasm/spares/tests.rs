@@ -6,7 +6,7 @@ use crate::matches::part::{HostPart, StartRecord};
 use crate::wasm::instance::Instance;
 use crate::wasm::{Engine, EngineConfig, Module};
 
-/// Overwrites the module's texts and a page of zeros, and changes a global.
+/// A guest function body that overwrites the module's string constants and a page of zeros, and changes a global.
 const SCRIBBLE: &str =
     "(memory.fill (i32.const 1000) (i32.const 7) (i32.const 9000)) (global.set $secret (i64.const 7))";
 
@@ -35,7 +35,7 @@ fn tick_and_retire(mut instance: Instance) {
     instance.retire(Use::Match);
 }
 
-/// The module of a match that has ticked once and is over.
+/// Compiles `guest`, runs one tick in an instance, and retires that instance. Returns the module.
 fn played(engine: &Engine, guest: &Guest) -> Module {
     let module = engine.compile(&guest.component()).unwrap();
     tick_and_retire(module.instantiate(part(&module, 1)).unwrap());

@@ -1,7 +1,7 @@
-//! When the ticker looks at the running calls, and when it makes them check their budgets.
+//! Decides when the ticker thread polls the running guest calls, and when it makes them check their budgets.
 //!
-//! Invariants: every call that a look finds running checks its budget; if the next look finds it too, it does so every
-//! [`TICK`] from then on. While nothing is called there are no looks.
+//! Invariants: every call that a poll finds running checks its budget. If the next poll finds it too, it checks every [`TICK`] from then
+//! on. While no guest is called, there are no polls.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -9,26 +9,25 @@ use std::time::Duration;
 
 use super::TICK;
 
-/// So many looks in a row without a call, and the ticker sleeps until the next call wakes it. To wake it costs the
-/// caller a system call and the ticker as many wake-ups as this; so calls that are further apart cost at most twice of
-/// what they must.
+/// After this many consecutive polls without a guest call, the ticker sleeps until the next call wakes it. Waking it costs the caller a
+/// system call, and the ticker this many wake-ups. So calls that are further apart cost at most twice the minimum.
 const QUIET_LOOKS: u32 = 4;
 
-/// What a look finds.
+/// The result of one poll of all threads' guest calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Look {
-    /// The numbers of the calls that are running. No two calls have the same.
+    /// The unique ids of the guest calls that are running.
     pub(super) running: Vec<u64>,
-    /// Changes when a call begins or ends.
+    /// The sum of all threads' call counters. It changes whenever a call begins or ends.
     pub(super) counted: u64,
 }
 
-/// What the ticker does after a look.
+/// What the ticker does after polling the running calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Step {
-    /// Some call runs and must check its budget.
+    /// Whether to advance wasmtime's epoch, because a call is running and must check its budget.
     pub(super) moves_epoch: bool,
-    /// The time until the next look; none if the next call wakes the ticker.
+    /// The time until the next poll. `None` to sleep until the next guest call wakes the ticker.
     pub(super) sleep: Option<Duration>,
 }
 
@@ -39,7 +38,7 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// `every` is the usual time between two looks.
+    /// Decides from a poll's result whether to advance wasmtime's epoch, and how long to sleep. `every` is the normal polling interval.
     pub(super) fn decide(&mut self, look: Look, every: Duration) -> Step {
         let is_long = look.running.iter().any(|call| self.last.running.contains(call));
         self.quiet_looks = match self.is_quiet(&look) {
@@ -55,7 +54,7 @@ impl Pace {
         step
     }
 
-    /// Whether nothing runs, and nothing was called since the last look.
+    /// Whether no guest call is running, and none has run since the previous poll.
     pub(super) fn is_quiet(&self, look: &Look) -> bool {
         look.running.is_empty() && look.counted == self.last.counted
     }
@@ -74,7 +73,7 @@ mod tests {
         }
     }
 
-    /// Whether the epoch moves, and the milliseconds until the next look.
+    /// Feeds one poll to `pace`. Returns whether the epoch advances, and the milliseconds until the next poll.
     fn step(pace: &mut Pace, running: &[u64], counted: u64) -> (bool, Option<u128>) {
         let step = pace.decide(look(running, counted), EVERY);
         (step.moves_epoch, step.sleep.map(|sleep| sleep.as_millis()))
@@ -124,7 +123,7 @@ mod tests {
         );
     }
 
-    /// Wherever a call begins between two looks, the ticks begin before its budget is used up, or after two ticks.
+    /// Wherever a call begins between two polls, the frequent budget checks start before its budget is used up, or within two ticks.
     #[test]
     fn a_call_is_known_to_be_long_before_its_budget_is_used_up() {
         for budget_ms in [1, 2, 3, 5, 10, 30] {

@@ -1,8 +1,8 @@
-//! What nodes send each other about channels: which ones each subscribes
-//! to, and who is in them on each node. Pure, and a part of [`Channels`].
+//! Synchronizes chat state between nodes: which channels each node subscribes to, and who is in them there. It does no IO, and is part of
+//! [`Channels`].
 //!
-//! The nodes of a cluster tell each other directly, on one ordered channel. After a lost connection, or a message that did not fit into a
-//! queue, a node gets everything again. A `dm:` has no subscriptions: its lines go to the nodes of its players.
+//! Nodes send this to each other directly, over one ordered channel. After a lost connection, or a message that did not fit into a queue, a
+//! node is sent the full state again. A `dm:` has no subscriptions: its lines go to the nodes of its players.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -16,17 +16,17 @@ use crate::chat::name::ChannelName;
 /// The most channels that another node may subscribe to. It cannot have more members than sockets.
 const SUBSCRIPTIONS_MAX: usize = 1 << 20;
 
-/// Channels named in one message to another node.
+/// The most channel names in one message to another node.
 const NAMES_PER_MESSAGE: usize = 500;
 
-/// Another node.
+/// What this node's chat knows about another node: its subscriptions, and what it has acknowledged.
 #[derive(Debug)]
 pub(super) struct Node {
     generation: u64,
     subscriptions: BTreeSet<ChannelName>,
     /// The node has acknowledged our subscriptions up to this number.
     acknowledged: u64,
-    /// A message did not fit into the queue: the node gets everything again when there is room.
+    /// Whether a message to the node was dropped because its queue was full. It is then sent the full state when there is room.
     needs_resync: bool,
 }
 
@@ -42,7 +42,8 @@ impl Channels {
         self.nodes.get(node).is_some_and(|node| node.acknowledged >= seq)
     }
 
-    /// Takes note of a life of a node, and sends it everything if it is new. False for a life that is over.
+    /// Registers a run of another node, and sends it the full chat state if it is new. Returns false if a newer run of that node is already
+    /// known.
     pub(in crate::chat) fn add_node(&mut self, life: &NodeLife, out: &mut Vec<Effect>) -> bool {
         match self.nodes.get(&life.name).map(|node| node.generation) {
             Some(known) if known > life.generation => return false,
@@ -61,7 +62,7 @@ impl Channels {
         true
     }
 
-    /// This life of a node and all before it are over.
+    /// Forgets a node's subscriptions and members because this run of it has ended. Does nothing if a newer run is already known.
     pub(in crate::chat) fn remove_node(&mut self, life: &NodeLife) {
         let known = self.nodes.get(&life.name);
         if known.is_some_and(|node| node.generation > life.generation) {
@@ -74,22 +75,22 @@ impl Channels {
         }
     }
 
-    /// A message to a node did not fit into its queue.
+    /// Marks a node for a full resync, because a message to it did not fit into its queue.
     pub(super) fn queue_full(&mut self, node: &NodeName) {
         if let Some(node) = self.nodes.get_mut(node) {
             node.needs_resync = true;
         }
     }
 
-    /// The queue to a node has room again.
+    /// Called when the send queue to a node has room again. Sends it the full state if a message was dropped.
     pub(in crate::chat) fn queue_writable(&mut self, node: &NodeName, out: &mut Vec<Effect>) {
         if self.needs_resync(node) {
             self.resync(node, out);
         }
     }
 
-    /// Whether a message to a node was dropped, and it has not been sent everything since. What comes after that message must not be sent:
-    /// it would change a state that the node does not have.
+    /// Whether a message to a node was dropped and the full state has not been resent since. Until then no further updates may be sent,
+    /// since they would apply to a state that the node does not have.
     pub(super) fn needs_resync(&self, node: &NodeName) -> bool {
         self.nodes.get(node).is_some_and(|node| node.needs_resync)
     }
@@ -126,7 +127,7 @@ impl Channels {
         }
     }
 
-    /// Takes what another node sends about its subscriptions and members. Lines are for [`Channels::receive`].
+    /// Applies another node's message about its subscriptions and members. Chat lines go to [`Channels::receive`] instead.
     pub(in crate::chat) fn receive_state(&mut self, from: &NodeName, message: ChatWord, out: &mut Vec<Effect>) {
         let Some(node) = self.nodes.get_mut(from) else { return };
         match message {
@@ -198,8 +199,8 @@ impl Channels {
         }
     }
 
-    /// Subscribes to a channel at every other node, or ends that. Returns the number
-    /// under which they acknowledge it; 0 for a `dm:`, which needs no subscription.
+    /// Subscribes to a channel at every other node, or unsubscribes. Returns the sequence number that they will acknowledge, or 0 for a
+    /// `dm:`, which needs no subscription.
     pub(super) fn subscribe(&mut self, name: &ChannelName, is_wanted: bool, out: &mut Vec<Effect>) -> u64 {
         if name.players().is_some() {
             return 0;
@@ -222,7 +223,7 @@ impl Channels {
         self.subscription_seq
     }
 
-    /// Sends a message to those of the nodes that do not wait for everything to be sent again.
+    /// Sends a state update to the given nodes, skipping those that are waiting for a full resync.
     pub(super) fn send_state(&self, mut nodes: Vec<NodeName>, message: ChatWord, out: &mut Vec<Effect>) {
         nodes.retain(|node| !self.needs_resync(node));
         if !nodes.is_empty() {

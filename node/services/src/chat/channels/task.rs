@@ -1,4 +1,4 @@
-//! Performs what the channels' machine asks for: sends messages to sessions and to other nodes. No rules here.
+//! The driver of the chat channels' state machine: sends its messages to sessions and to other nodes. It contains no rules.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use super::{Channels, Effect, LocalSession};
 use crate::chat::name::ChannelName;
 
-/// The channels of this node behind one lock, with the way to sessions and other nodes.
+/// This node's chat channel state behind one lock, with the handles needed to send to sessions and other nodes.
 pub(in crate::chat) struct SharedChannels {
     context: Arc<NodeContext>,
     sessions: Arc<Sessions>,
@@ -39,7 +39,7 @@ impl SharedChannels {
     /// Steps the machine with the time, and performs its effects.
     ///
     /// Effects are performed before the lock is released, so that clients and nodes get everything in the order in which it was decided. No
-    /// call here waits, and none comes back to chat.
+    /// call here blocks, and none re-enters chat.
     pub(in crate::chat) fn step<T>(&self, step: impl FnOnce(&mut Channels, u64, &mut Vec<Effect>) -> T) -> T {
         let mut channels = self.machine.lock();
         let mut out = Vec::new();
@@ -55,8 +55,8 @@ impl SharedChannels {
         &self.sessions
     }
 
-    /// The sessions here of a `dm:`'s two players; none for other channels.
-    /// Ask within a step, so that no session is opened in between unnoticed.
+    /// The local sessions of a `dm:`'s two players. Empty for other channels. Call it inside `step`, so that no session opens in between
+    /// unnoticed.
     pub(in crate::chat) fn sessions_of(&self, name: &ChannelName) -> Vec<LocalSession> {
         let players = name.players().into_iter().flatten();
         let sessions = players.flat_map(|player| self.sessions.of_player(player));

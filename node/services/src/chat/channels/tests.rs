@@ -1,5 +1,5 @@
-//! The machine alone, between a store, sessions and nodes that exist only
-//! here: sessions join and leave while lines arrive, are late or get lost.
+//! Tests of the chat channels' state machine, with a simulated database, sessions and nodes. Sessions join and leave while chat lines
+//! arrive, are delayed or get lost.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ fn line(number: u64) -> ChatLine {
     }
 }
 
-/// What the store returns when its last line is `last`.
+/// Returns what the database would return for a channel whose last line is `last`: the lines after `since`.
 fn view(since: Option<u64>, last: u64) -> ChannelView {
     ChannelView {
         last,
@@ -45,7 +45,7 @@ fn life(name: &str, generation: u64) -> NodeLife {
     NodeLife { name, generation }
 }
 
-/// The machine with a driver that keeps what was sent.
+/// The channels' state machine, with a test driver that records what was sent.
 #[derive(Default)]
 struct World {
     channels: Channels,
@@ -90,7 +90,7 @@ impl World {
         }
     }
 
-    /// What a session was sent since the last time, in short.
+    /// Returns short descriptions of the messages that session `by` was sent since the last call.
     fn received(&mut self, by: u8) -> Vec<String> {
         let players = |players: &[String]| -> String {
             let number = |player: &String| player.parse::<PlayerId>().unwrap().to_u128().to_string();
@@ -113,7 +113,7 @@ impl World {
             .collect()
     }
 
-    /// A session asks to join, and its request is taken up.
+    /// Makes session `no` request to join a channel, and starts processing that request.
     fn begin_join(&mut self, no: u8, name: &ChannelName, since: Option<u64>) {
         self.ask_to_join(no, name, since);
         let session = local(no).session;
@@ -370,35 +370,35 @@ fn a_channel_stays_open_while_the_last_member_leaves_and_another_session_joins()
     assert_eq!(world.sent(), [ended]);
 }
 
-/// What happens to one room on one node.
+/// A generated event for one chat room on one node.
 #[derive(Debug, Clone)]
 enum Happening {
-    /// A line is committed. It reaches this node at once, or is on its way.
+    /// A chat line is committed. It reaches this node immediately, or stays in flight.
     Write {
         at_once: bool,
     },
-    /// One of the lines that are on their way arrives. It may arrive again.
+    /// One of the chat lines in flight arrives. With `again`, it can arrive a second time.
     Arrive {
         which: usize,
         again: bool,
     },
     /// The connection breaks: lines that were on their way are lost.
     Break,
-    /// The node compares its last line with the store's.
+    /// The node compares the last chat line that it has with the database's.
     Compare,
     Pass {
         ms: u64,
     },
-    /// The oldest read of missing lines is over.
+    /// The oldest database read of missing chat lines succeeds or fails.
     Answer {
         is_answered: bool,
     },
-    /// A session asks to join, from its last line on or without past lines.
+    /// A session asks to join, either resuming after its last line or without history.
     BeginJoin {
         session: u8,
         from_last: bool,
     },
-    /// The store returns where the room stands.
+    /// The database returns the chat room's current state for a joining session.
     View {
         session: u8,
     },
@@ -430,12 +430,12 @@ fn happening() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// A client, as it sees the room.
+/// One client's view of the chat room.
 #[derive(Debug, Default)]
 struct Seen {
-    /// The line that must come next; none while it is no member.
+    /// The number of the chat line that the client must get next. `None` while it is not a member.
     next: Option<u64>,
-    /// The last line that it has.
+    /// The number of the last chat line that the client has.
     last: u64,
     joining: Option<Joining>,
 }
@@ -446,7 +446,7 @@ struct Joining {
     view: Option<ChannelView>,
 }
 
-/// A room with its store, and the clients that check every message.
+/// A simulated chat room with its database, and clients that check every message.
 #[derive(Default)]
 struct Room {
     world: World,
@@ -542,7 +542,7 @@ impl Room {
         self.check();
     }
 
-    /// Every client reads what it was sent.
+    /// Makes every client read and check the messages that it was sent.
     fn check(&mut self) {
         for (session, message) in std::mem::take(&mut self.world.pushed) {
             let client = &mut self.clients[usize::from(session)];

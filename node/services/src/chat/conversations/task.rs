@@ -1,4 +1,5 @@
-//! Sends lines of conversations as the machine decides, and gives it what the directory knows of their players. No rules here.
+//! The driver that routes direct messages: sends their lines as the state machine decides, and feeds it the players' locations from the
+//! directory. It contains no rules.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,12 +16,12 @@ use super::{Answered, Conversations, Effect, Location};
 use crate::chat::Chat;
 use crate::chat::name::ChannelName;
 
-/// How often lines are sent to a node that does not confirm them, how long each try waits, and the pause between two tries.
+/// The most attempts to send lines to a node that does not confirm them.
 const SEND_TRIES: usize = 5;
 const SEND_WITHIN: Duration = Duration::from_secs(2);
 const SEND_AGAIN: Duration = Duration::from_millis(50);
 
-/// The conversations' machine, and the players behind the directory's keys.
+/// The state machine that routes direct messages, and a map from directory keys to the players being watched.
 #[derive(Default)]
 pub(in crate::chat) struct Routes {
     machine: Conversations,
@@ -76,8 +77,8 @@ impl Chat {
         }
     }
 
-    /// Effects are performed under the lock, so that the machine gets the directory's answers in their order. No call here waits, and the
-    /// directory does not call chat from within them.
+    /// Performs the routing state machine's effects. This happens under the lock, so that the machine gets the directory's answers in
+    /// order. No call here blocks, and the directory does not re-enter chat from them.
     fn perform(self: &Arc<Self>, routes: &mut Routes, effects: Vec<Effect>) {
         let directory = &self.directory;
         let mut effects = VecDeque::from(effects);
@@ -111,7 +112,8 @@ impl Chat {
         }
     }
 
-    /// Sends lines as a request that the node answers: if the only line of a conversation were lost, no later one would reveal it.
+    /// Sends lines of a direct conversation to a node as an acknowledged request, with retries. If a conversation's only line were lost, no
+    /// later line would reveal the gap.
     fn send_lines(self: &Arc<Self>, life: NodeLife, name: &ChannelName, lines: Vec<ChatLine>) {
         let chat = Arc::clone(self);
         self.context.metrics().chat_copies.inc_by(lines.len() as u64);

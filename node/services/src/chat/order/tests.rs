@@ -108,7 +108,7 @@ fn a_conversation_is_opened_by_one_until_it_is_open() {
     assert!(!opened(0).begin_opening());
 }
 
-/// What the store returns to a session that has the lines up to `since`.
+/// Returns the database's answer for a session that has the chat lines up to `since`.
 fn view(since: u64, last: u64) -> ChannelView {
     ChannelView {
         last,
@@ -154,7 +154,7 @@ fn who_comes_in_reads_again_when_more_was_said_meanwhile_than_is_kept() {
     assert_eq!(order.recent_after(last - 2).unwrap().count(), 2);
 }
 
-/// What happens to a line that is sent to a node.
+/// What the network does to a chat line that is sent to a node.
 #[derive(Debug, Clone)]
 enum Way {
     Arrives { delay_ms: u64 },
@@ -171,8 +171,8 @@ fn way() -> impl Strategy<Value = Way> {
 }
 
 proptest! {
-    /// Lines are delayed, duplicated and lost; reads of the store fail, are short and come late; now and then the node compares with the
-    /// store. Meanwhile a session joins that comes from another node, and may have received more lines than this node.
+    /// Chat lines are delayed, duplicated and lost. Database reads fail, return only part, or are late. The node periodically compares its
+    /// last line with the database's. Meanwhile a session joins from another node, and may already have more lines than this node.
     #[test]
     fn every_line_is_delivered_once_and_in_order(
         ways in prop::collection::vec(way(), 1..120),

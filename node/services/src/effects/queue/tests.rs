@@ -1,5 +1,5 @@
-//! The queue before a database that is slow, goes away, loses its answers, holds some effects up and refuses others for good,
-//! while matches change their epochs.
+//! Simulates the effect queue against a database that is slow, has outages, loses answers, and refuses some effects temporarily or
+//! permanently. Meanwhile matches change their epochs.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -10,14 +10,14 @@ use super::*;
 const SEEDS: u64 = 300;
 const MATCHES: u64 = 8;
 
-/// The most effects of a match without an answer.
+/// The most unanswered effects that a simulated match may have.
 const OUTBOX: usize = 300;
 
-/// What the database makes of an effect.
+/// How the simulated database responds to an effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Taken,
-    /// It objects until the world is healed.
+    /// The database keeps refusing the effect until the simulation's faults end.
     Stuck,
     Never,
 }
@@ -50,7 +50,7 @@ struct Game {
     epoch: u64,
     made: u64,
     outbox: BTreeMap<u64, (Way, Fate)>,
-    /// The effects that the database must take, and those that it has taken, each in their order.
+    /// The effects that the database must apply, in order. `applied` lists those that it has applied, in order.
     to_apply: Vec<u64>,
     applied: Vec<u64>,
 }
@@ -82,7 +82,7 @@ impl World {
         self.random.next_u64() % bound
     }
 
-    /// Only the first match has effects that are stuck.
+    /// Makes match `number` queue a random effect. Only match 0 gets effects that are stuck.
     fn make_effect(&mut self, number: u64) {
         let way = [Way::Read, Way::Single, Way::Local, Way::Commit].get(self.below(12) as usize);
         let way = way.copied().unwrap_or(Way::Write);
@@ -105,7 +105,7 @@ impl World {
         }
     }
 
-    /// The match goes on under the next epoch, and repeats its outbox.
+    /// Moves match `number` to its next epoch, and queues its unanswered effects again.
     fn next_epoch(&mut self, number: u64) {
         let game = self.games.get_mut(&match_id(number)).unwrap();
         game.epoch += 1;
@@ -228,7 +228,7 @@ impl World {
         }
     }
 
-    /// Goes from one wake-up to the next, until these matches have all their answers.
+    /// Advances time from one wake-up to the next, until all effects of these matches are answered.
     fn settle(&mut self, numbers: std::ops::Range<u64>) {
         let until_ms = self.now_ms + 120_000;
         while numbers

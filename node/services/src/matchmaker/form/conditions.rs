@@ -1,4 +1,4 @@
-//! What decides besides the tickets themselves who may play together: regions and blocks.
+//! Defines the constraints on who may play together apart from the tickets' own properties: regions, and blocks between players.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::PlayerId;
 
-/// The regions and blocks of a pool. The default has neither.
+/// The accepted regions and the blocks between players for a pool of tickets. The default has neither.
 #[derive(Debug, Clone, Default)]
 pub struct Conditions {
     /// The player of each ticket of the pool.
     pub players: Vec<PlayerId>,
-    /// The regions that each ticket accepts, counted from 0, the nearest first. None in a cluster without regions.
+    /// For each ticket, the indices of the regions that it accepts, nearest first. Empty in a cluster without regions.
     pub regions: Vec<Vec<usize>>,
     pub blocks: Blocks,
 }
@@ -23,7 +23,7 @@ impl Conditions {
         accepted.map_or(&[0], Vec::as_slice)
     }
 
-    /// Whether a block stands between the player of one of these tickets and that of one of the others.
+    /// Whether a player of `tickets` blocks, or is blocked by, a player of `others`.
     pub(super) fn separate(&self, tickets: &[usize], others: &[usize]) -> bool {
         !self.blocks.0.is_empty() && self.blocks.separate(self.players_of(tickets), self.players_of(others))
     }
@@ -38,7 +38,7 @@ impl Conditions {
 pub struct Blocks(BTreeMap<PlayerId, BTreeSet<PlayerId>>);
 
 impl Blocks {
-    /// Whether a block stands between one of these players and one of the others.
+    /// Whether one of `players` blocks, or is blocked by, one of `others`.
     pub fn separate(
         &self,
         players: impl Iterator<Item = PlayerId>,

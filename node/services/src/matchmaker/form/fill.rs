@@ -1,7 +1,8 @@
-//! Finds tickets for running matches that ask for players. The oldest ticket chooses first: the match in its nearest region, and there
-//! the oldest one.
+//! Assigns waiting tickets to running matches that ask for players (backfill). The oldest ticket chooses first: it gets the oldest fitting
+//! match in its nearest region.
 //!
-//! Pure. Invariants: a match gets no more players than it asks for, and each of them fits everyone who is in it or is sent with them.
+//! It does no IO. Invariants: a match gets no more players than it asks for, and each new player is compatible with everyone who is in the
+//! match or is sent with them.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,14 +18,14 @@ use crate::matchmaker::property::{Properties, Query};
 #[derive(Debug, Clone)]
 pub struct Opening {
     pub vacancy: Vacancy,
-    /// The region of its node, as in [`Conditions::regions`]. Every ticket accepts a match without one.
+    /// The region of the match's node, as an index like those in [`Conditions::regions`]. Every ticket accepts a match without a region.
     pub region: Option<usize>,
 }
 
-/// Tickets for a running match.
+/// The tickets that are assigned to one running match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Filled {
-    /// The index of the opening.
+    /// The index of the running match in the list of openings.
     pub opening: usize,
     /// Single tickets and whole parties: indices into the pool, and their team.
     pub groups: Vec<(Vec<usize>, u32)>,
@@ -65,7 +66,8 @@ pub(super) fn fill(
     (filled.filter(|filled| !filled.groups.is_empty()).collect(), groups)
 }
 
-/// Sends groups to the seats that are reserved for them already: the answer to that was lost, or the node that had asked has died.
+/// Assigns groups to seats that are already reserved for them. This happens when the answer to the reservation was lost, or the node that
+/// requested it died.
 fn adopt(rosters: &mut [Roster], conditions: &Conditions, groups: &mut Vec<Group>) {
     let mut awaited: BTreeMap<PlayerId, (usize, u32, Properties)> = BTreeMap::new();
     for (place, roster) in rosters.iter().enumerate() {
@@ -89,16 +91,17 @@ fn adopt(rosters: &mut [Roster], conditions: &Conditions, groups: &mut Vec<Group
     });
 }
 
-/// A running match, with the groups that this pass has given it.
+/// A running match during backfill, with the groups of tickets that this pass has assigned to it.
 struct Roster<'a> {
     rules: &'a Rules,
     pool: &'a [Waiting],
     conditions: &'a Conditions,
     opening: &'a Opening,
     seats: usize,
-    /// The values of the `match_on` properties. None until a queue has sent somebody: the match's label counts then.
+    /// The match's values of the `match_on` properties. `None` until a queue has sent it a player; until then its label is compared
+    /// instead.
     key: Option<Vec<String>>,
-    /// The lowest and the highest skill.
+    /// The lowest and highest skill among the match's players.
     skills: Option<(f64, f64)>,
     teams: Vec<usize>,
     team_max: usize,
@@ -149,7 +152,8 @@ impl<'a> Roster<'a> {
         }
     }
 
-    /// The smallest team, if the group fits by all that takes no comparison with each player.
+    /// Returns the smallest team if the group passes the cheap checks: free seats, skill and `match_on` values. It does not compare the
+    /// group with each player.
     fn team_for(&self, group: &Group) -> Option<u32> {
         let size = group.members.len();
         if size > self.seats || !self.has_skill_of(group) || !self.has_key_of(group) {
@@ -159,7 +163,8 @@ impl<'a> Roster<'a> {
         (has + size <= self.team_max).then_some(team as u32)
     }
 
-    /// The match may have been formed with a wider window than the group has. It is enough then that the group does not widen it.
+    /// Whether the group's skill fits this match. The match may have been formed with a wider skill window than the group's, and then it is
+    /// enough that the group does not widen the range.
     fn has_skill_of(&self, group: &Group) -> bool {
         let (Some(skill), Some((low, high))) = (&self.rules.skill, self.skills) else {
             return true;

@@ -173,7 +173,7 @@ fn a_full_match_begins_at_once_and_a_smaller_one_after_a_while() {
     assert_eq!(form(&rules, &pool(1, 60_000)), []);
 }
 
-/// Newcomers of the same skill come all the time, and never leave the outlier without a match for ever.
+/// A player with an outlying skill eventually gets a match, although new players of equal skill to each other keep arriving.
 #[test]
 fn nobody_starves_beside_a_stream_of_newcomers() {
     let rules = by_skill(100.0, 50.0);
@@ -199,7 +199,7 @@ fn nobody_starves_beside_a_stream_of_newcomers() {
     }
 }
 
-/// Ten thousand who do not fit together cost a bounded number of looks, and ten thousand who do are all matched.
+/// Ten thousand incompatible tickets cost a bounded number of comparisons, and ten thousand compatible ones are all matched.
 #[test]
 fn a_pool_of_ten_thousand_is_formed_in_one_pass() {
     let apart: Vec<Waiting> = (0..10_000).map(|no| skilled(no, 0, no as i32 * 200)).collect();
@@ -217,7 +217,7 @@ struct World {
     pool: Vec<Waiting>,
 }
 
-/// Small worlds in which every rule counts.
+/// Generates small matchmaking scenarios (queue rules and a pool of tickets) in which every rule matters.
 fn worlds() -> impl Strategy<Value = World> {
     let group = (1usize..4, 0u64..12_000, 0i32..400, 0u8..2, 0u8..4, any::<bool>());
     let shape = (1usize..3, 1usize..4, 0usize..3, any::<bool>(), any::<bool>());
@@ -265,7 +265,7 @@ fn shuffle<T>(items: &mut [T], mut seed: u64) {
     }
 }
 
-/// Whether these may play together, said again in the plainest words.
+/// Whether these tickets may form a match. It is a deliberately simple reimplementation of the rules, used as the test's oracle.
 fn is_match(rules: &Rules, members: &[&Waiting]) -> bool {
     let longest_ms = members.iter().map(|member| member.waited_ms).max().unwrap_or(0);
     let size = members.len();
@@ -290,7 +290,7 @@ fn is_match(rules: &Rules, members: &[&Waiting]) -> bool {
     enough && size <= rules.max_players && size.is_multiple_of(rules.teams) && skill_fits && accepted && alike
 }
 
-/// The ways of putting groups of these sizes into teams of this size.
+/// Whether groups of these sizes can exactly fill the teams. `teams` holds each team's free seats.
 fn splits(sizes: &[usize], teams: &mut [usize]) -> bool {
     let Some((size, rest)) = sizes.split_first() else {
         return teams.iter().all(|free| *free == 0);

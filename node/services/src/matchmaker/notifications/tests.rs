@@ -33,7 +33,7 @@ impl Node {
         Self(notifications)
     }
 
-    /// What is done when these rows are read, in words.
+    /// Feeds these ticket rows to the notifier, and describes the resulting effects as strings.
     fn reads(&mut self, rows: &[TicketRow]) -> Vec<String> {
         let mut out = Vec::new();
         self.0.update(&[PlayerId::from_u128(ANA)], rows, &mut out);

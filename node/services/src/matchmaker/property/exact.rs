@@ -9,7 +9,7 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Exact {
     is_negative: bool,
-    /// Without leading and trailing zeros; empty for 0.
+    /// The significant digits, without leading and trailing zeros. Empty for 0.
     digits: String,
     scale: i64,
 }

@@ -1,4 +1,4 @@
-//! Deliveries in a world in which sessions open and close, and things are written, between any two steps of a reading.
+//! Tests of notification delivery, where sessions open and close and writes happen between any two steps of a database read.
 
 use proptest::prelude::*;
 
@@ -13,7 +13,7 @@ struct World {
     /// Notifications up to this number are deleted.
     deleted: u64,
     is_busy: bool,
-    /// The open sessions, each with the numbers that it got.
+    /// The open sessions, each with the numbers of the notifications that it received.
     sessions: BTreeMap<SessionId, Vec<u64>>,
     opened: u128,
 }
@@ -40,7 +40,7 @@ impl World {
         }
     }
 
-    /// One reading, with something happening after each query. It fails at its last query unless it `succeeds`.
+    /// Simulates one read of the inbox, with an event from `between` after each query. Its last query fails unless `succeeds` is set.
     fn read(&mut self, between: [(u8, u64); 3], succeeds: bool) -> Plan {
         let inboxes = Inboxes {
             by_player: BTreeMap::from([(ANA, self.inbox)]),

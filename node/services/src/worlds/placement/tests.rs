@@ -1,4 +1,4 @@
-//! Placement on its own, and two leaders at once over one table of zones.
+//! Tests of zone placement: on its own, and with two simultaneous leaders that share one table of zones.
 
 use proptest::prelude::*;
 
@@ -12,7 +12,7 @@ fn match_id(no: u64) -> MatchId {
     MatchId::from_parts(no, 1)
 }
 
-/// The store: one live row for each name, and what was done to it.
+/// A model of the database's table of zones: one live row for each zone name, and counts of the changes made.
 #[derive(Debug, Default, Clone)]
 struct Table {
     rows: BTreeMap<String, (Placed, u64)>,
@@ -22,7 +22,7 @@ struct Table {
 }
 
 impl Table {
-    /// Inserts the row unless there is one.
+    /// Inserts the zone's row with `on` as its owner, unless the zone already has a row.
     fn place(&mut self, zone: &str, on: &NodeLife) -> Result<(), String> {
         if self.rows.contains_key(zone) {
             // As the node answers it: somebody else was first, and that is as good.
@@ -39,7 +39,7 @@ impl Table {
         Ok(())
     }
 
-    /// The owner moves it, if it is the owner.
+    /// Moves the zone from node `from` to node `to`, provided that `from` is its owner.
     fn relocate(&mut self, zone: &str, match_id: MatchId, from: &NodeLife, to: &NodeLife) -> Result<(), String> {
         match self.rows.get_mut(zone) {
             Some((row, epoch)) if row.match_id == match_id && row.owner == *from => {
@@ -81,7 +81,7 @@ fn hosts(count: usize) -> BTreeMap<NodeName, Host> {
     (0..count).map(|no| (name(no), host.clone())).collect()
 }
 
-/// Looks every second, and does at once what is ordered, for so long. Returns the most moves that were under way at once.
+/// Runs placement once a second for `seconds`, executing its orders immediately. Returns the most moves that were in progress at once.
 fn run(placement: &mut Placement, table: &mut Table, situation: &Situation, now_ms: &mut u64, seconds: u64) -> usize {
     let mut moves_max = 0;
     for _ in 0..seconds {
@@ -323,10 +323,10 @@ fn a_zone_that_cannot_move_does_not_keep_others_from_moving() {
     assert_eq!(table.counts(2), [3, 3]);
 }
 
-/// What happens in the world of two leaders: each sees the table late, and its orders arrive late.
+/// A generated event in the simulation with two leaders. Each leader sees a stale table of zones, and its orders are delayed.
 #[derive(Debug, Clone)]
 enum Happening {
-    /// A leader looks, at the table as it was `late` steps ago; what it orders arrives after these delays.
+    /// A leader reads the table of zones as it was `late` steps ago. Its resulting orders arrive after `delay`.
     Look {
         leader: usize,
         late: usize,
@@ -340,7 +340,7 @@ enum Happening {
         node: usize,
         takes_zones: bool,
     },
-    /// A leader is paused: its orders are still under way, and it starts again without any state.
+    /// A leader is deposed. Its orders stay in flight, and it starts again without any state.
     Depose {
         leader: usize,
     },

@@ -14,11 +14,11 @@ use rookery_store::{MatchRow, MatchStatus, StoreError};
 use super::Hub;
 use crate::link::refusals::over;
 
-/// Players are told of the end a moment before the match's row has it. The row is read this often, with this pause.
+/// How many times a match's row is read while waiting for it to record the end. Players are told of the end a moment before the row has it.
 const LOOKS: usize = 4;
 const LOOK_AGAIN: Duration = Duration::from_millis(150);
 
-/// The row of a match does not have its end yet, or cannot be read.
+/// The error when a match's database row does not record its end yet, or cannot be read.
 pub(crate) struct Unrecorded;
 
 impl From<StoreError> for Unrecorded {
@@ -48,7 +48,8 @@ pub struct Ending {
 }
 
 impl Ending {
-    /// The refusal of a join. Details must be valid in both encodings, so a binary result is written in base64.
+    /// Builds the refusal for a join of this ended match. Its details must be valid in both encodings, so a binary result is written in
+    /// base64.
     pub fn refusal(&self) -> Refusal {
         let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", self.status.as_str());
         let refusal = match &self.reason {
@@ -76,7 +77,7 @@ impl Hub {
     /// How the match ended, as far as this player may know. None if it is not over, or nothing is kept of it.
     ///
     /// # Errors
-    /// The store's.
+    /// Any database error.
     pub async fn ending_of(&self, match_id: MatchId, player: PlayerId) -> Result<Option<Ending>, StoreError> {
         match self.context().store().read_match(match_id).await? {
             Some(row) if !row.status.is_live() => self.ending(&row, player).await.map(Some),
@@ -84,10 +85,10 @@ impl Hub {
         }
     }
 
-    /// The same for a match whose row was read and is over.
+    /// How a match ended, as far as this player may know, given the row of a match that is over.
     ///
     /// # Errors
-    /// The store's.
+    /// Any database error.
     pub async fn ending(&self, row: &MatchRow, player: PlayerId) -> Result<Ending, StoreError> {
         let mut ending = Ending {
             status: row.status,
@@ -116,8 +117,8 @@ impl Hub {
         Ok(ending)
     }
 
-    /// Adds to the refusal of a join how the match ended. The record waits for the match's last writes; until it can be read the client
-    /// is told to try again, since it would not ask for the result after `match.closed`.
+    /// Adds how the match ended to the refusal of a join. The match's record is written only after its last writes. Until it can be read
+    /// the client is told to retry, since it would not ask for the result after `match.closed`.
     pub(crate) async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
         match self.final_row(match_id).await {
             Ok(Some(row)) => match self.ending(&row, player).await {
@@ -133,7 +134,7 @@ impl Hub {
         }
     }
 
-    /// Reads the row of a match that is said to be over, and waits a moment for it to have the end. None if there is no row.
+    /// Reads the row of a match that is reported to be over, waiting briefly for the row to record the end. `None` if there is no row.
     pub(crate) async fn final_row(&self, match_id: MatchId) -> Result<Option<MatchRow>, Unrecorded> {
         for _ in 0..LOOKS {
             match self.context().store().read_match(match_id).await? {

@@ -1,6 +1,6 @@
 //! Assigns players who want to play at the same time to matches that have room, and to new ones.
 //!
-//! Pure. Matches are filled one after the other, beginning with the one that has most connected players. The remaining
+//! It does no IO. Matches are filled one after the other, beginning with the one that has most connected players. The remaining
 //! players are split into new matches that are full at once, and at most one that is not: only that one has to be found
 //! by others. Nobody is sent to a match whose players have all lost their connection. A nearer region comes before a fuller match.
 #![deny(clippy::disallowed_methods)]
@@ -23,7 +23,7 @@ pub(super) enum Destination {
     NewWithRoom,
 }
 
-/// Calls that go to the same match, as indexes into the list of all calls.
+/// The `match.quick` requests that go to the same match, as indices into the list of all requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Group {
     pub(super) destination: Destination,
@@ -47,7 +47,7 @@ pub(super) fn room(listed: &ListedMatch) -> usize {
     }
 }
 
-/// Assigns every call, in their order. Calls of the same player go to the same match.
+/// Assigns each `match.quick` request to an open or a new match, in request order. Requests of the same player go to the same match.
 pub(super) fn assign(
     callers: &[PlayerId],
     open: &[ListedMatch],

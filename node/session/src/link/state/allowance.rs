@@ -3,16 +3,17 @@
 //!
 //! Work is counted, not timed. A unit is one row looked at, about 8 ns.
 
-/// About a third of a core. 500 players who all see each other at 20 Hz take a quarter of this.
+/// The rate at which one match may use work units on a gateway: about a third of a core. 500 players who all see each other at 20 Hz take a
+/// quarter of this.
 const UNITS_PER_MS: i64 = 40_000;
 
-/// The most at once, about 15 ms.
+/// The most work units that one match may use in a burst, about 15 ms of CPU time.
 const BURST: i64 = 2_000_000;
 
-/// The units for a row that is encoded as JSON for one client.
+/// The work units charged for encoding one row as JSON for one client.
 pub(super) const PUBLISHED_ROW: usize = 300;
 
-/// A leaky bucket of work.
+/// A leaky bucket that limits the work that one match's synced state causes a gateway.
 #[derive(Debug, Default)]
 pub(super) struct Allowance {
     used: i64,

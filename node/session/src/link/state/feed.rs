@@ -12,7 +12,7 @@ use super::allowance::{Allowance, PUBLISHED_ROW};
 use super::published::PublishedRows;
 use crate::listener::Listener;
 
-/// A gateway's copy of a state, and what its seats share.
+/// A gateway's copy of a match's synced state, with the data that all its seats share.
 pub(super) struct StateCopy {
     pub(super) match_id: MatchId,
     pub(super) codec: PayloadCodec,
@@ -21,7 +21,8 @@ pub(super) struct StateCopy {
     pub(super) sight: Sight,
 }
 
-/// The allowances of one match. Old clients have their own, so that they cannot slow the others down.
+/// The work budgets of one match. Clients that get synced state as published values have a separate budget, so that they cannot slow down
+/// the others.
 #[derive(Default)]
 pub(super) struct Allowances {
     frames: Allowance,
@@ -31,18 +32,18 @@ pub(super) struct Allowances {
 /// Why a client gets no frame now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hold {
-    /// Its next confirmation ends this.
+    /// The client is behind with confirming frames. Its next confirmation ends the wait.
     Unconfirmed,
-    /// Too many frames wait for its socket.
+    /// Too many frames are queued for the client's socket.
     BackedUp,
-    /// The match has used up its allowance.
+    /// The match has used up its work budget on this gateway.
     Busy,
 }
 
 pub(in crate::link) struct Feed {
-    /// None until the client has the schema of the link's copy.
+    /// Tracks what the client has seen of the state. `None` until the client has been sent the current schema.
     pub(super) viewer: Option<Viewer>,
-    /// Why the client lacks the last step.
+    /// Why the client has not been sent the latest state, if it has not.
     pub(super) held: Option<Hold>,
     receiver: Receiver,
 }
@@ -51,7 +52,7 @@ enum Receiver {
     Frames {
         channel: u64,
         pace: Pace,
-        /// Whether the socket was backed up when that was last asked.
+        /// Whether the socket was backed up when it was last checked.
         is_backed_up: bool,
     },
     Published(Box<PublishedRows>),
@@ -79,12 +80,12 @@ impl Feed {
         matches!(self.receiver, Receiver::Frames { .. })
     }
 
-    /// Whether the client lacks a step, and no message will announce that it may get it.
+    /// Whether the client is waiting for state and must be retried by the timer, because no message will signal that it can be sent.
     pub(in crate::link) fn needs_wake(&self) -> bool {
         matches!(self.held, Some(Hold::BackedUp | Hold::Busy))
     }
 
-    /// A client that is behind gets no pace: the next one follows soon.
+    /// Sends the client advice on how fast to send its paced inputs. A client that is behind gets none, since the next advice follows soon.
     pub(super) fn advise(&self, session: &impl Listener, pace: u16) {
         if let (Receiver::Frames { channel, .. }, Some(_), None) = (&self.receiver, &self.viewer, self.held) {
             session.push_state(wire::pace_frame(*channel, pace).into());
@@ -111,7 +112,7 @@ impl Feed {
         }
     }
 
-    /// Sends the client what it lacks of the copy.
+    /// Sends the client the changes to the synced state that it does not have yet.
     pub(super) fn send(
         &mut self,
         now_ms: u64,

@@ -12,10 +12,11 @@ use rookery_state::{Change, Key, Mirror, Replica};
 
 use crate::listener::Listener;
 
-/// The most rows that one client gets. Its outbox has room for 4,096 keys of all matches, and a row that is replaced takes two.
+/// The most rows that one client gets as published values. Its outbox has room for 4,096 keys across all matches, and a replaced row takes
+/// two.
 const ROWS_MAX: usize = 2_000;
 
-/// The key of the root's fields.
+/// The published key under which the fields of the state's root are sent.
 const ROOT: &str = "state";
 
 /// The rows that a client has as published values.

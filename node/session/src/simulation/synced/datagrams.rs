@@ -1,10 +1,11 @@
-//! The same game with a sequencer between each client and its gateway, on a network whose weather changes.
+//! Runs the synced state simulation with a datagram sequencer between each client and its gateway, on a network whose delay and loss keep
+//! changing.
 
 use rookery_datagrams::simulation::{NODE, Weather};
 
 use super::*;
 
-/// What has happened on all connections of all runs.
+/// Counts notable datagram events over all connections of all runs.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     missed: u64,
@@ -44,7 +45,7 @@ impl Player {
     }
 }
 
-/// The seats whose secrets are in these bytes, beginning at any bit.
+/// Returns the seats whose `secret` value appears in these bytes, at any bit offset.
 fn secrets_in(bytes: &[u8]) -> Vec<Seat> {
     let shifted = (0..8).map(|by| {
         let pairs = bytes.iter().zip(bytes.iter().skip(1).chain(&[0]));

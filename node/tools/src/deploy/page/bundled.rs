@@ -23,7 +23,7 @@ const MANAGERS: [(&str, &str); 4] = [
     ("bun.lockb", "bun"),
 ];
 
-/// The depth of Angular's `client/dist/NAME/browser`.
+/// How many folder levels are searched for the built page. It is the depth of Angular's `client/dist/NAME/browser`.
 const DEPTH_MAX: usize = 4;
 
 /// Bundlers that may leave an `index.html` untouched, because it is unchanged or written by hand.
@@ -31,7 +31,7 @@ const KEEP_INDEX: [&str; 4] = ["webpack", "rspack", "rollup", "esbuild"];
 
 const BY_HAND: &str = "build the page yourself, and name its folder with --page";
 
-/// Returns the folder of the new page.
+/// Runs the project's `build` script, and returns the folder of the page that it wrote.
 pub(super) fn build_page(bundler: &Bundler, script: &Script, module: &str) -> anyhow::Result<PathBuf> {
     let before = pages_below(&script.root, DEPTH_MAX);
     let line = run_build(bundler, script, module)?;
@@ -55,7 +55,7 @@ pub(super) fn build_page(bundler: &Bundler, script: &Script, module: &str) -> an
     }
 }
 
-/// Returns the command line of the script that it has run.
+/// Runs the `build` script of the project's `package.json`, and returns that script's command line.
 pub(super) fn run_build(bundler: &Bundler, script: &Script, module: &str) -> anyhow::Result<String> {
     let dirs = [script.root.join(bundler.folder()), script.root.clone()];
     let Some((dir, line)) = dirs.iter().find_map(|dir| Some((dir, build_script(dir)?))) else {
@@ -108,7 +108,7 @@ fn run(manager: &str, dir: &Path, script: &Script) -> io::Result<ExitStatus> {
         .status()
 }
 
-/// A folder with an `index.html`, and what changes when that is written.
+/// A folder that contains an `index.html`, with that file's modification time and version stamp, which show whether a build rewrote it.
 type Stamped = (PathBuf, Option<SystemTime>, (u64, u64));
 
 fn pages_below(dir: &Path, depth: usize) -> BTreeSet<Stamped> {

@@ -1,5 +1,5 @@
-//! Recognises a bundler of the author's, and decides whether the page is left to it. A project may have a bundler for other work, such as
-//! tests, so a page that [`Site`] can build stays ours unless the bundler is configured for it.
+//! Detects the author's own bundler, and decides whether it builds the page instead of Rookery. A project may have a bundler for other
+//! work, such as tests. So Rookery builds any page that [`Site`] can build, unless the bundler is configured for it.
 
 use std::path::Path;
 
@@ -30,27 +30,29 @@ const KNOWN: [(&str, &str, Option<&str>); 13] = [
     ("esbuild", "esbuild", Some("esbuild.config.")),
 ];
 
-/// Both ways to import the plugin have this in them.
+/// The text by which Rookery's Vite plugin is detected in a configuration. Both ways of importing the plugin contain it.
 const PLUGIN: &str = "rookery/vite";
 
-/// What our build says of imported JSX, style sheets and pictures.
+/// Parts of the error messages that Rookery's own build gives for imported JSX, style sheets and images. They show that a page needs a
+/// bundler.
 const NEEDS_BUNDLER: [&str; 3] = ["JSX needs a bundler", "as a style sheet", "is no script"];
 
 /// A bundler that is configured or installed in `client/` or at the project's root.
 #[derive(Debug)]
 pub struct Bundler {
     pub name: &'static str,
-    /// The file that gave it away, from the project's root.
+    /// The file by which the bundler was detected, relative to the project's root.
     sign: String,
-    /// Whether it is in `client/`, or its settings name that folder.
+    /// Whether the bundler is in `client/`, or its settings name that folder.
     knows_client: bool,
-    /// Whether it has a configuration file in `client/`, or one whose `root` names that folder. One for Vitest alone does not count.
+    /// Whether the bundler has a configuration file in `client/`, or one whose `root` names that folder. A configuration for Vitest alone
+    /// does not count.
     is_rooted_in_client: bool,
     has_plugin: bool,
 }
 
 impl Bundler {
-    /// The bundler that the project's page is left to.
+    /// Returns the author's bundler that builds the project's page, if there is one.
     pub fn of_page(script: &Script) -> Option<Self> {
         Self::all(script).find(|bundler| bundler.owns_page(script))
     }
@@ -72,12 +74,12 @@ impl Bundler {
         self.sign.rsplit_once('/').map_or("", |(folder, _)| folder)
     }
 
-    /// The line for the author, which ends with what to do next.
+    /// Returns the message that tells the author that this bundler builds the page. It ends with `advice` on what to do next.
     pub fn notice(&self, advice: &str) -> String {
         format!("the page is left to {} (see {}): {advice}", self.name, self.sign)
     }
 
-    /// How the page gets into the view of `rookery dev`.
+    /// Returns the advice on how to get this bundler's page shown in the development view of `rookery dev`.
     pub(crate) fn way_into_view(&self) -> &'static str {
         match self.name {
             _ if self.has_plugin => "the view shows it while its development server runs",

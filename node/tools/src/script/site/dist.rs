@@ -1,5 +1,5 @@
-//! A page as files for a web server. Scripts and style sheets get a hash in their names, so that browsers may keep them for good and
-//! never mix two versions. Pictures and other files keep their names, since scripts may compute those.
+//! Writes a web page as static files for a web server. Scripts and style sheets get a hash in their names, so that browsers may cache them
+//! forever and never mix two versions. Pictures and other files keep their names, since scripts may compute those.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,10 +14,11 @@ use super::document::Scripts;
 use super::{BOT, DIR, INDEX, MAIN, Site, bundler, is_a, is_source};
 use crate::script::{files_below, write};
 
-/// The files of the last build, one a line. The next one removes those that it does not write.
+/// The name of the file that lists the last build's output, one path per line. The next build removes the listed files that it does not
+/// write.
 const WRITTEN: &str = ".rookery-files";
 
-/// Manifests and lock files.
+/// The package manifests and lock files, which are left out of the built page unless a document links to them.
 const FOR_TOOLS: [&str; 12] = [
     "package.json",
     "package-lock.json",
@@ -42,7 +43,7 @@ pub(super) enum Sources {
     LeftOut,
 }
 
-/// New names by the old paths.
+/// Maps the old path of each renamed file to its new, hashed name.
 type Renamed = BTreeMap<String, String>;
 
 pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::Result<()> {
@@ -123,8 +124,8 @@ fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
         .collect()
 }
 
-/// The scripts by their new names. Imports may form circles, so the name of a script that has any depends on all scripts. One that has
-/// none, such as the client library, keeps its name as long as its code.
+/// Gives the scripts hashed names. Returns the scripts by their new names, and the map of renames. Imports may be cyclic, so the hash of a
+/// script with imports depends on all scripts. A script without imports, such as the client library, keeps its name until its code changes.
 fn scripts(site: &Site, sources: Sources) -> (BTreeMap<String, String>, Renamed) {
     let made = site.made.iter().filter(|(name, _)| is_a(name, &["js"]));
     let codes: BTreeMap<&str, &str> = made
@@ -161,7 +162,7 @@ fn scripts(site: &Site, sources: Sources) -> (BTreeMap<String, String>, Renamed)
     (scripts.collect(), renamed)
 }
 
-/// Gives a document's links the new names, and adds the old paths of all that may be links to `linked`.
+/// Rewrites an HTML document's links to the new, hashed names. Adds the old path of everything that may be a link to `linked`.
 fn relink(file: &str, html: &str, renamed: &Renamed, linked: &mut BTreeSet<String>) -> String {
     const ENDS: [char; 7] = ['"', '\'', '=', ' ', '>', '?', '\n'];
     let mut result = String::with_capacity(html.len());
@@ -182,7 +183,7 @@ fn relink(file: &str, html: &str, renamed: &Renamed, linked: &mut BTreeSet<Strin
     result
 }
 
-/// The path in the page that a link in one of its files means.
+/// Resolves a link in `file` to a path within the page.
 fn resolved(file: &str, link: &str) -> String {
     let mut parts: Vec<&str> = if link.starts_with('/') {
         Vec::new()
@@ -200,7 +201,8 @@ fn resolved(file: &str, link: &str) -> String {
     parts.join("/")
 }
 
-/// The files in `out` that the last build wrote. Builds without a list wrote `m~*`, and `main.js` with them.
+/// Lists the files in `out` that the last build wrote. If there is no list, they are `m~*` and the accompanying `main.js`, which older
+/// builds wrote.
 fn written_before(out: &Path) -> anyhow::Result<Vec<String>> {
     let list = std::fs::read_to_string(out.join(WRITTEN)).ok();
     let listed: Option<BTreeSet<&str>> = list.as_deref().map(|list| list.lines().collect());
@@ -213,7 +215,7 @@ fn written_before(out: &Path) -> anyhow::Result<Vec<String>> {
     Ok(files)
 }
 
-/// Whether `out` has a page with scripts, of which our last build wrote none.
+/// Whether `out` holds a page from another build tool: it loads scripts, and Rookery's last build wrote none of them.
 pub(super) fn has_foreign_page(out: &Path) -> bool {
     let scripts = Scripts::of(&text::read(&out.join(INDEX)).unwrap_or_default()).local;
     let is_loaded = |file: &String| scripts.iter().any(|link| Path::new(&link.file).ends_with(file));

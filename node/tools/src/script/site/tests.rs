@@ -18,7 +18,7 @@ const VITE_PAGE: Files<'_> = &[
 ];
 const HAS_VITE: &str = "\u{feff}{\"devDependencies\": {\"vite\": \"8\"}}";
 
-/// Makes a project of a page and more files, which may replace those of the page.
+/// Creates a project with the files of `page` and `more`. A file in `more` replaces one of the same name in `page`.
 fn project(page: Files<'_>, more: Files<'_>) -> (TempDir, Script) {
     let dir = tempfile::tempdir().unwrap();
     for (file, text) in [&[("match.ts", "")], page, more].concat() {

@@ -1,4 +1,4 @@
-//! Data files in a match, its tests, its page and its bots.
+//! Tests of importing data files in a match, its tests, its page and its bots.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use super::*;
 use crate::script::bots::BotScript;
 use crate::script::site::{MAIN, Site};
 
-/// Throws unless each way gives the right value, wherever it runs.
+/// A script that imports data files in every supported way, and throws if any gives a wrong value. It works in every environment.
 const EVERY_WAY: &str = r#"
 import level, { width } from "./level.tmj" with { type: "json" };
 import raw from "./level.tmj?raw";

@@ -1,11 +1,13 @@
-//! The engine gives the results of Node.js, compiled and interpreted. wasm-sdk/typescript/test/engine has the probes and the hashes that Node.js gave.
+//! Tests that the script engine, compiled and interpreted, gives the same results as Node.js. wasm-sdk/typescript/test/engine has the
+//! probes and the hashes that Node.js gave.
 
 use std::collections::BTreeMap;
 use std::process::Command;
 
 use super::*;
 
-/// With `ROOKERY_MATH=1000000`, the `node` on the path is asked, for so many arguments of each function of `Math`.
+/// Returns the hashes of Node.js's results, by default the stored ones. With `ROOKERY_MATH=1000000`, it runs the `node` on the path, with
+/// that many arguments for each function of `Math`.
 fn hashes_of_node(dir: &Path) -> BTreeMap<String, Vec<i32>> {
     let json = match std::env::var("ROOKERY_MATH") {
         Ok(count) => {

@@ -1,4 +1,4 @@
-//! Identifiers and literals of GDScript. gdlint takes only ASCII in names, so any other letter stands as its number.
+//! Formats identifiers and literals for GDScript. gdlint accepts only ASCII in names, so any other letter is replaced by its code point.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +47,8 @@ fn in_ascii(name: &str) -> String {
     name.chars().map(spell).collect()
 }
 
-/// Our names begin with `State` or have `Row` or `Input` after their first word. Only these of the engine and the add-on could be alike.
+/// Returns the GDScript class name for a type. Generated names begin with `State` or have `Row` or `Input` after their first word. So they
+/// can clash only with the add-on's `Rookery…` classes and the engine's `VisualShaderNodeInput`, and then get the prefix `Own`.
 pub(super) fn type_name(name: &str) -> String {
     let name = pascal_case(&in_ascii(name));
     match name.starts_with("Rookery") || name == "VisualShaderNodeInput" {
@@ -92,7 +93,8 @@ pub(super) fn constants(values: &[String]) -> Vec<String> {
     })
 }
 
-/// A name that is an identifier already keeps it, wherever it stands among the others.
+/// Turns names into distinct identifiers with `make`. A name that is already its own identifier keeps it, regardless of its position in the
+/// list.
 fn distinct(names: &[String], make: impl Fn(&str) -> String) -> Vec<String> {
     let wanted = |name: &String| make(&words(&spelled(name, names)).collect::<Vec<_>>().join(" "));
     let mut taken: BTreeSet<String> = names.iter().filter(|name| wanted(name) == **name).cloned().collect();
@@ -115,7 +117,7 @@ pub(super) fn warnings_off(names: &[String], members: &BTreeSet<String>) -> Stri
     text
 }
 
-/// A text in ASCII alone. Godot's strings cannot hold U+0000, and have U+FFFD in its place.
+/// Formats a GDScript string literal in pure ASCII. Godot's strings cannot hold U+0000, so it becomes U+FFFD.
 pub(super) fn literal(text: &str) -> String {
     let quote = if text.contains('"') && !text.contains('\'') {
         '\''

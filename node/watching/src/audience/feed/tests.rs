@@ -1,4 +1,4 @@
-//! An owner and a gateway, over a line that delays and loses messages.
+//! Simulates the audience feed from an owner to a gateway, over a network that delays and loses messages.
 
 use bytes::Bytes;
 use rand::prelude::*;
@@ -51,7 +51,7 @@ fn scene(when: (u64, u64)) -> Beat {
     beat(when, Change::Scene(Box::new(scene)))
 }
 
-/// A gateway watches from second 20 of a match that falls silent at second 50. Returns when each scene was shown.
+/// Simulates a gateway that starts watching at second 20 of a match whose output stops at second 50. Returns when each scene was shown.
 fn watch(seed: u64, delay_ms: u64, loss: f64, take_overs: f64) -> Vec<u64> {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
     let new_owner = || {

@@ -1,4 +1,4 @@
-//! Requests to a game's backend.
+//! Sample requests to a game's backend, for the decoding tests.
 
 use super::*;
 use crate::client::{
@@ -6,7 +6,7 @@ use crate::client::{
     RegionRequest, RelationKind, RelationRequest,
 };
 
-/// Every request in the least and in the fullest form.
+/// Sample frames of every backend request, with the fewest and with all fields.
 pub(super) fn requests() -> Vec<(&'static str, Envelope)> {
     let some = |text: &str| Some(text.to_owned());
     let call = |data, key, fresh| {

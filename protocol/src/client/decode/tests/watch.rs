@@ -1,8 +1,8 @@
-//! Requests about audiences and replays.
+//! Sample requests about audiences and replays, for the decoding tests.
 
 use super::*;
 
-/// Every request in the least and in the fullest form.
+/// Sample frames of every audience and replay request, with the fewest and with all fields.
 pub(super) fn requests() -> Vec<(&'static str, Envelope)> {
     let (target, some) = (|| "m".to_owned(), || Some("x".to_owned()));
     let one = || Payload::Json(Bytes::from_static(b"1"));

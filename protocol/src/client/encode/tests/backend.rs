@@ -1,4 +1,4 @@
-//! Messages of a game's backend.
+//! Sample messages of a game's backend, for the encoding tests.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +13,7 @@ use crate::peer;
 
 const AT: u64 = 1_700_000_000_003;
 
-/// Every message at least once, and every optional field with and without.
+/// Sample backend messages: every message at least once, and every optional field both present and absent.
 pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     let (relation, notification) = (ServerMessage::Relation, ServerMessage::Notification);
     let [friend, member] = relations();

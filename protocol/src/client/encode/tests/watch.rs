@@ -1,9 +1,9 @@
-//! Messages about audiences and replays.
+//! Sample messages about audiences and replays, for the encoding tests.
 
 use super::*;
 use crate::client::{Mark, Role};
 
-/// Every message at least once, and every optional field with and without.
+/// Sample audience and replay messages: every message at least once, and every optional field both present and absent.
 pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     let (link, data) = (MatchId::from_parts(1 << 47, 9), || {
         Bytes::from_static(&[16, 2, 0xC1, 0])

@@ -1,4 +1,4 @@
-//! A struct with strings, which keeps a callback and values of JavaScript between calls.
+//! A test library for wasm-bindgen: a struct that takes strings, and keeps a JavaScript callback and JavaScript values between calls.
 
 use js_sys::{Function, JSON};
 use wasm_bindgen::prelude::*;
@@ -18,7 +18,8 @@ impl Tally {
         Self { weigh, kept, total }
     }
 
-    /// Ignores an exception of the callback, as Rapier does.
+    /// Adds the callback's weight of `text` to the running total, and returns the text with that total. Ignores an exception of the
+    /// callback, as Rapier does.
     pub fn add(&mut self, text: &str) -> String {
         assert!(JSON::parse(text).is_err(), "the glue catches this exception");
         let weight = self.weigh.call1(&JsValue::NULL, &text.into()).ok();
@@ -34,13 +35,13 @@ impl Tally {
     }
 }
 
-/// Passes an exception of the callback on.
+/// Calls `callback`, and propagates its exception.
 #[wasm_bindgen]
 pub fn attempt(callback: &Function) -> Result<JsValue, JsValue> {
     callback.call0(&JsValue::NULL)
 }
 
-/// Panics at an exception of the callback.
+/// Calls `callback`, and panics if it throws.
 #[wasm_bindgen]
 pub fn insist(callback: &Function) -> JsValue {
     attempt(callback).unwrap()

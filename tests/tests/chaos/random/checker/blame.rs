@@ -1,7 +1,7 @@
-//! When a life of a node counts as failed, so that a match may go on without what it held.
+//! Decides when a node process counts as failed, which excuses a match for losing what that process held. It has failed if:
 //!
 //! - It was killed.
-//! - It is silent: a fault keeps it from renewing its row, **and** some running node cannot hear it. One of the two is never enough.
+//! - It is silent: a fault keeps it from renewing its lease, **and** some running node cannot reach it. One of the two is never enough.
 //! - It drained, and a fault kept it from handing everything over.
 
 use rookery_test_proxy::Trouble;
@@ -10,25 +10,27 @@ use super::super::plan::{Fault, name};
 use super::super::record::{End, Holder, Life, Ms, Record};
 use super::DRAIN_DEADLINE_MS;
 
-/// A node renews its row every 2.5 s. A verdict on a younger renewal has no witness.
+/// How old a node's last lease renewal must be before the node may count as failed. A node renews every 2.5 s, so a younger renewal is no
+/// evidence of failure.
 const UNRENEWED_MS: Ms = 3_000;
 
-/// A starved node renews late as a rule. It has failed when it has missed a renewal altogether.
+/// How old the last lease renewal of a CPU-starved node must be before it may count as failed. Such a node usually renews late, so it must
+/// miss a whole renewal.
 const STARVED_UNRENEWED_MS: Ms = 6_000;
 
 /// A node's lease of 10 s, less the 3 s that can pass between a renewal and its commit.
 const LEASE_MS: Ms = 7_000;
 
-/// A statement does not see a renewal that is committed while it runs.
+/// A margin for a statement's running time, because a statement does not see a lease renewal that is committed while it runs.
 const STATEMENT_MS: Ms = 250;
 
-/// Nodes find each other again by their seeds, every 10 s, and notice that the store is back sooner.
+/// How long the cluster may need to recover after a fault. Nodes retry their seeds every 10 s, and notice sooner that the database is back.
 pub(super) const RECOVERY_MS: Ms = 13_000;
 
-/// A draining node gives up its matches so long before its deadline.
+/// How long before its deadline a draining node gives up its matches.
 const GIVES_UP_MS: Ms = 2_000;
 
-/// No fault is shorter, so none falls between two moments that are looked at.
+/// The interval at which the checker samples the run's timeline. No fault is shorter, so none falls between two samples.
 const MOMENT_MS: usize = 100;
 
 pub(super) fn life_of<'a>(record: &'a Record, holder: &Holder) -> Option<&'a Life> {
@@ -47,7 +49,7 @@ pub(super) fn has_failed(record: &Record, holder: &Holder, at: Ms) -> bool {
     }
 }
 
-/// Whether a fault of the store has let the lease of this life run out.
+/// Whether a database fault has made this node process's lease expire by `at`.
 pub(super) fn lease_ran_out(record: &Record, holder: &Holder, at: Ms) -> bool {
     let renewed = last_renewal(record, holder, at);
     let lacked_store = |life: &Life| any_fault(record, renewed, at, |fault| takes_store(fault, life.node));
@@ -72,7 +74,8 @@ fn is_silent(record: &Record, holder: &Holder, node: usize, at: Ms) -> bool {
     is_unrenewed && moments.any(|moment| is_unheard(record, node, moment))
 }
 
-/// Whether some running node reaches this one neither directly nor through a third, which is how nodes probe each other.
+/// Whether some running node can reach `node` neither directly nor through a third node. Those are the two ways in which nodes probe each
+/// other.
 fn is_unheard(record: &Record, node: usize, at: Ms) -> bool {
     let is_paused = |node| any_fault(record, at, at, |fault| pauses(fault, node));
     let is_up = |life: &&Life| life.started <= at && life.end.as_ref().is_none_or(|(end, _)| *end > at);
@@ -86,7 +89,8 @@ fn is_unheard(record: &Record, node: usize, at: Ms) -> bool {
     is_paused(node) || !peers.iter().all(hears)
 }
 
-/// Whether a drain had reason to leave something behind by this time: it had no sound peer, or faults held it up until its deadline.
+/// Whether a draining node had an excuse at `at` for not handing everything over: it had no healthy peer, or faults delayed it until its
+/// deadline.
 fn could_not_drain(record: &Record, life: &Life, at: Ms) -> bool {
     let Some(since) = life.drained.filter(|since| *since <= at) else {
         return false;
@@ -124,7 +128,7 @@ pub(super) fn takes_store(fault: &Fault, node: usize) -> bool {
     matches!(fault, Fault::Store(nodes, trouble) if nodes.contains(&node) && *trouble != Trouble::Slow)
 }
 
-/// A connection needs both directions.
+/// Whether the fault disconnects these two nodes. Cutting either direction is enough.
 fn parts(fault: &Fault, one: usize, other: usize) -> bool {
     matches!(fault, Fault::Cut(_, links) if links.contains(&(one, other)) || links.contains(&(other, one)))
 }

@@ -1,6 +1,7 @@
-//! Writes, chat lines, mail and claims happen once and in the order of their inputs, also the last ones of a match.
+//! Checks that writes, chat lines, mail and name claims happen once and in the order of their inputs, including a match's last ones.
 //!
-//! A match that was lost or restored may have lost its latest effects. What remains of that era has no holes.
+//! A match that was lost or restored may have lost its latest effects. Those that remain from that era (the run since a start or restore)
+//! must have no gaps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,9 +109,9 @@ fn check_answers(history: &History, written: &[Stamp], all: &BTreeMap<&str, Hist
 #[derive(Clone)]
 struct Applied<'a> {
     history: &'a History<'a>,
-    /// The first and the last input that were heard of in each era.
+    /// The first and last input seen in the outputs of each era (the match's run since a start or restore).
     eras: BTreeMap<Ms, (u64, u64)>,
-    /// The era that has lost nothing: the last one of a match that has ended, or still gives reports.
+    /// The era (run since a start or restore) that must have lost no effects: the last one, if the match has ended or still sends reports.
     whole_era: Option<Ms>,
 }
 
@@ -144,7 +145,7 @@ impl<'a> Applied<'a> {
         stamps.filter(is_wanted).collect()
     }
 
-    /// Checks that each effect that has happened was ordered, and has happened once and in its turn.
+    /// Checks that each effect in `happened` was requested by an input, and happened once and in order.
     fn compare_order(&self, what: &str, is_it: impl Fn(&Input) -> bool, happened: &[Stamp], verdict: &mut Verdict) {
         let (mut seen, mut newest) = (BTreeSet::new(), BTreeMap::new());
         for &(era, number) in happened {
@@ -162,7 +163,7 @@ impl<'a> Applied<'a> {
         }
     }
 
-    /// Checks the order, and that no effect is missing.
+    /// Checks that the effects in `happened` are in order, and that none is missing.
     fn compare(&self, what: &str, is_it: impl Fn(&Input) -> bool, happened: &[Stamp], verdict: &mut Verdict) {
         self.compare_order(what, &is_it, happened, verdict);
         let is_overtaken = |stamp: &Stamp| happened.iter().any(|later| later.0 == stamp.0 && later.1 > stamp.1);

@@ -1,6 +1,7 @@
-//! A match is lost, or continues from its last save, only when every node that its row named has failed.
+//! Checks that a match is lost, or restored from its last save, only when every node named in its row has failed.
 //!
-//! The exception is a zone, a named or a `stored` match without a backup. It is held under its owner's lease, which ends without the store.
+//! The exception is a zone, a named match or a `stored` match that has no backup. It is held under its owner's lease, which expires if the
+//! owner cannot reach the database.
 
 use super::super::record::{Holder, Record, Row, Status};
 use super::blame::{has_failed, lease_ran_out};

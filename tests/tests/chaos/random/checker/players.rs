@@ -1,4 +1,5 @@
-//! What players see: inputs are applied and outputs are heard once and in order, and the end that they are told is the one in the row.
+//! Checks what players see: inputs are applied and outputs are received once and in order, and the reported end matches the match's
+//! database row.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +8,7 @@ use super::super::record::{Gap, Heard, Ms, Output, Record, Status};
 use super::blame::{RECOVERY_MS, any_fault};
 use super::{History, Kind, Verdict};
 
-/// The bits of a `seq` below its incarnation.
+/// The number of low bits of a `seq` that number the outputs. The bits above them hold the match's incarnation.
 const INCARNATION_SHIFT: u32 = 40;
 
 pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {

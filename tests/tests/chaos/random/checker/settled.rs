@@ -1,11 +1,12 @@
-//! After the faults every node is ready, every live match runs where its row says and has its backup, and nothing else runs.
+//! Checks the cluster after the faults: every node is ready, every live match runs where its row says and has its backup, and nothing else
+//! runs.
 
 use super::super::plan::name;
 use super::super::record::{End, Holder, Listed, Ms, Record, Row, Status};
 use super::blame::{any_fault, life_of, takes_store};
 use super::{DRAIN_DEADLINE_MS, History, Kind, Verdict};
 
-/// A match whose owner and backup are both gone is decided within this time.
+/// The time within which a match must be restored or declared lost once its owner and backup are both gone.
 const DECIDED_WITHIN_MS: Ms = 45_000;
 
 pub(super) fn check_match(record: &Record, history: &History, verdict: &mut Verdict) {

@@ -1,9 +1,10 @@
-//! Synced state: each copy that a client had is a state that the match had, with nobody else's secret, and the last one is that of the last output.
+//! Checks synced state. Each state that a client saw must be one that the match had, without other players' secrets. The last one must
+//! belong to the last output.
 
 use super::super::record::{State, Status};
 use super::{History, Kind, Verdict};
 
-/// As in tests/guests/witness.
+/// How many recent outputs the synced state lists. Must equal `RECENT` in tests/guests/witness.
 const RECENT: u64 = 5;
 
 pub(super) fn check(history: &History, verdict: &mut Verdict) {

@@ -12,7 +12,8 @@ const NODES: usize = 3;
 const ERA: Ms = 1_000;
 const HEALED: Ms = 100_000;
 
-/// Three nodes, and the match `m` on the first two. It has written, said and mailed to itself twice, claimed a name, and given its report.
+/// The record of a flawless run, for tests to modify. It has three nodes, and the match `m` on the first two. The match has written,
+/// chatted and mailed itself twice, claimed a name, and sent its report.
 struct Run(Record);
 
 fn holder(node: usize) -> Holder {
@@ -102,7 +103,7 @@ impl Run {
         self.0.stored.rows["m"].last().unwrap().clone()
     }
 
-    /// Makes the living nodes say what the row says.
+    /// Makes the live nodes' views of the match agree with its database row.
     fn agree(mut self) -> Self {
         let row = self.row();
         let listed = row.is_live().then(|| Listed {
@@ -167,7 +168,7 @@ impl Run {
         self.agree()
     }
 
-    /// Both players hear this instead of the report.
+    /// Makes both players receive `heard` instead of the match's final report.
     fn told(mut self, at: Ms, heard: &Heard) -> Self {
         for of_one in &mut self.0.tables[0].heard {
             of_one[2] = (at, heard.clone());
@@ -179,7 +180,7 @@ impl Run {
         self.then(at, |row| row.status = Status::Lost).told(at, &Heard::Lost)
     }
 
-    /// The match continues on the third node, from a save that had the first input alone.
+    /// Changes the run so that the match is restored on the third node, from a save that held only the first input.
     fn restored(self, at: Ms) -> Self {
         let report = Output {
             output: 2,
@@ -203,7 +204,7 @@ impl Run {
         })
     }
 
-    /// The second input finishes the match.
+    /// Changes the run so that the second input finishes the match.
     fn finished(mut self) -> Self {
         self.0.tables[0].inputs[1].orders.push("finish".into());
         let outcome = Some(output(2));

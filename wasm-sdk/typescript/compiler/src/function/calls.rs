@@ -1,4 +1,4 @@
-//! Calls and new objects: the effects that can throw.
+//! Translates calls and the creation of objects, which are the side effects that can throw.
 
 use wasm_encoder::ValType::I64;
 
@@ -11,7 +11,7 @@ use crate::script::Method;
 use crate::translator::{Origin, Translator};
 use crate::values::Value;
 
-/// The conditions under which a callee is not what has been guessed.
+/// Returns the conditions to test for a wrong guess: if any is true, `callee` is not the function `guess`.
 pub(super) fn is_not(callee: &Expr, guess: Method) -> Vec<Expr> {
     let (is_primitive, function) = (callee.clone().tag().differs(tag::OBJECT), callee.clone().payload());
     let class = function.clone().load16(object::CLASS);
@@ -42,7 +42,7 @@ impl Translator<'_> {
         matches!(value, Value::Constant(_)) || self.variables.iter().any(holds)
     }
 
-    /// Stores values above the stack without references, and returns their address.
+    /// Stores values in the slots above the operand stack, without counting references to them, and returns their address.
     fn lay_out(&mut self, values: &[Expr]) -> Expr {
         for (depth, value) in (self.depth()..).zip(values) {
             self.body.emit(FRAME.store64(self.frame.slot_at(depth), value.clone()));
@@ -103,7 +103,8 @@ impl Translator<'_> {
         self.complete_with(result, Origin::Unknown, spare);
     }
 
-    /// The helper that calls a built-in function from there.
+    /// Chooses the helper that calls a built-in function, by where the callee came from. `get`, `has` and `push` with one argument have
+    /// helpers of their own.
     fn caller_of(&self, origin: Origin, count: u16) -> Helper {
         let common = [
             ("get", Helper::CallGet),
@@ -115,7 +116,7 @@ impl Translator<'_> {
         common.into_iter().find(fits).map_or(Helper::Call, |it| it.1)
     }
 
-    /// Reads a property as a call.
+    /// Translates a property read that may run JavaScript, such as a getter, and so is treated like a call.
     pub(super) fn get(&mut self, helper: Helper, key: Expr, origin: Origin) {
         let holder = self.pop().value;
         let boxed = self.boxed(holder);

@@ -1,7 +1,7 @@
-//! Small functions without loops, such as those of vectors, are translated in the place of a call whose callee is known or guessed.
+//! Inlines small functions without loops, such as vector arithmetic, at calls whose callee is known or guessed.
 //!
-//! They get no frame. If a guard fails in one, the call is made after all. So their assignments to fields wait until the last
-//! guard has passed.
+//! Inlined functions get no frame. If a guard fails in one, the real call is made instead, so their assignments to fields are deferred
+//! until the last guard has passed.
 
 use std::collections::BTreeMap;
 
@@ -20,29 +20,30 @@ use crate::script::{Method, Unit};
 use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
-/// The steps of a callee with all that it calls.
+/// The most steps that one call may inline, counting the callee and everything that it calls.
 const STEPS_MAX: usize = 96;
 
-/// The steps of a callee with branches, of which a call runs only some.
+/// The most steps that an inlined callee with branches may have. A call runs only some of them.
 const BRANCHING_STEPS_MAX: usize = 48;
 
-/// The target of `return`.
+/// The pseudo jump target of a `return` in an inlined function.
 const END: u32 = u32::MAX;
 
-/// The steps that a function takes in, for each of its own.
+/// How many steps a function may inline for each step of its own.
 const GROWTH_MAX: usize = 4;
 
-/// The steps that a whole script takes in. The second half is kept for calls in loops.
+/// The most steps that are inlined in a whole script. The second half of this budget is reserved for calls in loops.
 const ALL_STEPS_MAX: usize = 50_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Callees {
-    /// Constants without branches, patterns or callbacks. They need no bypass.
+    /// Only constant callees without branches, array patterns or callbacks. They need no bypass (a fast path with general code to fall back
+    /// on).
     Plain,
     Any,
 }
 
-/// An assignment that waits.
+/// A field assignment in inlined code, which is deferred until the last guard has passed.
 struct Assignment {
     name: Atom,
     place: Register,
@@ -53,19 +54,20 @@ pub(super) struct Inlined {
     callees: Callees,
     steps_left: usize,
     assignments: Vec<Assignment>,
-    /// The outer variables of the callees that have been checked before the loop around this place, by callee and unit.
+    /// The outer variables of the callees whose guards were hoisted out of the enclosing loop. The key is the callee and the number of its
+    /// compiled function.
     pub(super) opened: BTreeMap<(Value, u32), Vec<Operand>>,
 }
 
-/// What a frame would have.
+/// The compile-time state of one inlined call, which stands in for its frame.
 pub(super) struct Activation<'a> {
     unit: &'a Unit<'a>,
     locals: Vec<Operand>,
-    /// Inlined code assigns to none of them, so they are read at its start.
+    /// The values of the callee's outer variables. Inlined code never assigns to them, so they are read once at its start.
     outers: Vec<Operand>,
-    /// Whether each step runs exactly once, as an assignment that waits must.
+    /// Whether each step of the inlined call runs exactly once. A deferred assignment requires that.
     is_certain: bool,
-    /// The ways to each target ahead, for which a block is open.
+    /// For each jump target that is still ahead, the edges that lead to it so far. Each such target has an open WebAssembly block.
     edges: BTreeMap<u32, Vec<Edge>>,
 }
 
@@ -97,7 +99,7 @@ impl<'a> Activation<'a> {
 }
 
 impl<'a> Translator<'a> {
-    /// None, with nothing done, if the call cannot be inlined.
+    /// Tries to inline the current call. Returns `None` and emits nothing if it cannot be inlined.
     pub(super) fn inline(&mut self, kind: CallKind, count: u16, callees: Callees) -> Option<()> {
         self.callee(kind, count)?;
         let inlined = self.try_inlining(STEPS_MAX, callees, |it, inlined| it.expand(kind, count, true, inlined))?;
@@ -116,7 +118,8 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// None, with nothing done, if the translation fails or the function or the script would grow too much.
+    /// Runs `translate` within the inlining budget. Returns `None` and emits nothing if it fails, or if the function or the script would
+    /// grow too much.
     pub(super) fn try_inlining(
         &mut self,
         steps_max: usize,
@@ -177,7 +180,7 @@ impl<'a> Translator<'a> {
         self.run(Activation::new(unit, arguments, outers, is_certain), inlined)
     }
 
-    /// The outer variables of a callee, behind guards that it is a closure of this unit.
+    /// Emits guards that `callee` is a closure of the compiled function `number`, then loads and returns its outer variables.
     pub(super) fn open(&mut self, callee: Value, number: u32) -> Option<Vec<Operand>> {
         let (unit, boxed) = (&self.script.units[number as usize], self.boxed(callee));
         self.values.note_object(callee);
@@ -196,7 +199,8 @@ impl<'a> Translator<'a> {
         })
     }
 
-    /// The outer variables of a closure that is not made, in this function or in an inlined one.
+    /// Returns the outer variables of a closure that is inlined instead of created. They come from the inlined call `within`, or else from
+    /// the current function.
     pub(super) fn outers_in_place(&mut self, unit: &Unit, within: Option<&Activation>) -> Option<Vec<Operand>> {
         self.outers(unit, |it, outer| match within {
             Some(parent) => Some(parent.held(unit.function.source(outer, parent.unit.function)?)),
@@ -216,7 +220,7 @@ impl<'a> Translator<'a> {
         (0..).zip(&unit.bindings).map(read).collect()
     }
 
-    /// Translates the function, and pushes its result.
+    /// Translates the body of an inlined function, and pushes its result.
     pub(super) fn run(&mut self, mut active: Activation, inlined: &mut Inlined) -> Option<()> {
         let (steps, base) = (&active.unit.steps, self.depth());
         inlined.steps_left = inlined.steps_left.checked_sub(steps.len())?;
@@ -250,7 +254,8 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Notes a way to a target, and returns how many blocks lie before it. None for a jump backward.
+    /// Records an edge to the jump target, and returns the branch depth: the number of open blocks before the target's. `None` for a
+    /// backward jump.
     fn add_edge(&mut self, active: &mut Activation, target: u32, base: usize) -> Option<u32> {
         let mut operands = if target == END {
             Vec::new()
@@ -280,14 +285,15 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Ends the block of the next target.
+    /// Closes the block of the next jump target, and returns the merged operands of the edges that lead there. `None` if no edge does.
     fn arrive(&mut self, active: &mut Activation) -> Option<Vec<Operand>> {
         let (_, edges) = active.edges.pop_first()?;
         self.body.code([Code::End]);
         (!edges.is_empty()).then(|| self.merge(edges))
     }
 
-    /// Returns the index of the last step that it has translated.
+    /// Translates the step at `index` of an inlined function, which may consume further steps. Returns the index of the last step
+    /// translated.
     fn inline_step(&mut self, active: &mut Activation, index: usize, inlined: &mut Inlined) -> Option<usize> {
         let unit = active.unit;
         match unit.steps[index].op {
@@ -325,7 +331,7 @@ impl<'a> Translator<'a> {
         Some(index)
     }
 
-    /// What a variable holds, behind the guard that this check needs.
+    /// Returns the value of an inlined function's variable, after emitting the guard that `check` needs.
     fn checked(&mut self, active: &Activation, variable: Variable, check: Check) -> Option<Operand> {
         let operand = active.held(variable);
         let is_set = matches!(variable, Variable::Local(local) if !active.unit.flow.is_checked[usize::from(local)]);
@@ -348,7 +354,7 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Whether the step may read what an assignment that waits would have changed.
+    /// Whether `op` may read something that a deferred assignment would have changed.
     fn misses_assignment(&mut self, op: Op, inlined: &Inlined) -> bool {
         let waits = |name: Atom| inlined.assignments.iter().any(|it| it.name == name);
         match op {

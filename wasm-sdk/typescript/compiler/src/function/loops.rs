@@ -1,4 +1,4 @@
-//! `for … of` and array patterns.
+//! Translates `for … of` loops and array destructuring patterns.
 
 use wasm_encoder::ValType::{I32, I64};
 
@@ -13,7 +13,8 @@ use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
 impl Translator<'_> {
-    /// A loop has three slots: an iterator, its `next` and a mark. An array has itself and a cursor (`wasm-sdk/typescript/engine/helpers.h`).
+    /// Translates the start of a `for … of` loop, which takes three stack slots: the iterator, its `next` method and a marker. For a plain
+    /// array, the first two hold the array and a cursor instead (`wasm-sdk/typescript/engine/helpers.h`).
     pub(super) fn begin_loop(&mut self) {
         let list = self.peek(0).value;
         let list = self.boxed(list);
@@ -62,7 +63,8 @@ impl Translator<'_> {
         }
     }
 
-    /// A pattern expects an array, whose cursor is then a constant at each element.
+    /// Translates the start of an array destructuring pattern. It guards that the value is a plain array, so that the cursor is a
+    /// compile-time constant at each element.
     pub(super) fn begin_pattern(&mut self) -> Option<()> {
         let list = self.peek(0).value;
         let list = self.values.object(&mut self.body, list)?;
@@ -73,7 +75,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// The index of the next element, if it is a constant.
+    /// Returns the index of the next element of the array that is being iterated, if it is known at compile time.
     fn cursor(&self, above: usize) -> Option<u32> {
         self.constant(above + 1)
             .filter(|bits| tag_of(*bits) == tag::UNINITIALIZED)
@@ -94,14 +96,15 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Assigns the elements of an array literal in one effect.
+    /// Assigns the elements of an array literal directly to the locals of `pattern`, as a single side effect.
     pub(super) fn unpack_literal(&mut self, pattern: &Pattern) {
         self.guard_array_loops();
         let elements = self.pop_many(pattern.locals.len());
         self.fill_pattern(pattern, elements);
     }
 
-    /// The same for a plain array that is long enough for the pattern which this step begins.
+    /// Assigns the elements of an array to the locals of the pattern that starts at the current step, as a single side effect. Guards check
+    /// that the array is plain and long enough.
     pub(super) fn unpack_array(&mut self) -> Option<()> {
         let pattern = Pattern::at(&self.unit.steps, &self.unit.flow, self.index)?;
         self.begin_pattern()?;
@@ -130,7 +133,8 @@ impl Translator<'_> {
         self.complete(spare);
     }
 
-    /// If the loop is over the entries of a Map and has another, fills the pattern and jumps past it.
+    /// Emits the fast path of a loop over a `Map`'s entries: if there is another entry, it assigns the key and the value to the pattern's
+    /// locals and jumps past the pattern.
     fn step_entries(&mut self, pattern: &Pattern) {
         let (top, first) = (self.depth(), self.depth() - 3);
         let mut misses = vec![

@@ -1,4 +1,5 @@
-//! `Math`. Its functions are computed in place or called directly, with the bits that `wasm-sdk/typescript/engine/math.cc` gives.
+//! Translates uses of `Math`. Its functions are computed inline or called directly, with results bit-identical to those of
+//! `wasm-sdk/typescript/engine/math.cc`.
 
 use wasm_encoder::ValType::{F64, I32, I64};
 
@@ -10,7 +11,8 @@ use crate::layout::{UNINITIALIZED, float};
 use crate::translator::{Origin, Translator};
 use crate::values::{Value, int_of};
 
-/// Stands for the global object among the known fields. No script can read a field of it.
+/// A placeholder for the global object in the translator's map of known field values. It cannot collide, because no script can read a field
+/// of this value.
 const GLOBALS: u64 = UNINITIALIZED;
 
 impl Translator<'_> {
@@ -28,7 +30,7 @@ impl Translator<'_> {
         self.push_original(GLOBALS, math, Origin::Global(math.name));
     }
 
-    /// Whether it has translated this step, which reads a field or a method.
+    /// Tries to translate the current step as a read of `Math.PI` or of a `Math` method. Returns whether it did.
     pub(super) fn math_property(&mut self, name: Atom, op: Op) -> bool {
         let description = self.script.description;
         let math = description.math_object.value;
@@ -47,7 +49,8 @@ impl Translator<'_> {
         true
     }
 
-    /// Computes a call of one of `Math`'s functions without a call. None, with nothing done, if it does not look like one.
+    /// Translates a call of a `Math` function without a JavaScript call. Returns `None` and emits nothing if the current call does not look
+    /// like one.
     pub(super) fn math(&mut self, kind: CallKind, count: u16) -> Option<()> {
         let (description, count) = (self.script.description, usize::from(count));
         let callee = self.peek(count);
@@ -127,7 +130,8 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// V8 divides both by the larger one, whose square is then 1, and its correction of the sum is 0.
+    /// Emits `Math.hypot(a, b)` as V8 computes it. V8 divides both operands by the larger one, so that one square is 1 and the correction
+    /// term of its sum is 0.
     fn hypot(&mut self, a: Expr, b: Expr) {
         // Their bits have the same order and need no branch. Those of NaN lie above infinity.
         let [a, b] = [a, b].map(|it| {

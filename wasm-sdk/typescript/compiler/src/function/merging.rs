@@ -1,4 +1,4 @@
-//! Where the branches of an inlined function meet, their values go to common registers. The frame knows nothing of it.
+//! Merges the branches of an inlined function where they meet, by moving their values into common registers. The frame is not involved.
 
 use wasm_encoder::ValType::{F64, I32, I64};
 
@@ -8,7 +8,7 @@ use crate::layout::{tag, tag_of};
 use crate::translator::{Knowledge, Operand, Origin, Translator};
 use crate::values::Value;
 
-/// The end of a branch.
+/// A control-flow edge in an inlined function: the operands and the known facts at the end of one branch.
 pub(super) struct Edge {
     gap: Gap,
     known: Knowledge,
@@ -20,7 +20,7 @@ fn is_bool(value: Value) -> bool {
 }
 
 impl Translator<'_> {
-    /// Comes before the jump. All arithmetic has been settled.
+    /// Creates the edge for a jump that is about to be emitted. All pending NaN guards must have been emitted already (`Values::settle`).
     pub(super) fn edge(&mut self, operands: Vec<Operand>) -> Edge {
         Edge {
             gap: self.body.gap(),
@@ -29,7 +29,7 @@ impl Translator<'_> {
         }
     }
 
-    /// Goes on with what holds on each of these edges, and returns their operands.
+    /// Merges the edges that lead to one target: keeps only the facts that hold on all of them, and returns the merged operands.
     pub(super) fn merge(&mut self, mut edges: Vec<Edge>) -> Vec<Operand> {
         let operands = (0..edges[0].operands.len())
             .map(|index| self.merge_operand(&mut edges, index))

@@ -1,4 +1,4 @@
-//! Operators. Arithmetic is that of floats, whatever the tags.
+//! Translates JavaScript operators. Arithmetic has floating-point semantics, whatever the operands' tags.
 
 use wasm_encoder::ValType::{F64, I32, I64};
 
@@ -17,7 +17,7 @@ fn has_tag(value: Value, tags: &[i32]) -> bool {
     matches!(value, Value::Constant(bits) if tags.contains(&tag_of(bits)))
 }
 
-/// Whether it is strictly equal to nothing with other bits.
+/// Whether `value` is strictly equal only to values with the same bits, so that `===` can compare the bits.
 fn is_unique(value: Value) -> bool {
     matches!(value, Value::Bool(_)) || has_tag(value, &[tag::OBJECT, tag::BOOL, tag::NULL, tag::UNDEFINED, tag::SYMBOL])
 }
@@ -30,7 +30,7 @@ fn constant(value: Value) -> Option<f64> {
     }
 }
 
-/// The result for two constants, unless it is NaN.
+/// Folds arithmetic on two constants. `None` if an operand is not a constant number, if the result is NaN, and for `%` and `**`.
 fn folded(operator: Arithmetic, a: Value, b: Value) -> Option<f64> {
     let (a, b) = (constant(a)?, constant(b)?);
     let result = match operator {
@@ -75,7 +75,7 @@ impl Translator<'_> {
         self.complete_with(call(Helper::Add, both), Origin::Text, spare);
     }
 
-    /// Whether this step is a whole instruction with an operand that is likely to be a BigInt.
+    /// Whether the current step has an operand that is likely to be a BigInt, and is the only step of its bytecode instruction.
     pub(super) fn expects_bigint(&mut self) -> bool {
         let is_whole = self.ends_instruction() && self.unit.steps[self.index - 1].at != self.step().at;
         let is_likely = |below| match self.peek(below).origin {
@@ -118,7 +118,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Whether the two operands can be whole numbers, and are at hand as such and not as floats.
+    /// Whether the two topmost operands may be integers, and have not already been converted to floats.
     pub(super) fn may_be_whole(&mut self) -> bool {
         [0, 1].into_iter().all(|below| {
             let value = self.peek(below).value;
@@ -161,7 +161,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Compares by this code for whole numbers. For other numbers a helper answers -1, 0 or 1.
+    /// Compares two likely integers with the instruction `code`. For other numbers, a helper returns -1, 0 or 1, which is compared with 0.
     fn compare_whole(&mut self, operands: (Value, Value), code: Code) -> Expr {
         let (a, b) = (self.boxed(operands.0), self.boxed(operands.1));
         let (x, y) = (
@@ -187,7 +187,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// `++` and `--`, which mostly count with small whole numbers.
+    /// Translates `++` and `--`, with a fast path for small integers, which are the usual case.
     pub(super) fn count(&mut self, by: i32) -> Option<()> {
         let value = self.pop().value;
         let Value::Boxed(boxed) = value else {
@@ -259,7 +259,8 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Compares two values that must be numbers, by the code for whole numbers or by that for floats.
+    /// Compares two values that must be numbers. Uses the instruction `codes.0` if both are known to be integers, and the float instruction
+    /// `codes.1` otherwise.
     fn as_numbers(&mut self, a: Value, b: Value, codes: (Code, Code)) -> Option<Expr> {
         if is_int(a) && is_int(b) {
             return Some(
@@ -347,7 +348,7 @@ impl Translator<'_> {
         self.push_bool(truth);
     }
 
-    /// `instanceof` and `in`.
+    /// Translates `instanceof` or `in` as a call of `helper`.
     pub(super) fn relation(&mut self, helper: Helper) {
         let (a, b) = self.pop_two();
         let both = [self.boxed(a), self.boxed(b)];

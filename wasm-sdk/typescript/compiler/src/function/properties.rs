@@ -1,4 +1,5 @@
-//! Properties and elements. Each site tries its cache or a plain array, and then a helper of `wasm-sdk/typescript/engine/caches.h`.
+//! Translates reads and writes of properties and elements. Each site first tries its inline cache or the fast path for plain arrays, and
+//! then calls a helper of `wasm-sdk/typescript/engine/caches.h`.
 
 use wasm_encoder::ValType::{I32, I64};
 
@@ -31,7 +32,8 @@ fn is_no_array(object: &Expr) -> Expr {
     object.clone().load16(object::CLASS).differs(class::ARRAY)
 }
 
-/// One comparison also refuses a key that is negative or no whole number. An array with holes has a count of 0.
+/// Returns an expression that is true if `key` is out of the array's bounds. The same comparison also rejects a key that is negative or not
+/// an integer. An array with holes has a count of 0.
 fn is_outside(array: &Expr, key: &Expr) -> Expr {
     let count = array.clone().load32(object::COUNT).then(Code::I64ExtendI32U);
     key.clone().with(Code::I64GeU, count)
@@ -48,7 +50,8 @@ fn ask_for(body: &mut Body, place: Register, helper: Expr) {
 }
 
 impl Translator<'_> {
-    /// The value of `hit`, or after a miss that of the helper, which may hand over to the interpreter.
+    /// Emits a lookup that gives `hit`, or the result of `helper` if any of `misses` is true. The helper may cause a fallback to the
+    /// interpreter.
     pub(super) fn look_up(&mut self, misses: Vec<Expr>, hit: Expr, helper: Expr) -> Value {
         let value = self.body.register(I64);
         self.body.unless(
@@ -62,7 +65,7 @@ impl Translator<'_> {
         Value::Boxed(value)
     }
 
-    /// A value that may be a primitive, with the miss for that case.
+    /// Boxes the receiver of a property access. Also returns the miss condition that it is a primitive, unless it is known to be an object.
     fn receiver(&mut self, value: Value) -> (Expr, Vec<Expr>) {
         let boxed = self.boxed(value);
         let is_primitive = (!self.values.is_object(value)).then(|| boxed.clone().tag().differs(tag::OBJECT));
@@ -152,7 +155,8 @@ impl Translator<'_> {
         self.push(element);
     }
 
-    /// The address to which a value is to be written. The helper may add the property, so this is the last guard.
+    /// Emits the lookup of the address to which a property or element will be written. The helper may add the property, so no guard may
+    /// follow.
     fn find_place(&mut self, cached: Option<(Vec<Expr>, Expr)>, helper: Expr) -> Register {
         self.values.settle(&mut self.body);
         let place = self.body.register(I32);
@@ -178,7 +182,7 @@ impl Translator<'_> {
         self.fields.insert((holder, name), value);
     }
 
-    /// Finds the place of a field without adding it.
+    /// Emits code that puts the address of an existing field into `place`. It never adds the field.
     pub(super) fn existing_place(&mut self, holder: Operand, name: Atom, place: Register) -> Option<()> {
         let object = self.values.object(&mut self.body, holder.value)?;
         let cache = self.cache(Cache::ExistingPlace, name, holder.origin);

@@ -1,6 +1,6 @@
-//! `list.some((it) => …)` and its like, whose callback only reads and computes, become a loop without a closure or a call.
+//! Compiles `list.some((it) => …)` and similar array methods to a loop without a closure or a call, if the callback has no side effects.
 //!
-//! Nothing has happened until the loop ends, so after a failed guard in any round the whole call is made after all.
+//! The loop changes nothing before it ends, so if a guard fails in any iteration, the real method is called instead.
 
 use wasm_encoder::BlockType;
 use wasm_encoder::ValType::{I32, I64};
@@ -15,31 +15,31 @@ use crate::script::Unit;
 use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
-/// The steps of a callback with all that it calls.
+/// The most steps that one callback may inline, counting everything that it calls.
 const STEPS_MAX: usize = 160;
 
-/// It also ends the search in a closure that calls itself.
+/// The most callees whose guards are hoisted out of the loop. The limit also ends the search in a recursive closure.
 const HOISTED_CALLEES_MAX: usize = 4;
 
-/// A call of a method of arrays, from the step that makes its callback.
+/// A call of an array method such as `map`, starting at the step that creates its callback.
 pub(super) struct Site<'a> {
     scan: Scan,
     callback: &'a Unit<'a>,
-    /// The first value of `reduce`.
+    /// The initial value of `reduce`. `None` for other methods.
     initial: Option<u64>,
-    /// The index of the step that calls.
+    /// The index of the step that calls the array method.
     pub(super) last: usize,
 }
 
 impl Site<'_> {
-    /// Whether it ends with a new array, which is an effect.
+    /// Whether the method returns a new array (`filter` or `map`). Creating that array is a side effect.
     pub(super) fn gathers(&self) -> bool {
         matches!(self.scan, Scan::Filter | Scan::Map)
     }
 }
 
 impl<'a> Translator<'a> {
-    /// Translates the call whose callback this step makes. None if it cannot.
+    /// Inlines the call of the array method whose callback the current step creates. `None` if it cannot be inlined.
     pub(super) fn inline_scan(&mut self) -> Option<()> {
         let site = self.scan_site(self.unit, self.index)?;
         self.try_inlining(STEPS_MAX, Callees::Any, |it, inlined| it.scan(&site, None, inlined))?;
@@ -80,7 +80,8 @@ impl<'a> Translator<'a> {
         })
     }
 
-    /// Replaces the array and its method by the result, or by the end of what has been gathered.
+    /// Emits the loop of an inlined array method. It replaces the array and the method on the stack with the result, or for `filter` and
+    /// `map` with the end address of the collected elements.
     pub(super) fn scan(&mut self, site: &Site<'a>, within: Option<&Activation>, inlined: &mut Inlined) -> Option<()> {
         let (method, list) = (self.pop().value, self.pop());
         let (elements, count) = self.scanned_elements(site, method, list.value)?;
@@ -126,7 +127,8 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Reads before the loop what each round would read alike before its first branch: `Math`, callees, and fields of outer variables.
+    /// Hoists loop-invariant reads out of the loop: the reads of `Math`, of callees and of fields of outer variables that come before the
+    /// callback's first branch.
     fn hoist(&mut self, unit: &Unit, outers: &[Operand], inlined: &mut Inlined) -> Option<()> {
         let (script, depth) = (self.script, self.depth());
         for pair in unit.steps.windows(2).take_while(|pair| pair[0].op.target().is_none()) {
@@ -153,7 +155,8 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// The address and the count of the elements, behind guards for the standard's method and an array without holes.
+    /// Returns registers with the address and the count of the array's elements. Guards check that the method is the original built-in and
+    /// that the array has no holes.
     fn scanned_elements(&mut self, site: &Site, method: Value, list: Value) -> Option<(Register, Register)> {
         let (method, array) = (self.boxed(method), self.values.object(&mut self.body, list)?);
         let array = self.body.bind(I32, array);
@@ -171,7 +174,7 @@ impl<'a> Translator<'a> {
         Some((self.body.bind(I32, array.load32(object::ELEMENTS)), count))
     }
 
-    /// Takes what the callback has returned.
+    /// Ends one iteration of an inlined array method: pops the callback's return value and updates `result`, or leaves the loop early.
     fn end_round(&mut self, scan: Scan, result: Register, element: Register, index: Register) {
         let answer = self.pop().value;
         self.values.settle(&mut self.body);

@@ -1,4 +1,4 @@
-//! Locals, outer variables and globals.
+//! Translates reads and writes of locals, outer variables and globals.
 
 use wasm_encoder::ValType::{I32, I64};
 
@@ -39,7 +39,7 @@ impl Translator<'_> {
         self.unit.bindings[usize::from(outer)]
     }
 
-    /// A base and an offset.
+    /// Returns the variable's address, as a base expression and a constant offset.
     fn address(&mut self, variable: Variable) -> (Expr, u32) {
         match variable {
             Variable::Local(local) => (FRAME.expr(), local_at(local)),
@@ -53,7 +53,7 @@ impl Translator<'_> {
         }
     }
 
-    /// What a variable holds, behind the guard that this check needs.
+    /// Returns the variable's value, after emitting the guard that `check` needs.
     fn held(&mut self, variable: Variable, check: Check) -> Value {
         let value = match (self.variables.get(&variable), variable) {
             (Some(value), _) => *value,
@@ -102,7 +102,7 @@ impl Translator<'_> {
         }
     }
 
-    /// Whether nothing can have given the variable a value yet.
+    /// Whether the variable is certain not to have been assigned yet.
     pub(super) fn is_fresh(&self, variable: Variable) -> bool {
         let (Variable::Local(local), function) = (variable, self.unit.function) else {
             return false;
@@ -132,7 +132,7 @@ impl Translator<'_> {
         self.complete(spare);
     }
 
-    /// Where no step can tell, the old value stays until the next one comes.
+    /// Marks a local as uninitialized. If no step can observe that, this emits nothing, and the old value stays until the next assignment.
     pub(super) fn uninitialize(&mut self, local: u16) {
         if self.is_checked(Variable::Local(local)) {
             self.push(Value::Constant(UNINITIALIZED));
@@ -140,7 +140,7 @@ impl Translator<'_> {
         }
     }
 
-    /// It needs no checkpoint, since a second time it does nothing.
+    /// Emits code that detaches closures from a local at the end of a loop iteration. That is idempotent, so it needs no checkpoint.
     pub(super) fn close(&mut self, local: u16) {
         let variable = u32::from(local - self.unit.function.arguments);
         let close = call(Helper::Close, [FRAME.expr(), variable.expr()]);

@@ -1,4 +1,4 @@
-// Keyboard and mouse, or two thumbs.
+// Reads the player's controls from keyboard and mouse, or from two touch sticks.
 
 import type { Controls } from "../shared/types.ts";
 import { element } from "./page.ts";
@@ -7,7 +7,7 @@ import { leftStick, rightStick } from "./touch.ts";
 const keys = new Set<string>();
 let aim = 0;
 let isHeld = false;
-/** A click between two steps fires too. */
+/** Whether the mouse was clicked since the last step, so that a quick click between two steps also fires. */
 let wasClicked = false;
 
 export function readControls(): Controls {

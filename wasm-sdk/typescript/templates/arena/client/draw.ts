@@ -47,7 +47,7 @@ export function draw(scene: Scene, own: number, nowMs: number): void {
   drawMap(scene, eye);
 }
 
-/** A far star moves along with the eye, and so seems to pass slowly. */
+/** Draws the stars with parallax: a distant star partly moves along with the camera, and so seems to pass slowly. */
 function drawStars(eye: Point): void {
   pen.fillStyle = "#8d98c9";
   for (const { x, y, far } of STARS) pen.fillRect(x + far * (eye.x - SIZE / 2), y + far * (eye.y - SIZE / 2), 4 - 3 * far, 4 - 3 * far);
@@ -79,7 +79,7 @@ function drawShip(ship: SeenShip, colour: string, name: string): void {
   }
 }
 
-/** The map shows all that this client knows: nothing beyond its sight. */
+/** Draws the minimap. It shows all that this client knows, which is nothing beyond its sight. */
 function drawMap({ ships, orbs }: Scene, eye: Point): void {
   pen.save();
   Object.assign(pen, { fillStyle: "#0b1026", strokeStyle: "#27305c", lineWidth: 40 });
@@ -112,7 +112,7 @@ function circle({ x, y }: Point, radius: number, lineWidth: number, strokeStyle:
   pen.stroke();
 }
 
-/** A halo is drawn once for each colour and then copied, which is much cheaper than `shadowBlur`. */
+/** The glow image of each colour. It is drawn once and then copied, which is much cheaper than `shadowBlur`. */
 const halos = new Map<string, OffscreenCanvas>();
 
 function glow({ x, y }: Point, radius: number, colour: string): void {

@@ -1,4 +1,4 @@
-// Beams, sparks and trails. They are for the eye only, and the match knows nothing of them.
+// Draws beams, sparks and trails. They are purely visual, and the match knows nothing of them.
 
 import { type Point, RADIUS } from "../shared/flying.ts";
 
@@ -48,7 +48,7 @@ export function drawEffects(pen: CanvasRenderingContext2D): void {
 }
 
 const TRAIL_MS = 900;
-/** By seat, for the ships that are drawn. */
+/** The recent positions of each drawn ship, by seat. */
 export const trails = new Map<number, (Point & { atMs: number })[]>();
 
 /** Draws a band through the places where a ship has just been. */

@@ -18,7 +18,7 @@ showPauses(match);
 const synced = await sync(match, State);
 // The player's own ship and shots answer at once: each input acts here, as it will in the match.
 const me = synced.predictRows(["ships", "shots.by"], act);
-/** The scene on the screen: the own ship as predicted, and the others a moment ago, between two ticks. */
+/** The scene on the screen: the player's ship as predicted, and the others as they were a moment ago, interpolated between two ticks. */
 let scene = synced.at();
 
 // `onShown` follows what is drawn, so an effect appears when and where its cause does.

@@ -1,9 +1,9 @@
-// The list of the server's mods.
+// Shows the list of the server's mods.
 
 import type { ListedModule, Rookery, RookeryError } from "@rookery/client";
 import { element } from "./page.ts";
 
-/** How often the open list of mods is refreshed, and how often the page otherwise asks whether there are any. */
+/** How often the list of mods is refreshed while it is open. While it is closed, the page checks every `LOOK_MS` whether there are any. */
 const LIST_MS = 10_000;
 const LOOK_MS = 60_000;
 
@@ -62,7 +62,7 @@ function entryOf({ module, title, author, description, players }: ListedModule):
   return entry;
 }
 
-/** Strangers write the texts of mods, so they never become markup. */
+/** Creates an element with plain text. Strangers write the texts of mods, so these must never be parsed as HTML. */
 function textOf(tag: string, className: string, textContent: string): HTMLElement {
   return Object.assign(document.createElement(tag), { className, textContent });
 }

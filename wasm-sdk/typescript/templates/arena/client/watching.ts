@@ -1,4 +1,5 @@
-// Watching, replaying and playing a mod. Each gives a match like any other, so the rest of the page hardly knows of them.
+// Opens the page's match, to play, watch or replay it, or to play a mod. Each way gives an ordinary match object, so the rest of the page
+// hardly needs to tell them apart.
 
 import type { Match, Rookery, RookeryError } from "@rookery/client";
 import type { Replay, WatchedMatch } from "@rookery/client/watch";
@@ -57,11 +58,14 @@ async function replay(game: Rookery, link: string): Promise<Match<Types>> {
   return match;
 }
 
-/** A ship is sent only to the seats near it. So the audience's view has none, and a viewer follows a pilot. */
+/**
+ * Makes a viewer follow a pilot, and sets up the button that switches to the next. A ship is sent only to the seats near it, so the
+ * audience's own view has no ships.
+ */
 function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
   const present = (): number[] => match.viewable.map(({ seat }) => seat).filter((seat) => match.players.has(seat));
   let wanted = Number(query.get("seat"));
-  /** While the wanted pilot is not in the match, another one stands in. */
+  /** Views the wanted pilot's seat, or another pilot's while that one is not in the match. */
   function follow(): void {
     const seat = [wanted, match.seat].find((seat) => present().includes(seat)) ?? present()[0];
     if (seat && seat !== match.seat) match.view(seat).catch(showError);
@@ -75,7 +79,10 @@ function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
   follow();
 }
 
-/** A mod has no links to watch and replay: the server refuses both unless the operator has granted them. */
+/**
+ * Joins a match of a mod. It shows no links to watch and replay, because the server refuses both for a mod unless the operator has allowed
+ * them.
+ */
 async function playMod(game: Rookery, module: string): Promise<Match<Types>> {
   Object.assign(element("mod"), { textContent: `Playing ${module.slice(0, 64)}`, hidden: false });
   element("back").hidden = false;

@@ -1,10 +1,10 @@
-// How bots play: those of the match, and client/bot.ts.
+// The bots' strategy, which both the match's own bots and client/bot.ts use.
 
 import { canBeHit, cellAt, distance, type Point, RANGE, SIZE } from "./flying.ts";
 import type { SeenShip } from "./state.ts";
 import type { Controls } from "./types.ts";
 
-/** Radians a step. A bot turns slowly, so a ship that keeps moving gets away. */
+/** The most that a bot turns in one step, in radians. It turns slowly, so a ship that keeps moving gets away. */
 const TURN = 0.11;
 const MIDDLE = { x: SIZE / 2, y: SIZE / 2 };
 

@@ -5,7 +5,7 @@ import { FULL_HP, type SeenShip, type Ship, Shot, type State } from "./state.ts"
 import type { Controls } from "./types.ts";
 
 export const STEP_HZ = 30;
-/** The arena is a square of cells, with at most one orb in each. */
+/** The number of cells along each side of the square arena. A cell has at most one orb. */
 export const CELLS = 14;
 export const CELL = 186;
 export const SIZE = CELLS * CELL;
@@ -80,7 +80,7 @@ export function trace(from: Point & { angle: number }, targets: Iterable<[number
   return first;
 }
 
-/** `rookery new --mod` puts this into a mod's README. */
+/** The game's rules for mod authors. `rookery new --mod` puts this text into a mod's README. */
 export const FOR_MODDERS = `\
 - x and y go from 0 to ${SIZE}, rightwards and downwards. A ship has a radius of ${RADIUS}.
 - A ship with \`hp\` 0 is a wreck, which does not move. A whole one has ${FULL_HP}.

@@ -1,4 +1,4 @@
-// The state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
+// Defines the state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
 
 import { type Infer, type Seen, t } from "rookery";
 
@@ -6,7 +6,7 @@ import { type Infer, type Seen, t } from "rookery";
 export const SIGHT = 900;
 export const FULL_HP = 100;
 
-/** Clients blend a smooth field between two ticks. */
+/** The type of a position coordinate. It is `smooth`, so clients interpolate it between two ticks. */
 const coordinate = t.fixed(1 / 16).smooth();
 
 export const Ship = t.struct({
@@ -15,14 +15,14 @@ export const Ship = t.struct({
   vx: t.fixed(1 / 16),
   vy: t.fixed(1 / 16),
   angle: t.angle(10).smooth(),
-  /** Steps until it can fire again. */
+  /** The number of steps until the ship can fire again. */
   reload: t.int(),
-  /** How many shots its pilot has fired. The match and the page make the same key of it. */
+  /** How many shots the ship's pilot has fired. The match and the page both derive a new shot's key from this count. */
   fired: t.int(),
-  /** At 0 it is a wreck. */
+  /** The ship's hit points. At 0 it is a wreck. */
   hp: t.int().default(FULL_HP),
   isShielded: t.bool(),
-  /** Shots that do double damage. The number reaches no other player's socket. */
+  /** How many double-damage shots the ship has left. Only its owner is sent this number. */
   charges: t.int().owner(),
 });
 
@@ -38,23 +38,23 @@ export const Shot = t.struct({
   length: t.int(),
   by: t.int(),
   hit: t.int(),
-  /** This stays on the server. */
+  /** The match time at which the shot was fired. It stays on the server. */
   firedMs: t.local(0),
 });
 
 export const State = t.struct({
   /** The scoreboard, which everyone sees. */
   pilots: t.bySeat(Pilot),
-  /** `history` keeps where they were, for `ctx.asSeen`. */
+  /** The ships by seat. `history` keeps their recent positions, for lag compensation with `ctx.asSeen`. */
   ships: t.bySeat(Ship).near("x", "y", { radius: SIGHT }).history(500),
-  /** By the cell that they lie in. */
+  /** The orbs, keyed by the index of the cell that each is in. */
   orbs: t.map(t.int(), Orb).near("x", "y", { radius: SIGHT }),
   shots: t.map(t.int(), Shot).near("x", "y", { radius: SIGHT }),
 });
 
-/** A ship as the match has it. */
+/** A ship with all its fields, as the match has it. */
 export type Ship = Infer<typeof Ship>;
-/** A ship as a client has it, perhaps without `charges`. */
+/** A ship as a client sees it. `charges` is missing on other players' ships. */
 export type SeenShip = Seen<typeof Ship>;
 export type Shot = Infer<typeof Shot>;
 export type Scene = Seen<typeof State>;

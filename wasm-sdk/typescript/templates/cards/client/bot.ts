@@ -9,7 +9,10 @@ import { State } from "../shared/state.ts";
 /** How often the bot looks at the table. Set it to the pace of your players. */
 const THINK_MS = 2000;
 
-/** `rookery load game` calls this with a new guest. It plays the first card that fits, and visits the lobby after each round. */
+/**
+ * Plays as a bot: it plays the first card that fits, and visits the lobby after each round. `rookery load game` calls this with the client
+ * of a new guest.
+ */
 export async function play(game: Rookery<Modules>): Promise<void> {
   const backend = new Backend(game);
   const visitLobby = async () => {

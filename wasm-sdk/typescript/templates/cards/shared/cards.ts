@@ -3,7 +3,7 @@ export const RANKS = ["2", "3", "4", "5", "6", "7", "8", "9", "10", "J", "Q", "K
 
 export type Suit = (typeof SUITS)[number];
 export type Rank = (typeof RANKS)[number];
-/** Such as "QH", the queen of hearts. */
+/** A card as its rank and suit, such as "QH" for the queen of hearts. */
 export type Card = `${Rank}${Suit}`;
 
 export const DECK: readonly Card[] = SUITS.flatMap((suit) => RANKS.map((rank): Card => `${rank}${suit}`));

@@ -1,4 +1,4 @@
-// The state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
+// Defines the state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
 
 import { type Infer, t } from "rookery";
 import { BACKS } from "./backs.ts";
@@ -9,9 +9,9 @@ export const Seated = t.struct({
   name: t.text(),
   rating: t.int(),
   back: t.enum(BACKS),
-  /** It reaches this seat's socket, and no other. */
+  /** The player's cards. They are sent only to this player's seat. */
   hand: t.list(t.enum(DECK)).owner(),
-  /** The others see how many cards, never which. */
+  /** The number of cards in the player's hand. The others see this count, but never the cards. */
   cards: t.int(),
   wins: t.int(),
   isReady: t.bool(),
@@ -23,7 +23,7 @@ export const Clock = t.struct({ endsAt: t.double(), seconds: t.int() });
 
 export const State = t.struct({
   players: t.bySeat(Seated),
-  /** Whose turn it is; 0 between rounds. */
+  /** The seat whose turn it is, or 0 between rounds. */
   turn: t.int(),
   /** The pile's top card; none before the first round. */
   top: t.optional(t.enum(DECK)),

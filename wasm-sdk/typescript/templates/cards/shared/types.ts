@@ -1,14 +1,14 @@
-// What the match and its clients say to each other, besides the state.
+// Defines the inputs and messages that the match and its clients exchange, besides the synced state.
 
 import { type Infer, t } from "rookery";
 import type Eights from "../match.ts";
 import { DECK, SUITS } from "./cards.ts";
 
-/** The match gets only the inputs that fit. */
+/** The inputs that clients can send. The match gets only those that fit this schema. */
 export const Inputs = t.tagged({
   ready: t.struct({}),
   draw: t.struct({}),
-  /** An eight names the next suit. */
+  /** Plays a card. With an eight, `suit` names the suit that must follow. */
   play: t.struct({ card: t.enum(DECK), suit: t.optional(t.enum(SUITS)) }),
 });
 export type Input = Infer<typeof Inputs>;
@@ -16,6 +16,6 @@ export type Input = Infer<typeof Inputs>;
 export interface Types {
   input: Input;
   data: { refused: string };
-  /** Gives `ctx.after` its types. */
+  /** The match's class, which gives `ctx.after` its types. */
   match: Eights;
 }

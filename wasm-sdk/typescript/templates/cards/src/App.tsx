@@ -1,4 +1,5 @@
-// The URL says where the player is, so a reload or a link leads back there: /quick, /ranked, /play/CODE or /watch/CODE.
+// The app's root component. The URL decides which screen is shown, so a reload or a link leads back there: /quick, /ranked, /play/CODE or
+// /watch/CODE.
 
 import { type Match, RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";
@@ -10,7 +11,7 @@ import { Lobby } from "./Lobby.tsx";
 import { Link, urlOf, usePath } from "./router.tsx";
 import { Table } from "./Table.tsx";
 
-/** The longest text that is shown as a code. A quick or ranked game has only its id. */
+/** The length of a room code. A quick or ranked game has no code, only its id, which is not shown as one. */
 const CODE_LENGTH = 8;
 
 const REFUSALS: Record<string, string> = {
@@ -88,7 +89,7 @@ function Room({ way, code }: { way: string; code: string }) {
   );
 }
 
-/** Covers the connection's banner while the match is paused, as during a restart of the server. */
+/** Shows a banner while the match is paused, as during a restart of the server. It covers the connection's banner. */
 function Pause({ match }: { match: Match<Types> }) {
   const [why, setWhy] = useState<string | null>(null);
   const link = useLink(game);
@@ -96,7 +97,7 @@ function Pause({ match }: { match: Match<Types> }) {
   return why && link !== "offline" && <output className="link">The game is paused. It continues when the server is back.</output>;
 }
 
-/** Shows a link to copy. Following it would give up the seat. */
+/** Shows the watch link in a prompt for copying, instead of following it, which would give up the player's seat. */
 function share(url: string, click: { preventDefault(): void }): void {
   click.preventDefault();
   prompt("Whoever opens this link watches the game:", url);

@@ -5,7 +5,7 @@ import { backend, game } from "./game.ts";
 
 const SHOWN = 5;
 
-/** The best players of a board, and the player's own place if it is below them. */
+/** Shows the best players of a leaderboard, and the player's own rank if it is below theirs. */
 export function Ranking({ board, title }: { board: string; title: string }) {
   const [entries, setEntries] = useState<Entry[]>();
   const [trouble, setTrouble] = useState("");

@@ -92,7 +92,7 @@ function statusOf({ players, turn, winner }: TableView, own: number): string {
   return players.size < 2 ? "Waiting for a second player" : "Waiting until all are ready";
 }
 
-/** It goes by the server's time, so a device with a wrong clock shows the same. */
+/** Shows the seconds left in the turn. It uses the server's time, so a device with a wrong clock shows the same. */
 function Countdown({ endsAt, seconds }: Seen<typeof Clock>) {
   const left = useSyncExternalStore(everyMoment, () => Math.min(Math.max(Math.ceil((endsAt - game.now()) / 1000), 0), seconds));
   return (

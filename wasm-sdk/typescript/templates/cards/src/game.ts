@@ -1,4 +1,4 @@
-// The one client of the page. It lives outside of React, so that it outlasts StrictMode and hot reloading.
+// Creates the page's single Rookery client. It lives outside of React, so that it survives StrictMode and hot reloading.
 
 import { Rookery } from "@rookery/client";
 import { Backend } from "@rookery/client/backend";

@@ -1,4 +1,5 @@
-// The part of the URL's path that follows Vite's `base`, such as "play/K7QXM3AB". A node needs `--page-fallback index.html` for it.
+// A minimal router. The route is the part of the URL's path after Vite's `base`, such as "play/K7QXM3AB". A node must run with
+// `--page-fallback index.html` to serve such paths.
 
 import { type ComponentProps, type MouseEvent, useSyncExternalStore } from "react";
 

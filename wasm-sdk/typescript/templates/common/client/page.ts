@@ -1,4 +1,4 @@
-// What is around the game: signing in, and the lines above and below the field.
+// The parts of the page around the game: signing in, and the status lines above and below the field.
 
 import { type Match, type MatchTypes, Rookery } from "@rookery/client";
 // This import also adds `game.watch` and `game.replay`, and lets the timeline of `rookery dev` show recordings in this page.
@@ -48,13 +48,16 @@ export function showPauses<T extends MatchTypes>(match: Match<T>): void {
   match.on("over", () => showBanner({ isPaused: false }));
 }
 
-/** Makes `<a id="watch">` or `<a id="replay">` lead to this match. Unlike the match's id, its link admits nobody to a seat. */
+/** Points `<a id="watch">` or `<a id="replay">` to this match. Unlike the match's id, the link does not let anyone take a seat. */
 export async function showLink<T extends MatchTypes>(game: Rookery, match: Match<T>, id: "watch" | "replay"): Promise<void> {
   if (isInTimeline) return;
   Object.assign(element(id), { href: `?${id}=${await game.linkTo(match)}&seat=${match.seat}`, hidden: false });
 }
 
-/** Each tab is a guest of its own, and stays that guest when it is reloaded. The client reconnects by itself. */
+/**
+ * Creates the client and signs in as a guest. By default each tab is a separate guest, and stays that guest when it is reloaded. The
+ * client reconnects by itself.
+ */
 export async function signIn(keep: "tab" | "browser" = "tab"): Promise<Rookery> {
   addEventListener("error", (event) => showStatus(event.message));
   const game = new Rookery(server, { keep });

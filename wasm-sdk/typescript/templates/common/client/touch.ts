@@ -1,4 +1,4 @@
-// Touch controls. Each half of the screen is a stick, whose middle is where the thumb came down.
+// Touch controls. Each half of the screen is a virtual joystick, centred where the thumb first touched.
 
 /** Pixels from the middle of a stick to its edge. */
 const REACH = 50;
@@ -6,9 +6,9 @@ const REACH = 50;
 /** A thumb's stick. It fires `change` when it is pressed, moved or released. */
 class Stick extends EventTarget {
   isHeld = false;
-  /** From -1 at the left to 1 at the right. */
+  /** The stick's horizontal position, from -1 at the left to 1 at the right. */
   x = 0;
-  /** From -1 at the top to 1 at the bottom. */
+  /** The stick's vertical position, from -1 at the top to 1 at the bottom. */
   y = 0;
   #ring = Object.assign(document.createElement("div"), { className: "stick" });
 

@@ -1,6 +1,6 @@
 class_name Car
 extends Node2D
-## One racer's car. The binder sets its place, its angle and its name: see its fields in the inspector.
+## One racer's car. Its Binder node sets its position, its angle and its name: see that node's fields in the inspector.
 
 const COLOURS: Array[Color] = [
 	Color("ffcf4d"),

@@ -8,12 +8,12 @@ extends RefCounted
 const POINTS := 60
 const ROAD := 46.0
 const PAD := 20.0
-## The points of the track that have a pad.
+## The indices of the track points that have a boost pad.
 const PADS: Array[int] = [6, 48]
 const THRUST := 0.55
 const STEERING := 0.11
 
-## The middle of the road.
+## The x coordinates of the road's centre line. [code]ys[/code] has the y coordinates.
 static var xs := PackedFloat64Array()
 static var ys := PackedFloat64Array()
 
@@ -35,7 +35,7 @@ static func laps_of(car: GameState.RacersRow) -> int:
 	return floori(car.passed / float(POINTS))
 
 
-## One step.
+## Moves a car by one step, according to the input.
 static func drive(row: Dictionary, input: Dictionary) -> void:
 	var car := GameState.RacersRow.new(row)
 	var controls := GameState.DriveInput.new(input)
@@ -54,7 +54,7 @@ static func drive(row: Dictionary, input: Dictionary) -> void:
 		car.passed += 1
 
 
-## How a window with [code]--autopilot[/code] drives.
+## Returns the input that drives the car in a window started with [code]--autopilot[/code].
 static func autopilot(car: GameState.RacersRow) -> Dictionary:
 	var to := point(car.passed + 3)
 	var off := atan2(to.y - car.y - 5.0 * car.vy, to.x - car.x - 5.0 * car.vx) - car.angle

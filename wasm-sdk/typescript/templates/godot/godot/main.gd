@@ -47,7 +47,7 @@ func play_later(why: String) -> void:
 	get_tree().create_timer(RETRY_SECONDS).timeout.connect(play)
 
 
-## The predictor calls this for each step. Without an input there is no step.
+## Returns the player's input for one step. The predictor calls this for each step, and makes no step if it returns null.
 func read_input(row: Dictionary) -> Variant:
 	if state.countdown > 0:
 		return null

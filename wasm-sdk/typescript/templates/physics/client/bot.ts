@@ -5,7 +5,7 @@ import { autopilot } from "../shared/autopilot.ts";
 import { run, STEP_HZ } from "../shared/running.ts";
 import { BALL, State } from "../shared/state.ts";
 
-/** `rookery dev` calls this with a new guest. */
+/** Plays as a bot. `rookery dev` calls this with the client of a new guest. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
   const synced = await sync(match, State);

@@ -5,7 +5,7 @@ import { element } from "./page.ts";
 
 const COLOURS = { red: "#ff6b6b", blue: "#5cb8ff" };
 const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
-/** Pixels a metre. */
+/** Pixels per metre. */
 const SCALE = pen.canvas.width / (2 * GROUND.x);
 
 export function draw({ runners, things, cheer }: Seen<typeof State>, own: number): void {
@@ -45,7 +45,7 @@ function drawRunner({ name, team, x, y, isKicking }: Seen<typeof Runner>, isOwn:
   pen.fillText(isOwn ? "you" : name, 0, -SCALE);
 }
 
-/** What follows is drawn in metres around this point. */
+/** Sets the canvas transform, so that what follows is drawn in metres around this point. */
 function place(x: number, y: number, angle = 0): void {
   pen.setTransform(SCALE, 0, 0, SCALE, pen.canvas.width / 2 + x * SCALE, pen.canvas.height / 2 + y * SCALE);
   pen.rotate(angle);

@@ -14,7 +14,7 @@ const SPEED = 0.5;
 
 type Synced = SyncedState<Seen<typeof State>, Types["input"]>;
 
-/** While there is one, the page draws its state in the place of the live one. */
+/** The replay of the last goal, while it runs. The page then draws its state instead of the live one. */
 export let goal: { replay: Replay<Types>; synced: Synced } | undefined;
 
 const button = element<HTMLButtonElement>("goal");

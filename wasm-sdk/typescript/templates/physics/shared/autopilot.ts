@@ -2,7 +2,10 @@ import { PITCH, type Point } from "./running.ts";
 import type { Team } from "./state.ts";
 import type { Controls } from "./types.ts";
 
-/** How bots and tests play: they run around the ball until it lies between them and the other goal, and then kick it. */
+/**
+ * Returns the controls for a bot or a test. The runner goes around the ball until the ball is between it and the opposing goal, and then
+ * kicks.
+ */
 export function autopilot(runner: Point & { team: Team }, ball: Point): Controls {
   const toGoal = Math.atan2(-ball.y, (runner.team === "red" ? 1 : -1) * (PITCH.x + 1) - ball.x);
   const toBall = Math.atan2(ball.y - runner.y, ball.x - runner.x);

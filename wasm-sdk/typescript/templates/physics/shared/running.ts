@@ -3,9 +3,12 @@
 import type { Controls } from "./types.ts";
 
 export const STEP_HZ = 60;
-/** Places and speeds are multiples of this many metres. */
+/** The precision of positions and velocities: they are multiples of this many metres. */
 export const GRAIN = 1 / 1024;
-/** Half the length and width of the pitch, and of the ground around it. Players may cross the lines, to get behind the ball. */
+/**
+ * Half the length and width of the pitch. `GROUND` is the same for the ground around it, since players may cross the lines to get behind
+ * the ball.
+ */
 export const PITCH = { x: 12, y: 7 };
 export const GROUND = { x: 14.5, y: 9 };
 export const GOAL = { depth: 1.6, halfWidth: 2.6 };
@@ -20,13 +23,13 @@ export interface Point {
 }
 
 export interface Mover extends Point {
-  /** Metres a step. */
+  /** The velocity along x, in metres per step. `vy` is that along y. */
   vx: number;
   vy: number;
   isKicking: boolean;
 }
 
-/** One step. */
+/** Moves a runner by one step, according to the controls. */
 export function run(runner: Mover, { x, y, kick }: Controls): void {
   const thrust = ((kick ? 0.7 : 1) * THRUST) / Math.max(1, Math.sqrt(x * x + y * y));
   const within = (value: number, edge: number): number => Math.min(Math.max(value, RUNNER_RADIUS - edge), edge - RUNNER_RADIUS);

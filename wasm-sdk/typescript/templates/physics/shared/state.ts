@@ -1,10 +1,13 @@
-// The state that the node keeps in sync. The match and the page both import this file.
+// Defines the state that the node keeps in sync. The match and the page both import this file.
 
 import type { RigidBody } from "@dimforge/rapier2d";
 import { type Infer, t } from "rookery";
 import { GRAIN } from "./running.ts";
 
-/** Metres from the middle of the pitch. Clients blend a smooth field between two ticks, but not over the jump to a kick-off. */
+/**
+ * The type of a coordinate, in metres from the middle of the pitch. Clients interpolate it between two ticks, but not across the jump to a
+ * kick-off.
+ */
 const coordinate = t.fixed(GRAIN).smooth({ jump: 1 });
 /** A row's body in Rapier, which stays on the server. The match gives one to each row, so it needs no default. */
 const body = t.local<RigidBody>(null as never);
@@ -12,7 +15,7 @@ const body = t.local<RigidBody>(null as never);
 const Team = t.enum("red", "blue");
 export type Team = Infer<typeof Team>;
 
-/** All that `run` reads and writes is here, so that a client can predict it. */
+/** A player on the pitch. It has every field that `run` reads and writes, so that a client can predict it. */
 export const Runner = t.struct({
   name: t.text(),
   team: Team,
@@ -25,18 +28,18 @@ export const Runner = t.struct({
 });
 export type Runner = Infer<typeof Runner>;
 
-/** The key of the ball among the things. */
+/** The ball's key in `state.things`. */
 export const BALL = 0;
 export const BAR_WIDTH = 0.3;
 
-/** What Rapier alone moves. `size` is a ball's radius, and half the length of a crate or a bar. */
+/** An object that only Rapier moves: a ball, a crate or a bar. `size` is a ball's radius, or half the length of a crate or a bar. */
 export const Thing = t.struct({
   kind: t.enum("ball", "crate", "bar"),
   size: t.float(),
   x: coordinate,
   y: coordinate,
   angle: t.angle(10).smooth(),
-  /** Where it is at a kick-off. */
+  /** The object's position at a kick-off. It stays on the server. */
   home: t.local(() => ({ x: 0, y: 0 })),
   body,
 });
@@ -46,6 +49,6 @@ export const State = t.struct({
   runners: t.bySeat(Runner),
   things: t.map(t.int(), Thing),
   goals: t.struct({ red: t.int(), blue: t.int() }),
-  /** From a goal until the next kick-off. */
+  /** The celebration of the last goal. It is set from a goal until the next kick-off. */
   cheer: t.optional(t.struct({ team: Team, hasWon: t.bool() })),
 });

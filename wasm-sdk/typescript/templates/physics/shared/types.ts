@@ -1,10 +1,10 @@
-// What the match and its clients say to each other, besides the state.
+// Defines the inputs and messages that the match and its clients exchange, besides the synced state.
 
 import { type Infer, t } from "rookery";
 
 const axis = t.float().min(-1).max(1);
 
-/** One input for each step of the client. The match gets only those that fit. */
+/** The input that a client sends for each step. The match gets only inputs that fit this schema. */
 export const Inputs = t.tagged({ run: t.struct({ x: axis, y: axis, kick: t.bool() }) });
 export type Controls = Infer<typeof Inputs>;
 

@@ -4,7 +4,7 @@ import { name, type Types } from "rookery/game";
 import { autopilot, drive, STEP_HZ } from "../shared/driving.ts";
 import { State } from "../shared/state.ts";
 
-/** `rookery dev` calls this with a new guest. */
+/** Plays as a bot. `rookery dev` calls this with the client of a new guest. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
   const synced = await sync(match, State);

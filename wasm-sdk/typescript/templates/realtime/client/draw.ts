@@ -5,7 +5,7 @@ const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRender
 const road = new Path2D(`M${TRACK.map(({ x, y }) => `${x},${y}`).join("L")}Z`);
 const BODY = new Path2D("M-15,-9H8L17,-4V4L8,9H-15Z");
 
-/** What the page keeps for one car. With a library such as PixiJS it would be an object on the stage. */
+/** The page's display object for one car. With a library such as PixiJS it would be an object on the stage. */
 export class Sprite {
   readonly car: Readonly<Car>;
   readonly colour: string;

@@ -17,11 +17,11 @@ export interface Car extends Point {
   vx: number;
   vy: number;
   angle: number;
-  /** How many points of the track it has passed. */
+  /** How many points of the track the car has passed. */
   passed: number;
 }
 
-/** The middle of the road. */
+/** The points of the road's centre line. */
 export const TRACK: Point[] = Array.from({ length: 60 }, (_, index) => {
   const around = (index / 60) * 2 * Math.PI;
   const dent = 250 * Math.max(0, -Math.cos(around)) ** 6;
@@ -42,7 +42,7 @@ export function onGrid(place: number): Car {
   return { x: TRACK[0].x - 24 - 14 * place, y: TRACK[0].y + (place % 2 ? 14 : -20), vx: 0, vy: 0, angle: 0, passed: 0 };
 }
 
-/** One step. */
+/** Moves a car by one step, according to the controls. */
 export function drive(car: Car, { turn, gas }: Controls): void {
   const away = (point: Point): number => Math.hypot(point.x - car.x, point.y - car.y);
   const thrust = PADS.some((pad) => away(pad) < PAD) ? 4 * THRUST : gas ? THRUST : 0;
@@ -57,7 +57,7 @@ export function drive(car: Car, { turn, gas }: Controls): void {
   if ([1, 2, 3].some((points) => away(ahead(car, points)) < Math.min(away(ahead(car, 0)), 3 * ROAD))) car.passed += 1;
 }
 
-/** How bots and tests drive. */
+/** Returns the controls with which bots and tests drive a car along the track. */
 export function autopilot(car: Car): Controls {
   const to = ahead(car, 3);
   const off = Math.atan2(to.y - car.y - 5 * car.vy, to.x - car.x - 5 * car.vx) - car.angle;

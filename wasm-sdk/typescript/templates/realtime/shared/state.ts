@@ -1,11 +1,11 @@
-// The state that the node keeps in sync. The match and the page both import this file.
+// Defines the state that the node keeps in sync. The match and the page both import this file.
 
 import { type Infer, t } from "rookery";
 
-/** Clients blend a smooth field between two ticks, but not over the jump back to the grid. */
+/** The type of a position coordinate. Clients interpolate it between two ticks, but not across the jump back to the starting grid. */
 const coordinate = t.fixed(1 / 16).smooth({ jump: 100 });
 
-/** All that `drive` reads and writes is here, so that a client can predict it. */
+/** A player's car. It has every field that `drive` reads and writes, so that a client can predict it. */
 export const Racer = t.struct({
   name: t.text(),
   wins: t.int(),

@@ -1,15 +1,18 @@
-// What the match and its clients say to each other, besides the state.
+// Defines the inputs and messages that the match and its clients exchange, besides the synced state.
 
 import { type Infer, t } from "rookery";
 import type Race from "../match.ts";
 
-/** One input for each step of the client. The match gets only those that fit. A `turn` of -1 is to the left. It is rounded to save bytes. */
+/**
+ * The input that a client sends for each step. The match gets only inputs that fit this schema. A `turn` of -1 is to the left, and is
+ * rounded to save bytes.
+ */
 export const Inputs = t.tagged({ drive: t.struct({ turn: t.fixed(0.01).min(-1).max(1).rounded(), gas: t.bool() }) });
 export type Controls = Infer<typeof Inputs>;
 
 export interface Types {
   input: Controls;
   data: { winner: string };
-  /** Gives `ctx.after` its types. */
+  /** The match's class, which gives `ctx.after` its types. */
   match: Race;
 }

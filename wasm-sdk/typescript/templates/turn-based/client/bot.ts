@@ -4,7 +4,7 @@ import { name, type Types } from "rookery/game";
 import { boxesAt, freeLines } from "../shared/board.ts";
 import { State } from "../shared/state.ts";
 
-/** `rookery dev` calls this with a new guest. It takes a box where it can, and avoids giving one away. */
+/** Plays as a bot: it completes a box where it can, and avoids giving one away. `rookery dev` calls this with the client of a new guest. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
   const synced = await sync(match, State);

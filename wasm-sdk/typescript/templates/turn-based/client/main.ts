@@ -14,7 +14,7 @@ const match = own && !isAlone ? await game.join<Types>(own.match) : await game.q
 showPauses(match);
 const synced = await sync(match, State);
 
-/** Where a row or column begins: lines are 1 wide, and boxes 5. */
+/** Returns the coordinate at which a row or column of the grid begins. Lines are 1 unit wide, and boxes 5. */
 const edge = (index: number): number => index + 4 * Math.floor(index / 2);
 
 const field = element<SVGSVGElement>("field");
@@ -30,7 +30,7 @@ const cells = Array.from({ length: SIDE * SIDE }, (_, cell) => {
   return rect;
 });
 
-/** Who has won the last round. A viewer who comes between two rounds has not heard it. */
+/** The text that says who won the last round. It is empty for a viewer who arrived between two rounds and so missed that message. */
 let result = "";
 match.on("data", (news) => {
   if ("winners" in news) result = `${news.winners.join(" and ")} won!`;
@@ -57,7 +57,10 @@ function show(): void {
   showScores([...players].map(([seat, { name }]) => ({ seat, text: `${name}: ${boxesOf(board, seat)}` })));
 }
 
-/** The player of the first tab is still there when the browser was closed. Further tabs are other players, so you can try the game alone. */
+/**
+ * Chooses where the guest account is stored. The first tab's player survives closing the browser. Further tabs are separate players, so
+ * you can try the game alone.
+ */
 async function whereToKeep(): Promise<"tab" | "browser"> {
   if (window !== top || sessionStorage.isFurtherTab) return "tab";
   const isFirst = await new Promise((tell) => {

@@ -1,9 +1,10 @@
-// Dots, lines and boxes are the cells of one grid: a dot has an even row and column, a box odd ones, and the others are lines.
+// The board's geometry. Dots, lines and boxes are the cells of one grid: a dot has an even row and column, a box odd ones, and the other
+// cells are lines.
 
 const BOXES = 4;
 export const SIDE = 2 * BOXES + 1;
 
-/** The seat that has each cell, or 0. */
+/** For each cell, the seat that has drawn or won it, or 0. */
 export type Board = readonly number[];
 
 export function emptyBoard(): number[] {

@@ -1,14 +1,14 @@
-// What the match and its clients say to each other, besides the state.
+// Defines the inputs and messages that the match and its clients exchange, besides the synced state.
 
 import { type Infer, t } from "rookery";
 import type Boxes from "../match.ts";
 
-/** The match gets only the inputs that fit. */
+/** The inputs that clients can send. The match gets only those that fit this schema. */
 export const Inputs = t.tagged({ draw: t.struct({ line: t.int() }) });
 
 export interface Types {
   input: Infer<typeof Inputs>;
   data: { winners: string[] } | { refused: string };
-  /** Gives `ctx.after` its types. */
+  /** The match's class, which gives `ctx.after` its types. */
   match: Boxes;
 }

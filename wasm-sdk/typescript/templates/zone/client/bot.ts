@@ -4,7 +4,10 @@ import { name, type Types } from "rookery/game";
 import { State } from "../shared/state.ts";
 import { DIRECTIONS, type Direction, ROAD, STEP_MS, towards, WIDTH } from "../shared/world.ts";
 
-/** `rookery dev` calls this with a new guest. It gathers gems, sells them in the town, and takes any offer that it can. */
+/**
+ * Plays as a bot: it gathers gems, sells them in the town, and accepts any trade offer that it can. `rookery dev` calls this with the
+ * client of a new guest.
+ */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.enter<Types>(name);
   const synced = await sync(match, State);

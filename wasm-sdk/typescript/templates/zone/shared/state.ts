@@ -1,4 +1,4 @@
-// The state that the node keeps in sync. The zones and the page both import this file. `t.local` fields stay on the server.
+// Defines the state that the node keeps in sync. The zones and the page both import this file. `t.local` fields stay on the server.
 
 import { type Infer, t } from "rookery";
 import type { Direction } from "./world.ts";
@@ -19,7 +19,7 @@ export const Walker = t.struct({
   offer: t.optional(Offer),
   id: t.local(""),
   heading: t.local<Direction | undefined>(undefined),
-  /** A key that was pressed and released between two steps counts too. */
+  /** The direction of a key that was pressed since the last step, so that a tap counts even if the key is already released. */
   tapped: t.local<Direction | undefined>(undefined),
 });
 export type Walker = Infer<typeof Walker>;
@@ -29,7 +29,7 @@ export const State = t.struct({
   walkers: t.bySeat(Walker),
   ground: t.list(t.struct({ x: t.int(), y: t.int(), thing: Thing })),
   ghost: t.optional(t.struct({ x: t.int(), y: t.int() })),
-  /** Those who stand across the border, in the next zone. */
+  /** The players who are visible across the border, in the neighbouring zone. */
   beyond: t.list(t.struct({ name: t.text(), x: t.int(), y: t.int() })),
 });
 export type State = Infer<typeof State>;

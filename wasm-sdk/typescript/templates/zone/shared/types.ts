@@ -1,10 +1,10 @@
-// What the zones and their clients say to each other, besides the state.
+// Defines the inputs and messages that the zones and their clients exchange, besides the synced state.
 
 import { type Infer, t } from "rookery";
 import type Zone from "../match.ts";
 import { Kind, Offer } from "./state.ts";
 
-/** A zone gets only the inputs that fit. */
+/** The inputs that clients can send. A zone gets only those that fit this schema. */
 export const Inputs = t.tagged({
   // A player walks on until the next one; without a `heading` they stand.
   walk: t.struct({ heading: t.optional(t.enum("north", "east", "south", "west")) }),
@@ -18,6 +18,6 @@ export const Inputs = t.tagged({
 export interface Types {
   input: Infer<typeof Inputs>;
   data: { news: string };
-  /** Gives `ctx.after` and `ctx.every` their types. */
+  /** The zone's class, which gives `ctx.after` and `ctx.every` their types. */
   match: Zone;
 }

@@ -9,7 +9,7 @@ export const DIRECTIONS = { north: [0, -1], east: [1, 0], south: [0, 1], west: [
 export type Direction = keyof typeof DIRECTIONS;
 
 export const FIRST_GOLD = 20;
-/** The shop in the town buys everything, and sells swords. */
+/** The prices of items in gold. The shop in the town buys every item, and sells swords. */
 export const PRICES = { gem: 5, sword: 30, crown: 50 };
 export type Kind = keyof typeof PRICES;
 export const COUNTER: Tile = { x: 5, y: 1 };
@@ -23,12 +23,12 @@ export interface Place {
   title: string;
   colour: string;
   exits: Partial<Record<Direction, string>>;
-  /** The zone that one can see into, and how far east of this one it lies. */
+  /** The neighbouring zone that players can see into, and how many tiles east of this zone it begins. */
   border?: { zone: string; x: number };
   rows: string[];
 }
 
-/** The upper half of a map, mirrored. */
+/** Builds a whole map from its upper half, by mirroring it. */
 const mirrored = (...rows: string[]): string[] => [...rows, ...rows.toReversed().slice(1)];
 
 const PLACES: Record<string, Place> = {
@@ -54,7 +54,7 @@ const PLACES: Record<string, Place> = {
   },
 };
 
-/** All zones named `dungeon-…` have the same map. */
+/** Returns a zone's map and surroundings. All zones named `dungeon-…` have the same map. */
 export function placeOf(zone: string): Place {
   return PLACES[zone.split("-")[0]];
 }
@@ -71,7 +71,7 @@ export function isWall(place: Place, { x, y }: Tile): boolean {
   return place.rows[y]?.[x] === "#";
 }
 
-/** The first step of the straight way to the nearest of these. */
+/** Returns the direction of the first step on the straight way to the nearest of `goals`. */
 export function towards(from: Tile, goals: readonly Tile[]): Direction {
   const left = (direction: Direction): number => Math.min(...goals.map((goal) => distance(beside(from, direction), goal)));
   return (Object.keys(DIRECTIONS) as Direction[]).reduce((best, direction) => (left(direction) < left(best) ? direction : best));

@@ -1,5 +1,5 @@
-//! Matches go back and forth between their home and the slow thread while everything else happens to them. The threads are stepped here,
-//! one at a time and in random order.
+//! Tests moving matches between their home thread and the slow thread, interleaved with all other operations on them. The test steps the
+//! threads itself, one at a time in random order.
 
 use std::sync::Arc;
 
@@ -26,14 +26,14 @@ use crate::fence::Fence;
 const SEEDS: u64 = 200;
 const STEPS: u32 = 300;
 
-/// The number of the match, of its player and of their connection.
+/// The number from which the ids of the test's match, player and connection are made.
 const NUMBER: u64 = 5;
 
 fn match_id() -> MatchId {
     MatchId::from_u128(NUMBER.into())
 }
 
-/// A home and the slow thread, which run only when they are told to.
+/// The workers of a match's home thread and of the slow thread. They run only when the test steps them.
 struct Threads {
     executor: Executor,
     home: Worker,
@@ -58,7 +58,7 @@ impl Threads {
         }
     }
 
-    /// Runs both until they have nothing to do.
+    /// Steps both workers until they are idle.
     fn settle(&mut self) {
         while [self.home.pass(), self.slow.pass(), self.home.pass()] != [Did::Nothing; 3] {}
     }
@@ -77,16 +77,16 @@ impl Threads {
     }
 }
 
-/// One player of one match, whose gateway checks all that it gets.
+/// Drives one player in one match, and checks everything that the player's gateway receives.
 struct Play<'a> {
     module: &'a Module,
     random: Xoshiro256PlusPlus,
     threads: Threads,
     epoch: u64,
     seat: Seat,
-    /// The last input that was sent.
+    /// The number of the last input that was sent.
     n: u64,
-    /// The last one that was heard again, and the `seq` of the last frame.
+    /// The number of the last input that the match echoed back. `last` is the `seq` of the last frame.
     heard: u64,
     last: u64,
     is_over: bool,
@@ -201,7 +201,7 @@ impl<'a> Play<'a> {
         }
     }
 
-    /// Checks what the gateway got since the last time: every input in order and once, and no frame before another.
+    /// Checks what the gateway has received since the last call: every input is echoed once and in order, and the frames are in order.
     fn listen(&mut self) {
         let sent = std::mem::take(&mut *self.threads.recorder.sent.lock());
         for message in sent {
@@ -227,7 +227,7 @@ impl<'a> Play<'a> {
         }
     }
 
-    /// Whatever was going on, everything has happened in the end.
+    /// Runs the threads until they are idle, and checks that every pending operation has completed.
     fn finish(mut self) {
         self.threads.settle();
         self.thaw();

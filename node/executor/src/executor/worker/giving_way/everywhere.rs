@@ -1,7 +1,7 @@
-//! Gives way at every place that steps a room, one place in each run.
+//! Tests that a worker can move to a new thread mid-call (give way) at every call site that steps a room, one call site per run.
 //!
-//! Three matches get the same commands, all in one pass. The one in the middle gives way. A caller that keeps the others' work on its stack
-//! takes that along to the stand-in, and the three then differ.
+//! Three matches get the same commands, all in one loop iteration. The move is forced during a step of the middle match. A caller that
+//! keeps the other matches' work on its stack takes that work along to the stand-in worker, and the three matches then differ.
 
 use std::collections::BTreeSet;
 use std::panic::Location;
@@ -29,13 +29,13 @@ use crate::executor::{Callbacks, Executor, Origin};
 use crate::fence::Fence;
 use crate::room::{NOT_PARKED, WorldRules};
 
-/// No other test has these matches.
+/// The ids of this test's three matches. No other test uses them.
 const MATCHES: [u64; 3] = [901, 902, 903];
 
-/// The name of a file, and a line of it.
+/// A call site: a file name and a line number.
 type Place = (String, u32);
 
-/// Where the match in the middle is still to give way.
+/// The call site at which the middle match's step must move its worker to a new thread. Cleared once that has happened.
 static CHOSEN: Mutex<Option<Place>> = Mutex::new(None);
 
 pub(super) fn give_way_if_chosen(match_id: MatchId, caller: &Location<'_>) {
@@ -49,7 +49,7 @@ fn id(number: u64) -> MatchId {
     MatchId::from_u128(number.into())
 }
 
-/// The calls of `step_room` and `finish_and_step` in the sources below a folder, but for that of the one in the other.
+/// Collects the call sites of `step_room` and `finish_and_step` in the sources under `folder`, except where the latter calls the former.
 fn places(folder: &Path, found: &mut BTreeSet<Place>) {
     for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
@@ -66,7 +66,7 @@ fn places(folder: &Path, found: &mut BTreeSet<Place>) {
     }
 }
 
-/// A synced match that sends something in each call but a tick.
+/// A test guest with synced state that sends a message from its `message`, `timer`, `answer` and `signal` handlers, but not from ticks.
 fn guest() -> Guest {
     let send = "(call $send_all @'heard')";
     let guest = Guest::new("twin").extra("state", r#"{"tables":[{"key":"none"}]}"#);
@@ -129,7 +129,7 @@ impl Triplets {
         self.push(MATCHES.map(|number| Command::Control(id(number), command())));
     }
 
-    /// Waits until each match has sent `heard` so often.
+    /// Waits until each match has sent the message `heard` `times` times, and asserts that none sent it more often.
     async fn have_heard(&self, times: usize) {
         let heard = |recorder: &Recorder| {
             MATCHES.map(|number| {

@@ -1,4 +1,5 @@
-//! What happens on a thread while one of its calls does not return. No test looks at a clock: the order of things shows who has waited.
+//! Tests what happens on an executor thread while one guest call runs for a long time. No test measures time: the order of events shows
+//! which match had to wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,10 +18,10 @@ use crate::fence::Fence;
 
 const LOOP: &str = "(loop $again (br $again))";
 
-/// Each call of the first match has so much time.
+/// The CPU budget of each guest call in these tests, in microseconds.
 const LONG_US: u64 = 1_000_000;
 
-/// One home with three matches, of which the one in the middle is of this guest.
+/// Starts an executor with one thread and three matches. Match 2 runs `guest`, and the others do nothing.
 async fn beside(guest: Guest) -> (Executor, Arc<Recorder>) {
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let (odd, calm) = (guest.component(), Guest::new("calm").component());
@@ -46,7 +47,8 @@ fn id(number: u64) -> MatchId {
     MatchId::from_u128(number.into())
 }
 
-/// Waits in a task of the runtime's one worker, so that its timers and its queue must work too.
+/// Waits until `holds` is true. It polls in a task on the runtime's only worker thread, so it also checks that this thread's timers and
+/// task queue still work.
 pub(super) async fn until(holds: impl Fn() -> bool + Send + 'static) {
     let waiting = async move {
         while !holds() {
@@ -63,7 +65,7 @@ async fn heard(recorder: &Arc<Recorder>, number: u64, is_it: fn(&Item) -> bool) 
     until(move || recorder.sent.lock().iter().any(has)).await;
 }
 
-/// No call has been cut so far. One is, and its match is still there afterwards.
+/// Asserts that the long call has not timed out yet, that it does later, and that its match is still running afterwards.
 async fn is_cut_later(executor: Executor, recorder: Arc<Recorder>) {
     assert!(
         recorder.ticks.lock().is_empty(),

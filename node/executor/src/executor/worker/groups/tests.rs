@@ -1,4 +1,4 @@
-//! Phases, and matches that tick in them on a thread whose time is simulated.
+//! Tests of tick phases, and of how the matches of a thread are grouped into them, in simulated time.
 
 use proptest::prelude::*;
 
@@ -32,7 +32,7 @@ fn matches_of_one_rate_share_few_wake_ups_evenly() {
     assert_eq!((ticks.len(), ticks.values().max()), (13, Some(&80)));
 }
 
-/// Paced matches of 20 Hz.
+/// A simulated executor thread whose matches have paced inputs and tick at 20 Hz.
 #[derive(Default)]
 struct Thread {
     groups: Groups,
@@ -69,7 +69,7 @@ impl Thread {
         }
     }
 
-    /// The sizes of the groups, the largest first.
+    /// The number of matches in each tick group, largest first.
     fn sizes(&self) -> Vec<usize> {
         let mut sizes = BTreeMap::new();
         for phase in &self.phases {

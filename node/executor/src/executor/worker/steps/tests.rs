@@ -1,4 +1,4 @@
-//! A worker whose passes are made here, and whose clock is moved by hand.
+//! Tests of an executor worker whose loop iterations and clock the test controls.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,7 +25,7 @@ use crate::fence::Fence;
 
 const MATCH: MatchId = MatchId::from_u128(1);
 
-/// A sleeping thread with one match and its player.
+/// An idle executor worker with one match and one player.
 struct Sleeper {
     executor: Executor,
     worker: Worker,
@@ -67,13 +67,13 @@ impl Sleeper {
         assert!(self.worker.may_sleep());
     }
 
-    /// Lets time pass. A pass is not made.
+    /// Advances the worker's clock without running its loop.
     fn wait(&mut self, time: Duration) {
         self.worker.clock_start -= time;
         self.executor.clock_start = self.worker.clock_start;
     }
 
-    /// Sends an input. Returns whether the thread still sleeps.
+    /// Sends an input. Returns whether the worker's thread is still asleep.
     fn send(&self, n: u64) -> bool {
         let body = UpBody::Input {
             seat: 1,
@@ -86,7 +86,7 @@ impl Sleeper {
         self.worker.shard.asleep.load(Ordering::Acquire)
     }
 
-    /// Sends an input in a frame. Returns whether the thread still sleeps.
+    /// Sends an input as an `UpBody::FrameInput`. Returns whether the worker's thread is still asleep.
     fn send_in_frame(&self, n: u64, data: &'static str) -> bool {
         let body = UpBody::FrameInput {
             seat: 1,
@@ -151,7 +151,8 @@ fn a_step_that_comes_while_the_thread_is_busy_keeps_the_time_of_its_arrival() {
     assert!(sleeper.metrics.module("game").paced_wait_seconds.get() >= 0.999);
 }
 
-/// A synced match without a pace that echoes "!", and whose inputs of one byte have proved quiet. Returns the next input's number.
+/// Starts a match with synced state and unpaced inputs that echoes only "!". Sends one-byte inputs until the worker has learned that they
+/// cause no output and need not wake it. Also returns the next input's number.
 fn with_quiet_inputs() -> (Sleeper, u64) {
     let echo = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then (call $send_all (local.get $ptr) (local.get $len))))";
     let guest = Guest::new("game").extra("state", r#"{"tables":[{"key":"none"}]}"#);

@@ -1,4 +1,4 @@
-//! The thread's part in the writes of its rooms: it hands them on, and takes the store's answers.
+//! The worker's side of its rooms' database writes: it submits them, and handles the database's answers.
 
 use rookery_protocol::client::LastCommits;
 use rookery_protocol::{MatchId, PlayerId};
@@ -8,7 +8,7 @@ use crate::executor::worker::Worker;
 use crate::room::RoomEffect;
 
 impl Worker {
-    /// Hands on the effects of a room that may leave, or its end if none is left.
+    /// Submits a room's effects that are cleared for sending. Once no effect is outstanding, submits the match's end, if it is over.
     pub(in crate::executor::worker) fn write(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
@@ -32,7 +32,7 @@ impl Worker {
         }
     }
 
-    /// Begins the write of a zone that is due. There is at most one for all events of a pass.
+    /// Starts a zone's next database write if one is due. One write covers all events of a worker's loop iteration.
     pub(in crate::executor::worker) fn write_zone_log(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
@@ -45,7 +45,7 @@ impl Worker {
         }
     }
 
-    /// The store has answered a write of a zone under this epoch. What has waited for it leaves.
+    /// Handles the database's answer to a zone's write under `epoch`, and sends the output that was waiting for it.
     pub(in crate::executor::worker) fn log_written(&mut self, slot: usize, epoch: u64, lost: Option<&[PlayerId]>) {
         let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.first_epoch <= epoch) else {
             return;
@@ -57,8 +57,8 @@ impl Worker {
         self.touch(slot);
     }
 
-    /// An effect was performed. A swap or the match's end may wait for that, also while the room does not take the answer.
-    /// False if the answer is stale: the effect was handed on again under a later epoch, and gets its answer there.
+    /// Records that an effect was performed, even if the room cannot take the answer yet: a swap of the match's row, or its end, may be
+    /// waiting for that. Returns false if the answer is stale, because the effect was resubmitted under a later epoch.
     pub(in crate::executor::worker) fn performed(&mut self, match_id: MatchId, epoch: u64, id: EffectId) -> bool {
         let Some(slot) = self.slot(match_id) else { return false };
         self.touch(slot);
@@ -66,7 +66,8 @@ impl Worker {
         writes.is_some_and(|writes| writes.answered(epoch, id))
     }
 
-    /// The store has refused the effects of this epoch.
+    /// Handles the database's refusal of effects written under `epoch`. Drops the match, unless it is frozen or has a new epoch: then the
+    /// effects are resubmitted later.
     pub(in crate::executor::worker) fn fenced(&mut self, slot: usize, epoch: u64) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         if owned.writes.epoch != Some(epoch) {
@@ -81,7 +82,7 @@ impl Worker {
         self.drop_room(slot);
     }
 
-    /// The store has answered the end of a match under this epoch.
+    /// Handles the database's answer to the write of a match's end under `epoch`.
     pub(in crate::executor::worker) fn end_written(&mut self, slot: usize, epoch: u64, commits: Option<LastCommits>) {
         if let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.room.epoch() == epoch)
             && let Some(ending) = &mut owned.writes.ending

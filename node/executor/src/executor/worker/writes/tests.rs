@@ -1,4 +1,5 @@
-//! A thread that is stepped here, with one match that asks for an effect when somebody joins.
+//! Tests of how a worker hands on a match's effects and its end. The test steps the worker, whose one match requests an effect when a
+//! player joins.
 
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ struct Thread {
 }
 
 impl Thread {
-    /// The match is held under the lease, and has asked for its effect.
+    /// Creates a worker whose match runs under the node's lease and has requested its effect. Also returns the effect's id.
     fn new(save_every_ms: Option<u64>) -> (Self, EffectId) {
         let guest = Guest::new("clerk")
             .on("join", "(call $claim (i32.const 1) @'desk') (call $ok)")
@@ -69,7 +70,7 @@ impl Thread {
         effects.drain(..).map(|wanted| (wanted.epoch, wanted.id)).collect()
     }
 
-    /// Runs the thread, and returns the ends that it has handed on: their epochs, and whether they have a state.
+    /// Runs the worker, and returns the match ends that it has reported: the epoch of each, and whether it includes a saved state.
     fn ends(&mut self) -> Vec<(u64, bool)> {
         while self.worker.pass() != Did::Nothing {}
         let ends = self.recorder.ends.lock();

@@ -1,42 +1,46 @@
-//! Tells one client how fast to make its inputs, so that they wait just long enough to hide its jitter.
+//! Tells one client how fast to produce its inputs, so that they are buffered just long enough to hide its jitter.
 //!
-//! Pure. It sees how long each input will wait. A wait that is longer than one shortly before means that the earlier input came late by
-//! the difference: that is the jitter. A client that pauses, or whose clock drifts, shows no such rise. The pace steers the longest wait to
-//! the jitter plus half a step, so the latest input still has that to spare; for long steps, [`SPARE_MAX_MS`].
+//! Pure. It sees how long each input will wait. If a wait is longer than a recent one, the earlier input was late by the difference: that
+//! is the jitter. A client that pauses, or whose clock drifts, shows no such rise. The advised rate steers the longest wait towards the
+//! jitter plus a margin for the latest input. The margin is half a step, and at most [`SPARE_MAX_MS`].
 
 #![deny(clippy::disallowed_methods)]
 
-/// Waits are collected for so long, and then answered with a pace.
+/// The period over which inputs' waiting times are collected before the client is told a new sending rate.
 const PERIOD_MS: u64 = 250;
 
-/// The jitter is the second highest of so many periods, 8 s: one hiccup adds no delay, and one that recurs is covered.
+/// How many periods (8 s in all) the jitter estimate covers. It is their second highest value, so a single hiccup adds no delay, and a
+/// recurring one is covered.
 const PERIODS: usize = 32;
 
-/// A longer delay is a stall or a rest. Covering it would cost more than standing still does.
+/// The largest delay that counts as jitter. A longer one is a network stall or a pause of the client, and buffering for it would cost more
+/// than the brief standstill does.
 pub(super) const JITTER_MAX_MS: u64 = 300;
 
-/// Time to spare covers delays that the jitter has not shown, such as one frame of a screen of 60 Hz. They do not grow with a step.
+/// The largest safety margin added to the jitter. It covers delays that the measurement has missed, such as one frame of a 60 Hz screen,
+/// which do not grow with the step length.
 const SPARE_MAX_MS: f32 = 1_000.0 / 60.0;
 
-/// A wait that is off is mended in about this time. A pace shows in the waits only a round trip and 400 ms later, so with a shorter time
-/// distant clients would overshoot.
+/// The approximate time in which an error in the inputs' waiting time is corrected. A new rate takes a round trip plus 400 ms to show in
+/// the waits, so with a shorter time distant clients would overshoot.
 const SETTLE_MS: f32 = 1_500.0;
 
-/// What remains off for this long is taken for a clock that runs at another speed, up to [`DRIFT_MAX`].
+/// An error in the waiting time that persists for this long is attributed to drift of the client's clock, up to [`DRIFT_MAX`].
 const DRIFT_MS: f32 = 6_000.0;
 const DRIFT_MAX: f32 = 0.05;
 
-/// A wait that is off by more is what a stall has left, and says nothing of the clock.
+/// The largest error in the waiting time that is used to estimate clock drift. A larger one is left over from a stall.
 const DRIFT_WITHIN_MS: f32 = 60.0;
 
-/// A player sees their own row move at this pace, so it stays near 1 unless there is a backlog.
+/// The lowest sending rate that a client is told, relative to the nominal rate. Players see their own entity move at this rate, so it stays
+/// near 1 unless there is a backlog.
 const PACE_MIN: f32 = 0.5;
 const PACE_MAX: f32 = 1.08;
 
 #[derive(Debug, Default)]
 pub(super) struct Governor {
     period: Option<Period>,
-    /// The last wait of the period before.
+    /// The waiting time of the most recent input, with which the next period's first input is compared.
     last_wait_ms: Option<f32>,
     rises_ms: [u16; PERIODS],
     periods: usize,
@@ -54,7 +58,7 @@ struct Period {
 }
 
 impl Governor {
-    /// An input has arrived that will wait so long.
+    /// Records the arrival of an input that will wait `wait_ms` in its buffer.
     pub(super) fn arrived(&mut self, now_ms: u64, wait_ms: f32) {
         let period = self.period.get_or_insert(Period {
             from_ms: now_ms,
@@ -68,7 +72,7 @@ impl Governor {
         self.last_wait_ms = Some(wait_ms);
     }
 
-    /// The next input begins anew after a rest: its wait is not compared with those before.
+    /// Resets the measurement after the client has paused, so that the next input's wait is not compared with earlier ones.
     pub(super) fn rested(&mut self) {
         (self.period, self.last_wait_ms) = (None, None);
     }
@@ -77,7 +81,7 @@ impl Governor {
         self.jitter_ms.into()
     }
 
-    /// Returns the client's pace in thousandths, if a period is over.
+    /// Returns the sending rate for the client, in thousandths of the nominal rate, if a measurement period has ended.
     pub(super) fn advise(&mut self, now_ms: u64, step_ms: f32) -> Option<u16> {
         let period = self.period.take_if(|period| now_ms >= period.from_ms + PERIOD_MS)?;
         // The first inputs after a stall come at once, however even the connection is.

@@ -1,4 +1,5 @@
-//! Buffers and governor in a closed loop with a client that follows its pace, over a line with seeded delays.
+//! Simulates input pacing as a closed loop: the input buffers, the rate governor, and a client that follows the requested pace, over a
+//! network with seeded delays.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -24,7 +25,7 @@ fn input(seat: Seat, n: u64, name: &str) -> Input {
     }
 }
 
-/// The seats and numbers of the inputs that leave before this tick.
+/// Takes the buffered inputs that are due before the tick at `now_ms`, and returns their seats and numbers.
 fn tick(pacing: &mut Pacing, now_ms: u64) -> Vec<(Seat, u64)> {
     std::iter::from_fn(|| match pacing.next(now_ms, now_ms)? {
         Due::Input { input, .. } => Some((input.seat, input.n)),
@@ -39,12 +40,12 @@ struct Line {
     tick_hz: u32,
     delay_ms: u64,
     jitter_ms: u64,
-    /// So many inputs leave together.
+    /// How many inputs the client sends together.
     burst: usize,
     clock: f64,
-    /// Nothing arrives during these times.
+    /// Time ranges in which the network delivers no input.
     stalls: Vec<std::ops::Range<u64>>,
-    /// The client makes inputs in the frames of a screen of 60 Hz.
+    /// Whether the client generates inputs only on the frames of a 60 Hz display.
     has_frames: bool,
 }
 
@@ -59,7 +60,7 @@ const CLEAN: Line = Line {
     has_frames: true,
 };
 
-/// For each tick of a minute: its time, and the waits of its steps.
+/// The result of one simulated minute: each tick's time and how long each of its inputs waited, and the expected number of inputs per tick.
 struct Played(Vec<(u64, Vec<u64>)>, usize);
 
 impl Played {
@@ -128,7 +129,8 @@ fn play(line: &Line, seed: u64) -> Played {
     Played(played, per_tick)
 }
 
-/// Checks the share of even ticks after the first second, and the mean wait after the first ten.
+/// Asserts that at least the fraction `even_min` of the ticks after the first second get exactly the expected number of inputs. Also
+/// asserts that the mean wait after the first ten seconds is at most `wait_max_ms`.
 #[track_caller]
 fn check(line: Line, even_min: f64, wait_max_ms: f64) {
     for seed in 0..12 {

@@ -1,4 +1,5 @@
-// A zone in the plain way: bags travel in the transfer, are written in `leave`, and come from the gate.
+// A straightforward zone script for the world simulation. A player's inventory (bag) comes from the join gate, travels in transfers, and
+// is written to storage in `leave`.
 export default class {
   static manifest = { name: "land", maxPlayers: 5, backend: true, graceMs: 1500, durability: "stored" };
   heroes = new Map();

@@ -13,20 +13,20 @@ use crate::room::SavedState;
 
 #[derive(Default)]
 pub(super) struct Store {
-    /// The live zones.
+    /// The current epoch of each live zone.
     pub(super) epochs: BTreeMap<MatchId, u64>,
     pub(super) journals: BTreeMap<MatchId, BTreeMap<u64, JournalPiece>>,
     pub(super) saves: BTreeMap<MatchId, SavedState>,
     pub(super) receipts: BTreeMap<MatchId, Bytes>,
     pub(super) places: BTreeMap<PlayerId, (Option<MatchId>, u64)>,
     pub(super) bags: BTreeMap<PlayerId, Bytes>,
-    /// The things that were paid for.
+    /// The items that players have paid for.
     pub(super) charges: Vec<String>,
     applied: BTreeSet<(MatchId, EffectId)>,
 }
 
 impl Store {
-    /// The version of a place that is free.
+    /// Returns the version of the player's place row if no live zone holds the player, and otherwise `None`.
     pub(super) fn free_version(&self, player: PlayerId) -> Option<u64> {
         let (holder, version) = self.places.get(&player).copied().unwrap_or_default();
         holder
@@ -64,7 +64,7 @@ impl Store {
         Some(lost)
     }
 
-    /// Applies a request once, and returns its answer.
+    /// Applies a zone's effect idempotently, and returns its answer.
     pub(super) fn perform(&mut self, zone: MatchId, id: EffectId, effect: &Effect) -> Vec<Entry> {
         let is_new = self.applied.insert((zone, id));
         let data = match effect {

@@ -1,4 +1,4 @@
-//! Which compiler `rookery build` and scripts/wasm-target take, among stand-ins that only say their versions.
+//! Tests which Rust compiler `rookery build` and scripts/wasm-target choose, using mock compilers that only report their versions.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use super::*;
 
 const OLD: &str = "1.85.0";
-/// As a text, this is less than the SDK's version.
+/// A Rust version that is newer than the SDK requires, but sorts before it when compared as text.
 const NEW: &str = "1.200.0-nightly";
 
 fn program(path: &Path, body: &str) {
@@ -19,7 +19,7 @@ fn library_in(root: &Path) -> PathBuf {
     root.join("lib/rustlib").join(TARGET).join("lib/libstd-0123.rlib")
 }
 
-/// Makes a compiler with the target.
+/// Creates a mock `rustc` of this version below `root`, with the WebAssembly target installed.
 fn rustc_in(root: &Path, version: &str) -> PathBuf {
     let (rustc, sysroot) = (root.join("bin/rustc"), root.display());
     program(
@@ -57,7 +57,7 @@ fn a_build_takes_the_first_compiler_that_the_sdk_accepts_and_names_the_others() 
 }
 
 /// Runs scripts/wasm-target with compilers of these versions in `GUEST_RUSTC`, on the path, in the cache and in Debian's lists. Returns the
-/// folder of the one that it reports, or else what it says. No package can be fetched.
+/// folder of the compiler that it chooses, or else its error output. No package can be fetched.
 fn reported([named, own, cached, offered]: [&str; 4]) -> Result<String, String> {
     let dir = tempfile::tempdir().unwrap();
     let (root, cache) = (dir.path(), dir.path().join("rookery/wasm-target"));

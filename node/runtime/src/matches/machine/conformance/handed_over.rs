@@ -1,4 +1,4 @@
-//! A match continues in a new process, from nothing but the image of its guest and the host's part. A thousand events
+//! Tests that a match continues in a new process from nothing but its guest's memory snapshot and its `HostPart`. A thousand events
 //! later it has had the same outputs and has the same bits in memory as the original.
 
 use std::process::Command;
@@ -11,9 +11,9 @@ use super::{
 use crate::wasm::Image;
 use crate::wasm::module::digest_of;
 
-/// The directory in which the other process left a match.
+/// The environment variable that gives the child process the directory in which the parent has left a match.
 const HANDED_OVER: &str = "ROOKERY_CONFORMANCE_MATCH";
-/// The files in the directory. The last one is the answer.
+/// The names of the files in the hand-over directory. The last, `PLAYED`, is the child process's result.
 const COMPONENT: &str = "component.wasm";
 const IMAGE: &str = "image";
 const PART: &str = "part";
@@ -75,7 +75,7 @@ fn hand_over(candidate: &Candidate, play: &mut Play<'_>, rest: &str, dir: &Path)
     }
 }
 
-/// The other half of the test above, in a process of its own.
+/// The child process's half of the hand-over test: continues the match in `dir`, and writes its transcript there.
 fn go_on_in_the_new_process(dir: &Path) {
     let left = |file: &str| read(&dir.join(file));
     let Candidate { module, .. } = candidate(left(COMPONENT));
@@ -93,7 +93,7 @@ fn go_on_in_the_new_process(dir: &Path) {
 }
 
 impl Play<'_> {
-    /// Continues the match. Returns what came out of it, and the hashes of its image and of the host's part at the end.
+    /// Continues the match with `script`. Returns the transcript, followed by the hashes of the final memory snapshot and `HostPart`.
     fn rest(&mut self, script: &str) -> String {
         self.transcript.clear();
         self.run(script);

@@ -1,5 +1,5 @@
-//! Components that were built once and are never rebuilt (tests/kept). This version and every later one must play them
-//! as on the day when they were built. Nothing here is ever regenerated.
+//! Tests compatibility with components that were built once and are never rebuilt (tests/kept). This version and every later one must play
+//! them as on the day when they were built. Nothing here is ever regenerated.
 
 use super::{Candidate, Path, Play, candidate, check, read};
 use crate::wasm::module::digest_of;

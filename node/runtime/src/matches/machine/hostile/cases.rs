@@ -1,4 +1,4 @@
-//! The table of misbehaviour: what the guest does, in which export, and the expected result. `hostile` plays each case
+//! The table of test cases for misbehaving guests: what the guest does, in which export, and the expected result. `hostile` plays each case
 //! against a match. `scripts/bench hostile` plays them against a node, with the components written to files.
 //!
 //! In a body, `@out` stands for an address and length outside of memory, and `@huge` for 15 MiB of memory.
@@ -13,7 +13,7 @@ pub(super) struct Case {
     pub(super) name: String,
     /// The export that misbehaves.
     pub(super) export: &'static str,
-    /// The export that is called from outside to cause it.
+    /// The export that the test calls to trigger the misbehaviour.
     pub(super) trigger: &'static str,
     pub(super) guest: Guest,
     pub(super) expected: Expected,
@@ -24,13 +24,13 @@ pub(super) struct Case {
 pub(super) enum Expected {
     /// The call is aborted and undone, with a failure of this kind and these words in its message.
     Undone(TrapKind, &'static str),
-    /// The same, but the guest cannot be captured, so the match ends.
+    /// The call is aborted with a failure of this kind and message, and the match ends because its guest cannot be snapshotted.
     Fatal(TrapKind, &'static str),
     /// The call returns and has done no harm.
     Borne,
-    /// The same, but not all of its log lines are written.
+    /// The call returns and has done no harm, but not all of its log lines are written.
     Unwritten,
-    /// The call takes as long as the length of its message demands.
+    /// The call returns after a time that is proportional to the length of its message.
     Slow,
 }
 
@@ -63,7 +63,7 @@ pub(super) const EXPORTS: &[&str] = &[
 
 const LOOP: &str = "(loop $again (br $again))";
 
-/// Every import: a call with invalid arguments, a call in an endless loop, and the result of the loop.
+/// For every import: its name, a call with invalid arguments, a call to repeat in an endless loop, and the expected result of that loop.
 const IMPORTS: &[(&str, &str, &str, Expected)] = &[
     (
         "room.send",
@@ -202,7 +202,7 @@ const REFUSED_REQUESTS: Expected = Undone(
 const TOO_MUCH_AT_ONCE: Expected = Undone(TrapKind::Bytes, "more data at once than the host takes from a module");
 const OUT_OF_TIME: Expected = Undone(TrapKind::Time, "ms of CPU time in one call");
 
-/// Imports that take bytes or text, each with too much of it. All of it lies in the guest's memory.
+/// Calls that pass too many bytes to each import that takes bytes or text. All of the data lies within the guest's memory.
 const TOO_LARGE: &[(&str, &str)] = &[
     ("room.send", "(call $send_all @huge)"),
     (
@@ -239,7 +239,7 @@ const TOO_LARGE: &[(&str, &str)] = &[
     ("content.read", "(call $content_read (i32.const 1) @'c' @huge)"),
 ];
 
-/// Other ways to misbehave on a message.
+/// Further ways to misbehave in the `message` export, each with its name, body and expected result.
 const MESSAGES: &[(&str, &str, Expected)] = &[
     (
         "memory, a little at a time",
@@ -345,7 +345,7 @@ const MESSAGES: &[(&str, &str, Expected)] = &[
     ),
 ];
 
-/// Functions and data that the bodies use.
+/// The WebAssembly functions and data that the cases' bodies use.
 const ITEMS: &str = "
     (table $t 1 funcref)
     (func $spin (param $n i32)
@@ -506,11 +506,10 @@ pub(super) fn all() -> Vec<Case> {
     cases
 }
 
-/// Turns of a loop for each byte of a message to the guest with adjustable duration. Some thousand bytes take the time
-/// of a call.
+/// How many loop iterations the adjustably slow guest runs for each byte of a message. A few thousand bytes use up a call's time budget.
 const SPINS_A_BYTE: u32 = 65_536;
 
-/// Fills a megabyte of memory with data that does not compress.
+/// A WebAssembly function that fills a megabyte of memory with incompressible data.
 const FILL: &str = "
     (global $filled (mut i32) (i32.const 0))
     (global $noise (mut i64) (i64.const 88172645463325252))
@@ -524,7 +523,7 @@ const FILL: &str = "
         (local.set $at (i32.add (local.get $at) (i32.const 8)))
         (br_if $again (i32.and (local.get $at) (i32.const 0xfffff)))))";
 
-/// Fills its memory, a megabyte with each message, and traps from then on.
+/// A guest that fills one megabyte of its memory with each message, and traps once it has filled `mib`.
 pub(super) fn hoard(mib: u32) -> Guest {
     let fill = format!(
         "(if (i32.ge_u (global.get $filled) (i32.const {mib})) (then unreachable))
@@ -533,7 +532,7 @@ pub(super) fn hoard(mib: u32) -> Guest {
     guest("message", &fill).pages(16 * (mib + 2)).with(FILL)
 }
 
-/// Fills six megabytes with each message, and starts again after this many.
+/// A guest that overwrites six megabytes with each message, wrapping around after `mib` megabytes.
 fn rewriting(mib: u32) -> Guest {
     let fill = format!(
         "(loop $again (call $fill (global.get $filled))
@@ -543,7 +542,7 @@ fn rewriting(mib: u32) -> Guest {
     guest("message", &fill).pages(16 * (mib + 2)).with(FILL)
 }
 
-/// Fills its seats with bots at a message, and kicks all of them. Each `leave` takes this many turns of a loop.
+/// A guest that fills its seats with bots on a message, and kicks all of them. Each `leave` runs `spins` loop iterations.
 fn thrown_out(spins: u32) -> Guest {
     let all = "(loop $again (call $add_bot @'b' (i32.const 800)) (call $kick (i32.load (i32.const 804)) @'')
         (local.set $i (i32.add (local.get $i) (i32.const 1))) (br_if $again (i32.lt_u (local.get $i) (i32.const 400))))";

@@ -1,15 +1,16 @@
-//! What a script carries into a version that differs: timers, classes and their functions. `wasm-sdk/typescript/test` has the cases that one version
-//! can show, and `rookery_script` the warnings that need no engine.
+//! Tests what a script's match keeps across an upgrade to a different version: timers, classes and their functions.
+//! `wasm-sdk/typescript/test` has the cases that need only one version, and `rookery_script` the warnings that need no engine.
 
 use rookery_script::Cache;
 
 use super::packages::with_files;
 use super::*;
 
-/// For the files of the SDK.
+/// The build cache for the SDK's files, shared by these tests.
 static CACHE: Cache = Cache::new();
 
-/// A match that evaluates its messages, after these lines and with these members.
+/// Builds a module whose match evaluates its messages as code. `head` precedes the match's class, `members` go into it, and `files` are
+/// further files of the project.
 fn version(head: &str, members: &str, files: &[(&str, &str)]) -> Module {
     let (dir, text) = (
         tempfile::tempdir().unwrap(),

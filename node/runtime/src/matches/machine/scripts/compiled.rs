@@ -1,4 +1,4 @@
-//! A script does the same compiled and interpreted. The other tests of scripts run compiled.
+//! Tests that a script behaves the same compiled and interpreted. The other tests of scripts run compiled.
 
 mod flow;
 mod programs;
@@ -17,12 +17,12 @@ pub(super) fn interpreted(text: &str) -> Module {
     engine().compile(&component).unwrap()
 }
 
-/// What a new match answers.
+/// Starts a new match, sends it `input`, and returns its reply.
 fn answer(module: &Module, input: &str) -> String {
     started(module, 1).run(input)
 }
 
-/// Each is the body of a function, with what it returns. Random programs seldom come to these.
+/// Hand-written cases that random programs seldom produce. Each is the body of a function, with its expected result.
 const CASES: &[(&str, &str)] = &[
     // Calls that are translated in place, with objects that are one and guards that fail half-way.
     ("const a = { x: 1, y: 2 }; swap(a, [a][0]); return [a.x, a.y];", "[2,2]"),

@@ -1,4 +1,5 @@
-//! The lines of the hostile table (`hostile/cases.rs`) that a script can reach. It has no pointers, tables or allocator of its own.
+//! Tests misbehaving scripts, with those cases of `hostile/cases.rs` that a script can reach. A script has no pointers, tables or allocator
+//! of its own.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
@@ -6,7 +7,7 @@ use rookery_protocol::trap::TrapKind;
 
 use super::{EVALUATES, Event, Module, Stage, class, module, started, started_with};
 
-/// Each import: a call, the same with nonsense, and with too much where it takes bytes.
+/// For each import: a valid call, a call with invalid arguments, and a call with too much data if it takes bytes.
 const IMPORTS: &[(&str, &str, &str)] = &[
     ("send(1, 0)", "send('nobody', 0)", "send(1, big)"),
     ("send([1], 0)", "send([-1], 0)", "send([1], big)"),
@@ -59,7 +60,7 @@ const IMPORTS: &[(&str, &str, &str)] = &[
     ("closeBackfill()", "", ""),
 ];
 
-/// The code fails so, and the match plays on as if it had not run.
+/// Asserts that `code` fails with a message that starts with `expected`, and that the match continues as if it had not run.
 #[track_caller]
 fn is_undone(module: &Module, code: &str, expected: &str) {
     // A slow machine takes more than half a second to fill the memory.
@@ -257,7 +258,7 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
     assert!(depth.parse::<u32>().unwrap() >= 400, "{depth}");
 }
 
-/// What `eval` makes is interpreted, so the other tests here do not reach these frames.
+/// Tests runaway recursion and endless loops in compiled code. The other tests here use `eval`, whose code is interpreted.
 #[test]
 fn compiled_code_that_recurses_or_never_ends_is_contained() {
     let each = |pattern: &str| {

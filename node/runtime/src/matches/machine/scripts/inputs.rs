@@ -1,4 +1,5 @@
-//! The node checks plain inputs of `static inputs`, and hands over records. The SDK's check is the reference: it gets every input that ends in a space.
+//! Tests that the node validates simple inputs against `static inputs` itself, and passes them to the guest as records. The SDK's check is
+//! the reference; it handles every input that ends in a space.
 
 use std::sync::Arc;
 
@@ -7,7 +8,8 @@ use serde_json::Value;
 
 use super::*;
 
-/// Replies with its input's entries, and with whether the SDK has checked it: that calls `Array.isArray`.
+/// A test match that replies with its input's entries, and with whether the SDK has checked the input. It detects that check by its call of
+/// `Array.isArray`.
 const GAME: &str = "import { t } from 'rookery';
 export default class Game {
   static manifest = { name: 'game' };
@@ -67,7 +69,8 @@ fn a_plain_input_is_what_the_check_would_make_of_it_and_every_other_is_left_to_t
     }
 }
 
-/// All three clients make the frames of this transcript.
+/// Plays a transcript whose frames all three clients produce. Packed and JSON inputs must give the match the same values and the same
+/// rejections.
 #[test]
 fn packed_and_json_inputs_give_the_match_the_same_values_and_the_same_misfits() {
     let transcripts: Vec<Value> =
@@ -124,7 +127,7 @@ fn the_sdk_declares_as_much_as_the_node_takes() {
     assert!(module.inputs().unwrap().text().starts_with(r#"[{"type":"fits""#));
 }
 
-/// What the match has got of an input and said of it, whoever has checked it.
+/// Sends an input, and returns what the match received and logged, regardless of whether the node or the SDK checked it.
 fn outcome(stage: &mut Stage, input: &[u8]) -> String {
     stage.send(1, br#"{"type":"stop"}"#);
     assert!(stage.send(1, input).failure.is_none());

@@ -1,4 +1,4 @@
-//! Failures and profiles of scripts name the author's functions and lines.
+//! Tests that failures and profiles of scripts name the author's functions and lines.
 
 use parking_lot::Mutex;
 
@@ -33,7 +33,7 @@ fn text() -> String {
     format!("{TEXT}{}", class(MEMBERS))
 }
 
-/// Without their columns.
+/// The frames of a backtrace without their column numbers.
 fn lines(backtrace: &[String]) -> Vec<&str> {
     backtrace
         .iter()

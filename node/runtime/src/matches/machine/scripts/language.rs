@@ -3,8 +3,8 @@
 use super::compiled::interpreted;
 use super::{class, component, module, started};
 
-/// Checks what each body of a function returns: compiled, interpreted, and as the text of `eval`, which the build does not print anew.
-/// A body that returns nothing answers with the results of the closures that it has put into `f`.
+/// Checks what each function body returns: compiled, interpreted, and passed to `eval` as text, which the build does not reformat. For a
+/// body that returns nothing, the results of the closures that it has pushed to `f` are checked.
 fn check(cases: &[(&str, &str)]) {
     let function = |body: &str| {
         let kind = if body.contains("await ") { "async" } else { "" };

@@ -1,4 +1,5 @@
-//! A package whose initial memory is larger than a match may have by default. `scripts/checks/games toolchains` plays Jolt and Recast.
+//! Tests a package whose initial memory is larger than a match may have by default. `scripts/checks/games toolchains` plays Jolt and
+//! Recast.
 
 use parking_lot::Mutex;
 
@@ -8,7 +9,7 @@ const PACKAGE: &str = r#"(module (memory (export "memory") 2048 2048) (data (i32
     (func (export "peek") (param i32) (result i32) (i32.load8_u (local.get 0)))
     (func (export "poke") (param i32 i32) (i32.store8 (local.get 0) (local.get 1))))"#;
 
-/// The table is made after the window, and matches still share it.
+/// The start of the test script. It allocates `table` after the package's large memory, to check that matches still share it.
 const HEAD: &str = "import * as large from './large.wasm'; const { peek, poke } = large, LAST = (128 << 20) - 1;
     poke(LAST, 9); const table = new Uint8Array(2 << 20).fill(1);";
 

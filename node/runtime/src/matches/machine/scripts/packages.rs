@@ -1,4 +1,4 @@
-//! Packages in a match: CommonJS beside ES modules, source maps, and what a build warns of.
+//! Tests npm packages in a match: CommonJS beside ES modules, source maps, and the warnings of a build.
 
 use std::cell::RefCell;
 
@@ -8,7 +8,8 @@ thread_local! {
     static LOG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A match that evaluates its messages after these lines, and what its build has logged.
+/// Builds and starts a match that evaluates its messages as code, with `head` before its class and `files` in its project. Also returns the
+/// build's log.
 pub(super) fn with_files(head: &str, files: &[(&str, &str)]) -> (Stage, Vec<String>) {
     let (dir, text) = (tempfile::tempdir().unwrap(), format!("{head}\n{}", class(EVALUATES)));
     for (name, text) in files.iter().chain(&[("match.ts", text.as_str())]) {

@@ -1,4 +1,4 @@
-// A match that changes a few rows of large maps in every way that the language has. See resting.rs.
+// A test match that changes a few rows of large synced maps in every way that JavaScript allows. See resting.rs.
 
 import { t } from "rookery";
 
@@ -71,7 +71,10 @@ const WRITES = [
   (_, n, { open }) => (!open.delete(n) || n % 2) && open.add(n),
 ];
 
-/** These keep rows from resting, or have a table put whole. @type {Write[]} */
+/**
+ * Rare writes that keep the engine from skipping rows as unchanged, or make it put a whole table instead of a patch.
+ * @type {Write[]}
+ */
 const RARE = [
   (row, n, { units }) => units.set(n, row),
   (row, n, { others }) => others.set(n, row),
@@ -91,7 +94,11 @@ const RARE = [
   (_, n, { notes }) => (notes.get("ö1").text = "n".repeat(n % 2 ? 600_000 : 1_044_000)),
 ];
 
-/** The SDK answers for a Map of a subclass, and the engine for others. @type {(ctx: any, units: any, key: number) => string} */
+/**
+ * Returns a row as the sender saw it. For every tenth key it checks that the SDK, which answers for a subclass of Map, agrees with the
+ * engine, which answers otherwise.
+ * @type {(ctx: any, units: any, key: number) => string}
+ */
 const seen = (ctx, units, key) => {
   const row = JSON.stringify(ctx.asSeen("units", key));
   if (key % 10) return row;

@@ -1,4 +1,5 @@
-//! A match that puts patches, beside a twin that puts whole tables as on a node of 0.3.0. Both make the same steps, outputs and warnings.
+//! Tests that a match that puts patches of its synced tables behaves like a twin that puts whole tables, as on a node of 0.3.0. Both must
+//! produce the same state updates, outputs and warnings.
 
 use crate::matches::event::Amendment;
 
@@ -14,7 +15,7 @@ fn allow(stage: &mut Stage, takes_short_forms: bool) {
     })));
 }
 
-/// Returns what the input of this tick has led to.
+/// Plays one tick with its input, and returns the result of the input.
 fn play(stage: &mut Stage, module: &Module, tick: u64) -> String {
     stage.now_ms += 100;
     if tick.is_multiple_of(41) {

@@ -1,4 +1,5 @@
-//! Scripts with a schema, against the node's own copy of their state. wasm-sdk/typescript/test has the cases, on the mock.
+//! Tests scripts with a schema of synced state against the node's own copy of that state. The detailed cases are in
+//! wasm-sdk/typescript/test, on the mock host.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
@@ -10,7 +11,7 @@ use super::{
     upgraded,
 };
 
-/// `more` are further fields of a car.
+/// The source of a test racing game with synced state. `more` adds fields to a car.
 fn race(more: &str) -> String {
     format!(
         "import {{ t }} from 'rookery';

@@ -1,4 +1,5 @@
-//! WebAssembly in a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/checks/games packages` plays real packages.
+//! Tests WebAssembly modules inside a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/checks/games packages`
+//! plays real packages.
 
 mod clock;
 mod loaders;
@@ -21,7 +22,7 @@ fn probe() -> Vec<u8> {
     wat::parse_str(include_str!("wasm/probe.wat").replace("(start", &format!("{padding} (start"))).unwrap()
 }
 
-/// A project with `probe.wasm`, its glue, and a package `threads` that is unfit.
+/// Creates a project with `probe.wasm`, its glue code, and a package `threads` that cannot run because it uses shared memory.
 fn with_probe(file: &str, text: &str) -> (tempfile::TempDir, Project) {
     let (dir, shared) = (
         tempfile::tempdir().unwrap(),

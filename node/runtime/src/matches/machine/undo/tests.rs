@@ -17,7 +17,7 @@ use crate::matches::machine::{Applied, Diverged, Divergence, GivenUp, Match};
 use crate::matches::part::StartRecord;
 use crate::wasm::Module;
 
-/// Counts its messages in its own memory, sends the count, and traps after counting if the message asks for it.
+/// A test guest that counts its messages in its own memory and sends the count. If the message asks for it, it traps after counting.
 fn counter() -> Guest {
     Guest::new("counter").on(
         "message",
@@ -35,13 +35,13 @@ fn started(guest: &Guest) -> Stage {
     stage
 }
 
-/// A journal as another machine would read it.
+/// Encodes a journal and decodes its records again, as another machine would read them.
 fn records(journal: &Journal) -> Vec<Recorded> {
     let records = Records::read(journal.encode().into()).unwrap();
     records.collect::<Result<_, _>>().unwrap()
 }
 
-/// The match replayed from its start.
+/// Replays `records` from the start of the match, and returns the resulting match.
 fn played(module: &Module, start: StartRecord, records: Vec<Recorded>) -> Result<Match, Diverged> {
     let mut again = Match::create(module, start).unwrap();
     let mut applied = Applied::default();
@@ -51,7 +51,7 @@ fn played(module: &Module, start: StartRecord, records: Vec<Recorded>) -> Result
     Ok(again)
 }
 
-/// The match replayed from its base.
+/// Rebuilds a match by replaying its history from its last base snapshot.
 fn played_again(game: &Match, module: &Module) -> Match {
     let history = game.history().unwrap();
     let mut again = Match::assemble(module, history.part().clone(), history.image()).unwrap();
@@ -292,7 +292,7 @@ fn a_replay_says_where_it_differs() {
     assert_eq!((missing.event, missing.how), (4, Divergence::Order));
 }
 
-/// The same guest without its traps: where the other one traps, it returns before it has done anything.
+/// A variant of the `puppet` guest that never traps. Where `puppet` would trap, it returns without doing anything.
 fn harmless() -> Guest {
     puppet().on(
         "message",
@@ -306,7 +306,8 @@ fn harmless() -> Guest {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
-    /// The events are random, and some of them trap.
+    /// Plays random events, some of which trap. The match must behave as if the guest had done nothing in those calls, and its replay must
+    /// be identical.
     #[test]
     fn a_match_with_traps_is_that_without_the_guests_share_and_its_replay_is_the_same(
         seed in any::<u64>(),

@@ -1,4 +1,4 @@
-//! A match that continues under another version of its module, and matches that cannot.
+//! Tests of upgrading a running match to another version of its module, and of upgrades that fail.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
@@ -31,7 +31,7 @@ fn second() -> Guest {
         )
 }
 
-/// As the server's room does it: saving the old version's state is an event too.
+/// Upgrades the match to the guest `to` as the server's room does. Saving the old version's state is an event too.
 fn upgrade(stage: &mut Stage, to: &Guest) -> Result<(), NotUpgraded> {
     let state = stage.save().unwrap();
     take_over(stage, to, state)

@@ -1,4 +1,4 @@
-//! Forming with regions and blocks, and running matches that ask for players.
+//! Tests of forming matches with regions and player blocks, and of backfilling running matches.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ fn player(no: usize) -> PlayerId {
     PlayerId::from_u128(no as u128)
 }
 
-/// The player of each ticket has the number of its place.
+/// Returns the regions and blocks for `len` tickets. Ticket i belongs to player i.
 fn conditions(len: usize, regions: Vec<Vec<usize>>, blocks: &[(usize, usize)]) -> Conditions {
     Conditions {
         players: (0..len).map(player).collect(),
@@ -20,7 +20,7 @@ fn conditions(len: usize, regions: Vec<Vec<usize>>, blocks: &[(usize, usize)]) -
     }
 }
 
-/// A match whose members have these numbers, teams and properties.
+/// Returns a running match with `seats` open for backfill. Each member is given as player number, team and properties.
 fn opening(seats: u32, region: Option<usize>, members: &[(usize, u32, &str)]) -> Opening {
     let member = |(no, team, properties): &(usize, u32, &str)| VacancyMember {
         player: Some(player(*no)),
@@ -123,7 +123,7 @@ struct Cluster {
     openings: Vec<Opening>,
 }
 
-/// Small worlds with three regions, some blocks, and running matches whose players have the numbers from 24 on.
+/// Generates small matchmaking scenarios with three regions, some player blocks, and running matches whose players are numbered from 24.
 fn clusters() -> impl Strategy<Value = Cluster> {
     use proptest::collection::vec;
     let accepted = (Just(vec![0, 1, 2]).prop_shuffle(), 1usize..4).prop_map(|(all, len)| all[..len].to_vec());
@@ -183,7 +183,8 @@ impl Cluster {
         is_match(&self.world.rules, &members) && (0..3).any(shares) && !self.has_block(tickets)
     }
 
-    /// Whether these tickets may be sent to a running match together, said again in the plainest words.
+    /// Whether these tickets may be sent to a running match together. It is a deliberately simple reimplementation of the rules, used as
+    /// the test's oracle.
     fn may_enter(&self, opening: &Opening, groups: &[(Vec<usize>, u32)]) -> bool {
         let (World { rules, pool }, vacancy) = (&self.world, &opening.vacancy);
         let tickets: Vec<usize> = groups.iter().flat_map(|(tickets, _)| tickets.clone()).collect();

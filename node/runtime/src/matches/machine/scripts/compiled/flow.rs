@@ -1,6 +1,6 @@
-//! Patterns of random programs that mix closures with the ways out of blocks and loops. `programs.rs` explains the letters.
+//! Patterns for random programs that mix closures with the ways to exit blocks and loops. `programs.rs` explains the `$` placeholders.
 //!
-//! Blocks declare `i`, `k` and `e` anew. These variables only grow, so each loop ends.
+//! Blocks redeclare `i`, `k` and `e`. These variables only grow, so each loop ends.
 
 pub(super) const LOOPS: &[&str] = &[
     "$l for (let i = 0; i < 3; i++) { $C $F $F }",

@@ -1,4 +1,5 @@
-// Reads `{ prelude, programs }` as JSON, and prints what each program says. Each has a context of its own, because programs change built-ins.
+// Runs the random programs on Node.js: reads `{ prelude, programs }` as JSON, and prints each program's output. Each gets its own context,
+// because programs change built-ins.
 
 import { json } from "node:stream/consumers";
 import { createContext, runInContext, Script } from "node:vm";

@@ -1,4 +1,5 @@
-// What compiled code does without a call, a closure or an array, on usual and odd values, and after changes to what is built in.
+// Test cases for the calls, closures and arrays that the compiler inlines away. They run on usual and odd values, and after changes to
+// built-ins.
 
 const clamp = (value, least, most) => (value < least ? least : value > most ? most - 1 : value);
 const isAlive = ({ x, y = 1 }) => x > 0 && !(y > 5);
@@ -122,7 +123,7 @@ const USES = [
 const arrayIterators = Object.getPrototypeOf([].values());
 const mapIterators = Object.getPrototypeOf(new Map().values());
 
-/** Has a method say that it is called. */
+/** Wraps a method so that each call of it is logged in `said`. */
 function overhear(holder, name) {
   const method = holder[name];
   holder[name] = function (...values) {
@@ -180,7 +181,10 @@ function play(use, list) {
   return watched;
 }
 
-/** All that a use shows after a change. The first round fills the caches. */
+/**
+ * Runs one pair of a change to built-ins and a use, selected by `index`, and returns everything observed. A first round before the change
+ * warms the caches.
+ */
 export function observed(index) {
   const [change, use] = [CHANGES[Math.floor(index / USES.length)], USES[index % USES.length]];
   if (!change) return [];

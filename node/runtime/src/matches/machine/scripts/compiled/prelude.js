@@ -1,5 +1,5 @@
-// What the random programs of programs.rs play with. All that they can observe goes to `said`.
-// The part of a line after a tab is particular to the engine, and is not compared with Node.js.
+// Helpers for the random programs of programs.rs. Everything that they can observe is logged in `said`.
+// The part of a line after a tab is specific to the engine, and is not compared with Node.js.
 
 const said = [];
 const made = [];
@@ -22,20 +22,26 @@ function say(value) {
   return value;
 }
 
-/** V8 converts the key of `object[key] += 1` twice and the standard once, so a proxy's conversions are not compared with Node.js. */
+/**
+ * Logs a key that a proxy is asked for. Keys used for conversions are not compared with Node.js, because V8 converts the key of
+ * `object[key] += 1` twice and the standard once.
+ */
 function sayKey(key) {
   said.push([Symbol.toPrimitive, Symbol.toStringTag, "toString"].includes(key) ? `\t${show(key)}` : show(key));
   return key;
 }
 
-/** A key that says when it is converted. */
+/** Returns a property key that logs each time it is converted to a string. */
 export const loud = (key) => ({ toString: () => say(key) });
 
 function caught(error) {
   said.push(error instanceof Error ? `${error.name}\t${error.message} ${error.stack.split("\n").slice(0, 3)}` : show(error));
 }
 
-/** An object is freed with its last reference, so a count that is wrong in either direction shows in `made`. */
+/**
+ * Tracks an object by a weak reference in `made`. An object is freed with its last reference, so a reference count that is too high or too
+ * low shows there.
+ */
 function track(object) {
   names.set(object, `#${made.push(new WeakRef(object))}`);
   return object;
@@ -126,7 +132,7 @@ const make = (kind) => track(makers[kind % makers.length]());
 
 const arrayIterators = Object.getPrototypeOf([][Symbol.iterator]());
 
-/** Changes that a cache must notice. */
+/** Changes to objects and prototypes that must invalidate the compiled code's caches. */
 const upsets = [
   (object) => delete object.x,
   (object) => Object.freeze(object),
@@ -176,7 +182,7 @@ export const upset = (kind, object) => upsets[kind % upsets.length](object);
 let chance = 1;
 let serial = 0;
 
-/** A whole number below `sides`, from a fixed sequence. */
+/** A pseudo-random whole number below `sides`, from a fixed sequence. */
 function roll(sides) {
   chance = (chance * 75) % 65537;
   return chance % sides;
@@ -189,7 +195,7 @@ export function risk() {
   if (roll(3) === 0) throw fresh();
 }
 
-/** Keeps a closure for `recall`. */
+/** Stores a closure, which `recall` calls later. */
 export const hold = (closure) => held.push(closure);
 
 export function recall(count) {
@@ -222,7 +228,10 @@ export function brittle() {
   };
 }
 
-/** `brittle` for `for await`. V8 closes an iterator there whose `next` has thrown and the standard does not, so it has no `return` then. */
+/**
+ * A variant of `brittle` for `for await`. It removes its `return` method when `next` throws, because V8 would then close the iterator and
+ * the standard does not.
+ */
 export function frail() {
   const inner = brittle();
   const next = () => {
@@ -235,7 +244,7 @@ export function frail() {
   return outside;
 }
 
-/** `brittle` as an asynchronous iterator. */
+/** An asynchronous iterator that may fail like `brittle`. */
 export function slow() {
   const inner = brittle();
   const later = (act) => () => Promise.resolve().then().then(act);
@@ -259,14 +268,17 @@ export async function drainAsync(generator) {
   for (let count = 0; count < RESUMPTIONS; count++) if (isLast(await resume(generator))) return;
 }
 
-/** Runs beside an asynchronous program, which shows how many jobs its first steps take. */
+/** Logs ticks beside an asynchronous program, which shows how many microtasks the program's first steps take. */
 async function tick() {
   for (let count = 0; count < 8; count++) said.push(await "tick");
 }
 
 const ODD = [0, -0, 2147483647, -2147483648, 2 ** 31, 2 ** 53, 1e21, NaN, Infinity, "3", "x", "", null, undefined, true, 5n, 2n ** 70n];
 
-/** Calls a program with numbers, so that caches are warm, and then with more and more of the unusual. */
+/**
+ * Runs a program many times, first with numbers to warm the caches, then with increasingly unusual values. Returns everything that it has
+ * logged.
+ */
 export async function play(program) {
   const kind = program.constructor.name;
   base = { m: () => 1, y: 1 };

@@ -16,12 +16,12 @@ use super::values::{
 const HEAD: &str = "$* (o, p, a, b, c) {\nlet u = 1, r = p, i = 0, k = 0, e = 0; var v = 2.5;";
 const ATTEMPT: &str = "try { $S $S } catch (error) { caught(error); }";
 
-/// A function expression with many statements, which keeps the compiler's registers and caches busy.
+/// Generates a random function expression with many statements, which keeps the compiler's registers and caches busy.
 pub(super) fn long(seed: u64) -> String {
     write(seed, &format!("{HEAD}\n{} $S return $E; }}", ATTEMPT.repeat(6)), 5)
 }
 
-/// A small function expression. Most are plain functions, because only those are compiled.
+/// Generates a small random function expression. Most are plain functions, because only those are compiled.
 pub(super) fn short(seed: u64) -> String {
     let (kind, body, depth) = match seed % 8 {
         0 => ("$a", "$R", 3),

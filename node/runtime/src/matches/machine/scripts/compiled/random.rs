@@ -1,4 +1,5 @@
-//! Random programs do the same compiled, interpreted and on Node.js. `ROOKERY_PROGRAMS` sets their number, or their seeds as `FIRST..END`.
+//! Tests that random programs behave the same compiled, interpreted and on Node.js. `ROOKERY_PROGRAMS` sets their number, or their seeds as
+//! `FIRST..END`.
 
 use std::io::Write;
 use std::ops::Range;
@@ -20,11 +21,11 @@ function pick(a, b, from) { if (a > b) a = from.x; else if (!b) return from; ret
 function mix(into, from, by) { into.x = from.y * by; into.y = twice(into.x, from.x); return into; }
 ";
 
-/// How many programs share a module. Their bytecode stays well below the total that is compiled.
+/// How many long programs are built into one module. Their bytecode stays well below the limit on how much is compiled.
 const LONG_IN_A_MODULE: usize = 40;
 const SHORT_IN_A_MODULE: usize = 250;
 
-/// A program, and the lines that it said.
+/// A random program, and its output when interpreted and when compiled.
 struct Played {
     text: String,
     interpreted: String,
@@ -124,7 +125,8 @@ impl Played {
         self.difference("on Node.js", said, |line| line.split('\t').next().unwrap())
     }
 
-    /// Describes the first line whose compared `part` is not the interpreter's.
+    /// Describes the first line at which the output `said` differs from the interpreter's. `part` selects the portion of each line that is
+    /// compared.
     fn difference(&self, how: &str, said: &str, part: fn(&str) -> &str) -> Option<String> {
         let [ours, theirs] = [&self.interpreted, said].map(|said| {
             let parts = said.lines().map(part).filter(|part| !part.is_empty());

@@ -1,4 +1,5 @@
-// Each operation is done on a value and on a proxy of its twin, for which the engine has no short way.
+// Tests the engine's fast paths for built-ins. Each operation runs on a value and on a proxy of an equal value, for which the engine has
+// no fast path.
 
 class Secret {
   #hidden = 1;
@@ -76,7 +77,7 @@ const ON_ARRAYS = [
   (it) => [it.push(4), it.pop(), it.pop()],
 ];
 
-/** All that can be seen of a value. */
+/** Describes everything that can be observed of a value, as a string. */
 function shown(value) {
   if (Object(value) !== value) return Object.is(value, -0) ? "-0" : String(value);
   const one = (key) => {
@@ -94,7 +95,7 @@ function outcome(operation, value, given) {
   }
 }
 
-/** Methods that compiled code calls without a frame, each with a call that has one. */
+/** Calls the methods that compiled code invokes without a stack frame, and pairs each result with that of a call that has one. */
 function withAndWithoutFrame() {
   const [view, map, pairs] = [new DataView(new ArrayBuffer(12), 1, 10), new Map([1, 0, 2.5, "1", NaN].map((key, at) => [key, at])), []];
   const framed = (holder, name, ...values) => outcome(() => Reflect.apply(holder[name], holder, values));
@@ -124,7 +125,7 @@ function withAndWithoutFrame() {
   return pairs;
 }
 
-/** Results that are known. */
+/** Pairs the results of some operations with their known expected values. */
 function known() {
   const [mine, other, a, b] = [new FinalizationRegistry(() => {}), new FinalizationRegistry(() => {}), {}, {}];
   for (const registry of [mine, mine, other]) registry.register(a, 1, a);

@@ -1,5 +1,5 @@
-//! Patterns of random programs that compute. Most of their values are numbers and plain objects, so that fast paths run until something odd
-//! comes. `programs.rs` explains the letters.
+//! Patterns for random programs that compute. Most of their values are numbers and plain objects, so that fast paths run until an odd value
+//! comes. `programs.rs` explains the `$` placeholders.
 
 pub(super) const EXPRESSIONS: &[&str] = &[
     "($E $I $E)",

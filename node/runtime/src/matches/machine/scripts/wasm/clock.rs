@@ -1,8 +1,9 @@
-//! A package that reads the clock as wasm-bindgen's glue does.
+//! Tests a package that reads the clock as wasm-bindgen's glue code does.
 
 use super::*;
 
-/// `read` sums three readings. The last has another handle if `other` is 1, and follows another import if it is 2.
+/// A test module whose `read` sums three readings of the clock. The last uses another handle if `other` is 1, and comes after a call of
+/// another import if `other` is 2.
 const READER: &str = r#"(module
     (import "glue" "__wbg_now_1" (func $now (param i32) (result f64)))
     (import "glue" "__wbg_performance_1" (func $between))

@@ -1,4 +1,4 @@
-//! Loaders that were written for a page: they set deadlines, and fetch their file by its name.
+//! Tests WebAssembly loaders that were written for a web page: they set timeouts, and fetch their file by name.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What the output of wasm-bindgen and Emscripten needs. `scripts/checks/games toolchains` plays their real output.
+//! Tests the features that the output of wasm-bindgen and Emscripten needs. `scripts/checks/games toolchains` plays their real output.
 
 use super::*;
 
@@ -7,10 +7,11 @@ const HEAD: &str =
     function boom() { throw new Error('boom'); }
     function caught(run) { try { return run(); } catch (error) { return `caught ${error.message}`; } }";
 
-/// A callback's failure, with its place.
+/// The expected error of the callback `boom`, with its source location.
 const BOOM: &str = "Error: boom\n    at boom (match.ts:2:";
 
-/// A module that imports nothing named `invoke_` does not unwind.
+/// Creates a project with `tools.wasm` and its glue code, whose import `invoke_ii` is renamed to `invoke`. A module that imports nothing
+/// named `invoke_…` does not unwind.
 fn with_tools(file: &str, text: &str, invoke: &str) -> (tempfile::TempDir, Project) {
     let (dir, project) = with_probe(file, &format!("{HEAD}\n{text}"));
     let [module, glue] =
@@ -20,8 +21,8 @@ fn with_tools(file: &str, text: &str, invoke: &str) -> (tempfile::TempDir, Proje
     (dir, project)
 }
 
-/// Plays each body as a function of the author's file, compiled and interpreted, and replays the match. An answer that begins with "trap"
-/// is expected to have the rest in it.
+/// Plays each body as a function of the author's file, compiled and interpreted, and replays the match. An expected result that begins with
+/// "trap" means a trap whose message contains the rest.
 fn check(invoke: &str, cases: &[(&str, &str)]) {
     let bodies: String = cases
         .iter()
