@@ -1,6 +1,6 @@
 //! The leases and time-outs on which all nodes of a cluster must agree. `cluster.timing` chooses the real ones or short ones for tests.
 
-use rookery_ownership::lease::LeaseTimes;
+pub use rookery_ownership::lease::LeaseTimes;
 use rookery_ownership::lease::PAIR_LEASE_MS;
 
 use super::{Config, Timers};

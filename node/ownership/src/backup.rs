@@ -147,6 +147,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
     }
 
     /// Whether this node has become the owner. This state machine is then kept until the owner's one stops.
+    #[cfg(test)]
     pub(crate) fn is_promoted(&self) -> bool {
         self.is_promoted
     }

@@ -166,11 +166,6 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         &self.configuration
     }
 
-    /// The nodes that get the records: the backup, and the one that is to replace it.
-    pub(crate) fn followers(&self) -> impl Iterator<Item = &N> {
-        self.backup.iter().chain(&self.candidate).map(|follower| &follower.node)
-    }
-
     /// Whether the match would be lost with this node, although it should have a backup.
     pub fn is_degraded(&self) -> bool {
         self.keeps == Keeps::Backup && self.backup.as_ref().is_none_or(Follower::is_lost)

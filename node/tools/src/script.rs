@@ -158,7 +158,7 @@ pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
     }
     let mut backends = MockBackends::default();
     let host = Box::new(move |order: &str| backends.answer(order));
-    engine()?.run_tests_with(ENGINE, &sources(&root).tests(&files)?, TESTS, print, host)?;
+    engine()?.run_tests(ENGINE, &sources(&root).tests(&files)?, TESTS, print, Some(host))?;
     Ok(())
 }
 

@@ -159,16 +159,6 @@ impl History {
         &self.part
     }
 
-    /// Makes the base snapshot identify the rows of its synced state by key alone, as in a match stored by 0.2.0.
-    pub(crate) fn know_rows_by_key(&mut self) {
-        self.part.tells_rows_apart = false;
-    }
-
-    /// Makes the base snapshot refuse the short forms of `put`, `past` and inputs, as in a match stored by 0.3.0.
-    pub(crate) fn refuse_short_forms(&mut self) {
-        self.part.takes_short_forms = false;
-    }
-
     pub fn into_part(self) -> HostPart {
         *self.part
     }

@@ -139,6 +139,7 @@ impl Ring {
         self.outputs.len()
     }
 
+    #[cfg(test)]
     pub(crate) fn is_empty(&self) -> bool {
         self.outputs.is_empty()
     }

@@ -75,6 +75,7 @@ impl Image {
     }
 
     /// The size of all linear memories together, in pages of 64 KiB.
+    #[cfg(test)]
     pub(crate) fn wasm_pages(&self) -> u32 {
         self.memories.iter().map(|memory| memory.wasm_pages).sum()
     }

@@ -122,27 +122,15 @@ impl Engine {
 
     /// Evaluates a script that runs tests. In tests `clock.now` returns the CPU time, so that they can check calls against a node's
     /// budgets.
-    pub(crate) fn run_tests(
+    pub fn run_tests(
         &self,
         interpreter: &[u8],
         input: &[u8],
         budget: Budget,
         log: fn(&str),
+        host: Option<TestHost>,
     ) -> Result<(), PreinitError> {
-        self.run_input(interpreter, input, budget, log, Purpose::Tests, None)
-            .map(drop)
-    }
-
-    /// Runs tests as [`Engine::run_tests`] does, with a host that they can ask.
-    pub fn run_tests_with(
-        &self,
-        interpreter: &[u8],
-        input: &[u8],
-        budget: Budget,
-        log: fn(&str),
-        host: TestHost,
-    ) -> Result<(), PreinitError> {
-        self.run_input(interpreter, input, budget, log, Purpose::Tests, Some(host))
+        self.run_input(interpreter, input, budget, log, Purpose::Tests, host)
             .map(drop)
     }
 

@@ -165,7 +165,7 @@ fn a_test_is_warned_once_of_each_call_that_a_node_would_have_cut() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("a.test.ts"), text).unwrap();
     let bundle = project(dir.path()).tests(&["a.test.ts".into()]).unwrap();
-    let ran = engine().run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line));
+    let ran = engine().run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line), None);
     let said = SAID.lock();
     assert!(
         ran.is_ok() && said.contains("ms of CPU time: a node would have cut it at 1"),

@@ -90,7 +90,7 @@ fn its_tests_run_and_name_the_setting() {
     let dir = with_package("a.test.ts", text);
     let bundle = project(dir.path()).tests(&["a.test.ts".into()]).unwrap();
     engine()
-        .run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line))
+        .run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line), None)
         .unwrap();
     assert_advises(&SAID.lock());
 }

@@ -258,6 +258,6 @@ fn the_mock_runs_a_package_and_refuses_what_a_node_refuses() {
           assertThrows(() => host.message(seat, 0), 'only while the top level');
           assertThrows(() => host.upgrade(), 'Write `save` and `load`'); });";
     let bundle = with_probe("a.test.ts", text).1.tests(&["a.test.ts".into()]).unwrap();
-    let ran = engine().run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line));
+    let ran = engine().run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line), None);
     assert!(ran.is_ok() && SAID.lock().contains("plays"), "{ran:?} {}", SAID.lock());
 }

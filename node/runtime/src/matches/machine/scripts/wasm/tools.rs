@@ -184,7 +184,7 @@ fn a_swallowed_exception_fails_its_own_test_and_no_other() {
         .tests(&["a.test.ts".into()])
         .unwrap();
     engine()
-        .run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line))
+        .run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line), None)
         .unwrap_err();
     let said = SAID.lock();
     assert!(
