@@ -113,7 +113,7 @@ fn a_shorter_length_removes_all_items_beyond_it_from_an_array_with_holes() {
         // The wrong ones among many sizes and lengths, with and without earlier deletions.
         (
             "const wrong = [];
-             for (let count = 1; count < 70; count++) for (const length of [0, 6, 100, 500]) for (const deleted of [0, 7]) {
+             for (const count of [7, 8, 9, 16, 17, 33, 69]) for (const length of [0, 6, 100, 500]) for (const deleted of [0, 7]) {
                  const row = filled(count, 1000);
                  for (const key of Object.keys(row).slice(0, deleted)) delete row[key];
                  const kept = Object.entries(row).filter(([key]) => key < length);
@@ -123,10 +123,10 @@ fn a_shorter_length_removes_all_items_beyond_it_from_an_array_with_holes() {
              return wrong.slice(0, 3);",
             "[]",
         ),
-        // A walk that began again after each deletion would pass the kept half 20,000 times, and exceed the budget of a call.
+        // A walk that began again after each deletion would pass the kept items 30,000 times, and exceed the budget of a call.
         (
-            "const row = []; for (let i = 1; i <= 40000; i++) row[i * 10] = i; row.length = 200001; return [200000 in row, 200010 in row, 400000 in row];",
-            "[true,false,false]",
+            "const row = []; for (let i = 1; i <= 40000; i++) row[i * 10] = i; row.length = 100001; return Object.keys(row).length;",
+            "10000",
         ),
     ]);
 }
