@@ -289,7 +289,7 @@ fn from_key_info(der: &[u8]) -> Result<Option<ParsedKey>, String> {
     let (kind, key) = (&info.algorithm.algorithm, &*info.subject_public_key.data);
     let curve = info.algorithm.parameters().and_then(|curve| curve.as_oid().ok());
     if *kind == OID_PKCS1_RSAENCRYPTION {
-        Ok(from_rsa(&RSAPublicKey::from_der(key).map_err(|_| DAMAGED)?.1))
+        from_pkcs1(key)
     } else if curve == Some(OID_EC_P256) {
         Ok(Some((None, DecodingKey::from_ec_der(key), &[Algorithm::ES256])))
     } else if curve == Some(OID_NIST_EC_P384) {
@@ -301,10 +301,10 @@ fn from_key_info(der: &[u8]) -> Result<Option<ParsedKey>, String> {
     }
 }
 
-/// None for a weak key.
-fn from_rsa(key: &RSAPublicKey<'_>) -> Option<ParsedKey> {
-    let decoding = DecodingKey::from_rsa_raw_components(key.modulus, key.exponent);
-    (!is_weak(key.modulus)).then_some((None, decoding, RSA))
+/// Reads a public key of RSA. None for a weak one.
+fn from_pkcs1(der: &[u8]) -> Result<Option<ParsedKey>, String> {
+    let (_, key) = RSAPublicKey::from_der(der).map_err(|_| DAMAGED)?;
+    Ok((!is_weak(key.modulus)).then(|| (None, DecodingKey::from_rsa_der(der), RSA)))
 }
 
 /// Whether an RSA modulus is shorter than the 2048 bits that RFC 7518 requires. The JWT library would accept half of that.

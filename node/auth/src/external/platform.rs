@@ -7,10 +7,8 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 use jsonwebtoken::{Algorithm, DecodingKey};
 use rookery_config::text;
 use serde_json::Value;
-use x509_parser::prelude::{FromDer, X509Certificate};
-use x509_parser::public_key::RSAPublicKey;
 
-use super::{DAMAGED, Key, KeySet, ParsedKey, WEAK, from_key_info, from_rsa, from_set};
+use super::{DAMAGED, Key, KeySet, ParsedKey, WEAK, from_key_info, from_pkcs1, from_set};
 
 const WANTED: &str =
     "holds no public key: it must be PEM, a certificate, a JWK, a JWKS, or a JSON object with PEM in a field";
@@ -95,10 +93,9 @@ fn from_text(text: &str) -> Result<Vec<ParsedKey>, String> {
 
 /// Reads PKCS #1, a certificate or a SubjectPublicKeyInfo. Bare base64 has no label that says which, and labels are often wrong.
 fn from_der(der: &[u8]) -> Result<ParsedKey, String> {
-    let key = match (RSAPublicKey::from_der(der), X509Certificate::from_der(der)) {
-        (Ok((_, key)), _) => from_rsa(&key),
-        (_, Ok((_, certificate))) => from_key_info(certificate.public_key().raw)?,
-        _ => from_key_info(der)?,
+    let key = match x509_parser::parse_x509_certificate(der) {
+        Ok((_, certificate)) => from_key_info(certificate.public_key().raw)?,
+        Err(_) => from_pkcs1(der).or_else(|_| from_key_info(der))?,
     };
     Ok(key.ok_or(WEAK)?)
 }
