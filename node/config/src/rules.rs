@@ -64,11 +64,8 @@ pub(super) fn read_secret_files(config: &mut Config, faults: &mut Faults) {
         ("cluster.secret_file", &cluster.secret_file),
         ("cluster.secret_next_file", &cluster.secret_next_file),
     ] {
-        if file
-            .iter()
-            .flat_map(std::fs::read)
-            .any(|bytes| bytes.starts_with("\u{feff}".as_bytes()))
-        {
+        let bytes = file.as_ref().and_then(|file| std::fs::read(file).ok());
+        if bytes.is_some_and(|bytes| bytes.starts_with("\u{feff}".as_bytes())) {
             let problem = "begins with a byte-order mark, which only 0.5.0 counts as part of the secret: this node refuses nodes of \
                            0.5.0 that read this file, and their access tokens. Save it without the mark, and restart those nodes first";
             faults.warn(&Source::Rule, key, problem);
