@@ -168,6 +168,7 @@ impl StoreError {
             | Self::Busy
             | Self::Damaged { .. }
             | Self::Url { .. }
+            | Self::OutdatedNodes { .. }
             | Self::Unreachable { .. }
             | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => None,
@@ -192,6 +193,7 @@ impl StoreError {
             | Self::Busy
             | Self::Collision { .. }
             | Self::Url { .. }
+            | Self::OutdatedNodes { .. }
             | Self::Unreachable { .. }
             | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => false,
