@@ -23,11 +23,11 @@ import { Postgres, storeUrl } from "./rig/postgres.mjs";
 import { threadUsage } from "./rig/processes.mjs";
 import { Site, say } from "./rig/site.mjs";
 
-/** The most of the released build's CPU time. The tenth is for noise. */
-const RATIO_MAX = { alone: 1.1, cluster: 1.1 };
+/** The most of the released build's CPU time. It is the tolerance of the other benchmarks. */
+const RATIO_MAX = 1.3;
 
 const numbers = { nodes: [24, 2, 200], rounds: [3, 1, 100], warmup: [20, 1, 600], seconds: [30, 1, 3600], watch: [600, 0, 86_400] };
-const options = readOptions({ numbers, parts: Object.keys(RATIO_MAX), hasTable: true });
+const options = readOptions({ numbers, parts: ["alone", "cluster"], hasTable: true });
 const builds = { released: options.released(), current: options.binary };
 
 async function startAlone(site, binary) {
@@ -83,7 +83,7 @@ for (const part of options.only) {
     const verdict = limit ? [limit.toFixed(2), now <= limit * before ? "yes" : "**no**"] : ["", ""];
     rows.push([`${title}: ${name}`, ...[before, now, now / before].map((value) => value.toFixed(2)), ...verdict]);
   };
-  row("CPU (ms a second)", "cpuMs", RATIO_MAX[part]);
+  row("CPU (ms a second)", "cpuMs", RATIO_MAX);
   row("wake-ups a second", "wakeUps");
   if (part === "cluster") row("PostgreSQL's CPU (ms a second)", "databaseMs");
   const warnings = turns.current.flatMap((one) => one.warnings);
