@@ -110,7 +110,7 @@ impl Departure {
 
 impl Members {
     /// Applies a change to this view of the members. A change that is out of sequence is applied as far as it makes sense.
-    pub fn apply(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &Change) {
         let node = &change.peer.node;
         match &change.kind {
             ChangeKind::Arrived {

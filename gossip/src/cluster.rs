@@ -119,12 +119,7 @@ pub struct Membership {
     group: String,
 }
 
-impl Membership {
-    /// Returns the group's name.
-    pub fn group(&self) -> &str {
-        &self.group
-    }
-}
+impl Membership {}
 
 impl Drop for Membership {
     fn drop(&mut self) {

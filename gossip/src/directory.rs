@@ -310,7 +310,7 @@ impl Directory {
     }
 
     /// Returns whether anything waits to be sent.
-    pub fn has_messages(&self) -> bool {
+    pub(crate) fn has_messages(&self) -> bool {
         !self.outgoing.is_empty()
     }
 

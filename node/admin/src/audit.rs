@@ -51,7 +51,7 @@ pub struct Audit {
 
 #[boxed]
 impl Audit {
-    pub fn new(store: Store, metrics: Arc<Metrics>, node: &str) -> Arc<Self> {
+    pub(crate) fn new(store: Store, metrics: Arc<Metrics>, node: &str) -> Arc<Self> {
         let (writes, waiting) = mpsc::channel(WAITING_MAX);
         Arc::new(Self {
             store,
@@ -65,7 +65,7 @@ impl Audit {
     }
 
     /// Writes entries, and deletes those that are older than `keep`, until it is cancelled.
-    pub async fn run(self: Arc<Self>, keep: Duration) {
+    pub(crate) async fn run(self: Arc<Self>, keep: Duration) {
         tokio::join!(self.write_all(), self.sweep(keep));
     }
 

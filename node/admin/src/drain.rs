@@ -95,7 +95,7 @@ pub struct Drain {
 
 impl Drain {
     /// A drain that ends at `deadline_ms`, by the clock that is passed to [`Drain::step`].
-    pub fn new(deadline_ms: u64) -> Self {
+    pub(crate) fn new(deadline_ms: u64) -> Self {
         Self {
             deadline_ms,
             notified: BTreeMap::new(),
@@ -125,7 +125,7 @@ impl Drain {
     }
 
     /// Decides what to do next, given what is still on the node.
-    pub fn step(&mut self, now_ms: u64, facts: &Facts, out: &mut Vec<Effect>) {
+    pub(crate) fn step(&mut self, now_ms: u64, facts: &Facts, out: &mut Vec<Effect>) {
         if self.stopped {
             return;
         }

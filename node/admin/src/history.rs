@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The time between two samples of a node.
-pub const SAMPLE_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 
 /// How many samples may be queued while the database is unavailable. Beyond that the oldest is dropped.
 const WAITING_MAX: usize = (SAMPLES_KEPT_MS / SAMPLE_EVERY.as_millis() as u64) as usize;

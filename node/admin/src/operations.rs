@@ -106,7 +106,7 @@ impl Operator {
         let replays = Arc::clone(parts.services.watching.replays());
         let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone()).with_replays(replays);
         let (context, store) = (&parts.context, parts.context.store());
-        let tokens = Tokens::with_mods(store.clone(), Some(Arc::clone(context.mods())));
+        let tokens = Tokens::new(store.clone(), Some(Arc::clone(context.mods())));
         let audit = Audit::new(store.clone(), context.shared_metrics(), context.local().name.as_str());
         Self {
             parts,

@@ -93,7 +93,7 @@ impl Timelines {
         Self { replays, ..self }
     }
 
-    pub fn new(matches: Arc<Matches>, store: Store) -> Self {
+    pub(crate) fn new(matches: Arc<Matches>, store: Store) -> Self {
         Self {
             matches,
             shelf: Shelf::new(store.clone()),
@@ -108,7 +108,7 @@ impl Timelines {
     ///
     /// # Errors
     /// `match.not_found` if the match has no recording, `match.closed` if that cannot be replayed, `unavailable`.
-    pub async fn timeline(&self, target: &str, request: TimelineRequest) -> Result<TimelineView, Refusal> {
+    pub(crate) async fn timeline(&self, target: &str, request: TimelineRequest) -> Result<TimelineView, Refusal> {
         let (from, limit) = (request.from, page_len(request.limit));
         let turn = wait_for(&self.replaying).await?;
         let (_, kept) = self.open(target, request.recording.as_deref(), None).await?;
@@ -135,7 +135,7 @@ impl Timelines {
     ///
     /// # Errors
     /// The same as [`Timelines::timeline`], and `match.not_found` if the recording does not have the event.
-    pub async fn event(&self, target: &str, event: u64, request: EventRequest) -> Result<EventView, Refusal> {
+    pub(crate) async fn event(&self, target: &str, event: u64, request: EventRequest) -> Result<EventView, Refusal> {
         let turn = wait_for(&self.replaying).await?;
         let (_, kept) = self.open(target, request.recording.as_deref(), Some(event)).await?;
         let Some(chapter) = kept.whole.chapter_of(event) else {
@@ -177,7 +177,7 @@ impl Timelines {
     ///
     /// # Errors
     /// The same as [`Timelines::timeline`].
-    pub async fn search(&self, target: &str, request: SearchRequest) -> Result<SearchView, Refusal> {
+    pub(crate) async fn search(&self, target: &str, request: SearchRequest) -> Result<SearchView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (_, kept) = self.open(target, request.recording.as_deref(), None).await?;
         if request.skip_steps && kept.paces.get().is_none() {
@@ -207,7 +207,7 @@ impl Timelines {
     ///
     /// # Errors
     /// The same as [`Timelines::timeline`].
-    pub async fn outline(&self, target: &str, request: OutlineRequest) -> Result<OutlineView, Refusal> {
+    pub(crate) async fn outline(&self, target: &str, request: OutlineRequest) -> Result<OutlineView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
         let marks = self.store.recording_marks(row.id).await;
@@ -244,7 +244,7 @@ impl Timelines {
     ///
     /// # Errors
     /// The same as [`Timelines::timeline`], and `module.not_found` if a version was removed.
-    pub async fn clip(&self, target: &str, request: ClipRequest) -> Result<ClipView, Refusal> {
+    pub(crate) async fn clip(&self, target: &str, request: ClipRequest) -> Result<ClipView, Refusal> {
         let turn = wait_for(&self.reading).await?;
         let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
         drop(turn);

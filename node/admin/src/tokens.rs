@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::ops::api::Class;
 
 /// The prefix of every named token. It distinguishes them from `ops.token`, and lets secret scanners find them.
-pub const PREFIX: &str = "rookery_op_";
+pub(crate) const PREFIX: &str = "rookery_op_";
 
 /// How often the token cache is compared with the database. A revocation takes effect on all nodes within this time.
 const READ_EVERY: Duration = Duration::from_secs(2);
@@ -72,11 +72,7 @@ pub struct Tokens {
 
 #[boxed]
 impl Tokens {
-    pub fn new(store: Store) -> Arc<Self> {
-        Self::with_mods(store, None)
-    }
-
-    pub fn with_mods(store: Store, mods: Option<Arc<Mods>>) -> Arc<Self> {
+    pub(crate) fn new(store: Store, mods: Option<Arc<Mods>>) -> Arc<Self> {
         Arc::new(Self {
             store,
             mods,
@@ -86,7 +82,7 @@ impl Tokens {
     }
 
     /// Keeps the token cache in sync with the database until it is cancelled.
-    pub async fn run(self: Arc<Self>) {
+    pub(crate) async fn run(self: Arc<Self>) {
         let mut revoked = VecDeque::new();
         loop {
             let began = Some(Instant::now());

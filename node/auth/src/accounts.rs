@@ -260,7 +260,7 @@ impl Accounts {
     }
 
     /// Checks an access token, of this cluster or of the external issuer if there is one. Returns its player.
-    pub async fn authenticate(&self, token: &str) -> Result<Identity, AuthError> {
+    pub(crate) async fn authenticate(&self, token: &str) -> Result<Identity, AuthError> {
         match &self.policy {
             OpenPolicy::Open | OpenPolicy::Closed => self.identify(token),
             OpenPolicy::External { issuer, known } => {
@@ -278,20 +278,15 @@ impl Accounts {
     }
 
     /// Checks an access token of this cluster. Never waits. A banned player's token counts as revoked.
-    pub fn verify(&self, token: &str) -> Result<Identity, TokenError> {
+    #[cfg(test)]
+    pub(crate) fn verify(&self, token: &str) -> Result<Identity, TokenError> {
         self.unless_revoked(self.tokens.check_access(token, unix_s())?)
     }
 
     /// Makes a resume token for a player who has just shown an access token.
-    pub fn resume_token(&self, token: &ResumeToken) -> String {
+    #[cfg(test)]
+    pub(crate) fn resume_token(&self, token: &ResumeToken) -> String {
         self.tokens.resume(token, unix_s())
-    }
-
-    /// Checks a resume token and returns its content. Never waits. [`Accounts::admit_session`] decides whether it may open a session.
-    pub(crate) fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
-        let token = self.tokens.check_resume(token, unix_s())?;
-        self.unless_revoked(token.identity.clone())?;
-        Ok(token)
     }
 
     /// Whether this sign-in was revoked. Its tokens open no sessions, and its open ones are closed.
@@ -335,7 +330,7 @@ impl Accounts {
     }
 
     /// Signs a guest in. The same device id always gets the same player.
-    pub async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
+    pub(crate) async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
         let name = name.map(checked_name).transpose()?;
         let device = device.map(device_key).transpose()?.flatten();
         let tokens = self.guest_once(device.clone(), name.clone()).await?;
@@ -479,7 +474,7 @@ impl Accounts {
     }
 
     /// Revokes a sign-in: its refresh token at once, its access tokens on all nodes within seconds.
-    pub async fn logout(&self, refresh_token: &str) -> Result<(), AuthError> {
+    pub(crate) async fn logout(&self, refresh_token: &str) -> Result<(), AuthError> {
         let presented = RefreshToken::parse(refresh_token)?;
         self.end_family(&presented.family).await
     }

@@ -139,7 +139,7 @@ impl PurposeKeys {
 }
 
 impl Tokens {
-    pub fn new(keys: &TokenKeys) -> Self {
+    pub(crate) fn new(keys: &TokenKeys) -> Self {
         let mut validation = Validation::new(Algorithm::HS256);
         // The time is a parameter, so it is checked in `into_identity`.
         validation.validate_exp = false;
@@ -155,18 +155,18 @@ impl Tokens {
     }
 
     /// Makes an access token that is valid from now (Unix seconds).
-    pub fn access(&self, identity: &Identity, now_s: u64) -> String {
+    pub(crate) fn access(&self, identity: &Identity, now_s: u64) -> String {
         self.access.issue(&AccessClaims::new(identity, now_s, ACCESS_LIFETIME))
     }
 
     /// Checks an access token and returns whom it stands for.
-    pub fn check_access(&self, token: &str, now_s: u64) -> Result<Identity, TokenError> {
+    pub(crate) fn check_access(&self, token: &str, now_s: u64) -> Result<Identity, TokenError> {
         let claims: AccessClaims = self.access.check(token, &self.validation)?;
         claims.into_identity(now_s)
     }
 
     /// Makes a resume token that is valid from now (Unix seconds), for a player who has just shown an access token.
-    pub fn resume(&self, token: &ResumeToken, now_s: u64) -> String {
+    pub(crate) fn resume(&self, token: &ResumeToken, now_s: u64) -> String {
         self.resume_since(token, now_s, now_s)
     }
 

@@ -61,7 +61,7 @@ impl Backend {
     ///
     /// # Errors
     /// Why there is no answer. Nothing was committed, except perhaps after [`CallError::Unavailable`].
-    pub fn call(self: &Arc<Self>, call: Call) -> impl Future<Output = Result<Bytes, CallError>> + Send + use<> {
+    pub(crate) fn call(self: &Arc<Self>, call: Call) -> impl Future<Output = Result<Bytes, CallError>> + Send + use<> {
         let called = self.call_logged(call);
         async move { called.await.0 }
     }

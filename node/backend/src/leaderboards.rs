@@ -49,7 +49,7 @@ pub fn refusal(fault: Fault) -> Refusal {
 #[boxed]
 impl Leaderboards {
     /// Starts the tasks that keep the counts of ranks and delete old periods.
-    pub fn start(context: &Arc<NodeContext>, modules: &Modules) -> Self {
+    pub(crate) fn start(context: &Arc<NodeContext>, modules: &Modules) -> Self {
         context.spawn(upkeep::fold(Arc::clone(context)));
         context.spawn(upkeep::sweep(Arc::clone(context)));
         Self {

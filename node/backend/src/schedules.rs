@@ -13,7 +13,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-use rookery_hosting::declared::{Calendar, Missed};
+use rookery_rules::schedule::{Calendar, Missed};
 
 pub use self::of_mods::follow_mods;
 pub use self::task::{Declaration, declarations, start};

@@ -888,7 +888,8 @@ impl ModuleMetrics {
     }
 
     /// Counts one finished call of match logic.
-    pub fn event(&self, took: Duration) {
+    #[cfg(test)]
+    fn event(&self, took: Duration) {
         self.events.inc();
         self.event_seconds.observe(took.as_secs_f64());
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use rookery_tools::script::{Mode, read_module_in};
+use rookery_tools::script::{Mode, read_module};
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
@@ -26,7 +26,7 @@ impl CompileOption {
 
     /// Reads a component from a file, or builds one if the file is a script.
     pub(super) fn read(&self, file: &Path) -> anyhow::Result<Vec<u8>> {
-        read_module_in(self.mode(), file)
+        read_module(self.mode(), file)
     }
 }
 

@@ -241,7 +241,7 @@ impl Sdk {
         }
         if let Some(script) = Script::at(&self.dir) {
             // A script that is not finished needs its types most. `rookery dev` fills in the name.
-            let module = script::read_module_in(script::Mode::Interpreted, &self.dir)
+            let module = script::read_module(script::Mode::Interpreted, &self.dir)
                 .and_then(|component| Ok(script::engine()?.compile(&component)?));
             let name = module.as_ref().map_or("", |module| &module.manifest().name);
             types::write_for(&script, name, types::LOCAL_SERVER)?;

@@ -207,7 +207,7 @@ fn component_of(dir: &Path) -> anyhow::Result<PathBuf> {
 }
 
 fn manifest_of(file: &Path) -> anyhow::Result<Manifest> {
-    let module = script::engine()?.compile(&script::read_module_in(script::Mode::Interpreted, file)?);
+    let module = script::engine()?.compile(&script::read_module(script::Mode::Interpreted, file)?);
     let module = module.with_context(|| file.display().to_string())?;
     Ok(module.manifest().clone())
 }

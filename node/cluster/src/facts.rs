@@ -69,7 +69,7 @@ pub struct Release(u16, u16);
 
 impl Release {
     /// The release of this build.
-    pub(crate) const CURRENT: Self = Self(0, 6);
+    pub const CURRENT: Self = Self(0, 6);
     /// The oldest release that can be in a cluster with this build.
     pub const PREVIOUS: Self = Self(0, 5);
 

@@ -3,7 +3,7 @@
 //!
 //! Pure: [`Candidacy`] is one node's state in the election. It is given the time and the store's answers, and returns
 //! what to ask the store and whether this node leads. The lease is a row that expires by the database's clock. The node
-//! counts it from when it *sent* the request and stops [`MARGIN_MS`] before it ends, so two nodes never lead at the
+//! counts it from when it *sent* the request and stops a margin before it ends, so two nodes never lead at the
 //! same time, whatever is delayed, paused or lost.
 //!
 //! The lease is not what makes the duties safe. Each duty is one statement in the store that checks its own
@@ -23,18 +23,8 @@ use rookery_protocol::{NodeLife, NodeName};
 
 pub use self::task::Leader;
 
-/// The default length of a lease. If the leader is killed, another one leads within [`TTL_MS`] + [`LOOK_EVERY_MS`], below 10 s.
-pub(crate) const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
-
-/// How often the leader renews its lease. Two attempts may fail before it has to step down.
-pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.leader.renew_every_ms;
-
 /// How often the nodes that do not lead read the leader's lease, unless they have just learned its state from another read.
-pub const LOOK_EVERY_MS: u64 = 1_000;
-
-/// The leader stops this long before its lease ends, to cover work that it began just before and clocks that run at
-/// different speeds.
-pub const MARGIN_MS: u64 = Timing::DEFAULT.leader.margin_ms;
+pub(crate) const LOOK_EVERY_MS: u64 = 1_000;
 
 /// How long to wait for the answer to a lease request before repeating it. The database call normally returns or times out sooner.
 const LOST_AFTER_MS: u64 = 10_000;
@@ -68,7 +58,7 @@ pub enum Input {
 /// An action that the election's state machine asks its driver to perform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// Acquire or renew the lease for [`TTL_MS`].
+    /// Acquire or renew the lease. If the leader is killed, another one leads within its length and [`LOOK_EVERY_MS`], below 10 s.
     Acquire { asked_ms: u64 },
     /// Read the state of the lease.
     Look { asked_ms: u64 },
@@ -109,12 +99,7 @@ pub(crate) struct Candidacy {
 
 impl Candidacy {
     /// Creates the election state of a node that is not yet eligible to lead.
-    pub(crate) fn new(me: NodeLife, jitter_ms: u64) -> Self {
-        Self::with_times(me, jitter_ms, Timing::DEFAULT.leader)
-    }
-
-    /// Creates the election state of a node that is not yet eligible to lead, with custom lease times.
-    pub(crate) fn with_times(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
+    pub(crate) fn new(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
         Self {
             me,
             times,
@@ -220,7 +205,7 @@ impl Candidacy {
             self.ask_at_ms = now_ms + LOOK_EVERY_MS / 2;
             return;
         };
-        // No lease is granted for longer than [`TTL_MS`]: this one was acquired before the database's clock was set
+        // No lease is granted for longer than its length: this one was acquired before the database's clock was set
         // back, by a leader that has not renewed since. It counts as free.
         if lease.left_ms > self.times.lasts_ms {
             lease.holder = None;

@@ -35,7 +35,7 @@ impl Turns {
     }
 
     /// The time until [`Turns::take`] is true, unless the members change.
-    pub fn due_in(&self, context: &NodeContext) -> Duration {
+    pub(crate) fn due_in(&self, context: &NodeContext) -> Duration {
         Duration::from_millis(self.wait_ms(context.unix_ms(), place(context)))
     }
 

@@ -52,7 +52,7 @@ impl Faults {
         &self.known_keys
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }
 

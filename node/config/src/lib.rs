@@ -206,7 +206,7 @@ impl Config {
     }
 
     /// Every key with its default and documentation.
-    pub fn reference() -> Vec<KeyDoc> {
+    pub(crate) fn reference() -> Vec<KeyDoc> {
         let mut keys = Vec::new();
         Self::default().list("", "", &mut keys);
         keys
@@ -222,17 +222,6 @@ impl Config {
     pub fn namespace<'a>(&'a self, module: &'a str) -> &'a str {
         let rules = self.modules.by_name.get(module);
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
-    }
-
-    /// Whether the configuration selects this match of `module` to be recorded in full.
-    pub fn records(&self, module: &str, match_id: MatchId) -> bool {
-        self.selects_for_recording(module, match_id) == Some(true)
-    }
-
-    /// Whether the configuration selects any matches to be recorded in full.
-    pub(crate) fn records_any(&self) -> bool {
-        let own = self.modules.by_name.values().filter_map(|rules| rules.record);
-        own.chain(self.matches.record).any(|share| share != RecordShare::FAILED)
     }
 
     /// Whether the configuration selects this match to be recorded in full, as in [`Config::records`]. `None` if the operator leaves the

@@ -20,11 +20,11 @@ pub struct RecordShare {
 }
 
 impl RecordShare {
-    pub const FAILED: Self = Self { per_million: 0 };
-    pub const ALL: Self = Self { per_million: MILLION };
+    pub(crate) const FAILED: Self = Self { per_million: 0 };
+    pub(crate) const ALL: Self = Self { per_million: MILLION };
 
     /// Whether this match is among the recorded fraction. Its id decides, so every node that runs it gets the same result.
-    pub fn includes(self, match_id: MatchId) -> bool {
+    pub(crate) fn includes(self, match_id: MatchId) -> bool {
         // The low bits of an id are random. The multiplier, 2^64 divided by the golden ratio, also spreads ids that follow each other.
         let draw = (match_id.to_u128() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         (draw * u64::from(MILLION)) >> 32 < u64::from(self.per_million)

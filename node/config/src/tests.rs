@@ -605,7 +605,6 @@ fn what_is_printed_reads_back_as_the_same_configuration() {
 #[test]
 fn a_share_includes_that_many_matches_and_a_module_overrides_the_default() {
     let mut config = Config::default();
-    assert!(!config.records_any());
     assert_eq!(
         config.selects_for_recording("other", rookery_protocol::MatchId::from_u128(1)),
         None
@@ -616,7 +615,8 @@ fn a_share_includes_that_many_matches_and_a_module_overrides_the_default() {
     }
     let count = |module| {
         let ids = (0..10_000).map(|random| rookery_protocol::MatchId::from_parts(7, random));
-        ids.filter(|id| config.records(module, *id)).count()
+        ids.filter(|id| config.selects_for_recording(module, *id) == Some(true))
+            .count()
     };
     assert_eq!((count("other"), count("none")), (10_000, 0));
     assert!((990..=1_010).contains(&count("tenth")));

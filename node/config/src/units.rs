@@ -70,11 +70,11 @@ impl fmt::Display for Rate {
 pub struct Size(u64);
 
 impl Size {
-    pub const fn kib(count: u64) -> Self {
+    pub(crate) const fn kib(count: u64) -> Self {
         Self(count << 10)
     }
 
-    pub const fn mib(count: u64) -> Self {
+    pub(crate) const fn mib(count: u64) -> Self {
         Self(count << 20)
     }
 

@@ -62,7 +62,7 @@ pub struct ClockWatch {
 
 impl ClockWatch {
     /// Records a reading. Returns by how much the clock has stepped, if it has.
-    pub fn read(&mut self, reading: Reading) -> Option<i64> {
+    pub(crate) fn read(&mut self, reading: Reading) -> Option<i64> {
         // It may show the clock as it was before the step, or as it is now.
         if self.stepped_at_ms.is_some_and(|at_ms| reading.asked_ms < at_ms) {
             return None;
@@ -90,7 +90,7 @@ impl ClockWatch {
     }
 
     /// Restarts the clock's steady period because a request has failed. The database may have been down for all nodes, however briefly.
-    pub fn interrupt(&mut self) {
+    pub(crate) fn interrupt(&mut self) {
         self.steady_since_ms = None;
     }
 

@@ -168,7 +168,6 @@ impl StoreError {
             | Self::Busy
             | Self::Damaged { .. }
             | Self::Url { .. }
-            | Self::OutdatedNodes { .. }
             | Self::Unreachable { .. }
             | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => None,
@@ -193,7 +192,6 @@ impl StoreError {
             | Self::Busy
             | Self::Collision { .. }
             | Self::Url { .. }
-            | Self::OutdatedNodes { .. }
             | Self::Unreachable { .. }
             | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => false,

@@ -27,7 +27,7 @@ pub struct JobBell {
 }
 
 impl JobBell {
-    pub fn new(hub: &Arc<JobHub>) -> Self {
+    pub(crate) fn new(hub: &Arc<JobHub>) -> Self {
         Self {
             hub: Arc::clone(hub),
             is_set: false,

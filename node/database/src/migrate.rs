@@ -209,7 +209,7 @@ pub const MIGRATIONS: &[Migration] = &[
 
 /// Takes the migration lock. On PostgreSQL, nodes that start at the same time wait here for each other, for longer than the usual statement
 /// timeout. On SQLite the writer already has the lock.
-pub const LOCK: Sql = Sql {
+pub(crate) const LOCK: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local statement_timeout = '30s'; set local lock_timeout = '30s'; \
                select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0))",

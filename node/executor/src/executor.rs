@@ -73,7 +73,7 @@ pub struct Executor {
 impl Executor {
     /// Creates an executor with this many match threads, plus the slow threads for heavy matches. [`Executor::start`] starts them; commands
     /// that are sent earlier are queued.
-    pub fn new(threads: usize) -> Self {
+    pub(crate) fn new(threads: usize) -> Self {
         Self::with_mods(threads, 0)
     }
 
@@ -269,7 +269,7 @@ impl Executor {
     }
 
     /// Tells a match that a save made under this epoch has finished. `written` says whether it was stored.
-    pub fn saved(&self, match_id: MatchId, epoch: u64, written: bool) {
+    pub(crate) fn saved(&self, match_id: MatchId, epoch: u64, written: bool) {
         self.control(match_id, ControlCommand::Saved { epoch, written });
     }
 
@@ -318,16 +318,6 @@ impl Executor {
     /// Resumes a frozen match on this node, under this epoch.
     pub fn thaw(&self, match_id: MatchId, epoch: u64) {
         self.control(match_id, ControlCommand::Thaw { epoch });
-    }
-
-    /// Switches a match to another version of its module, at an event boundary. From then on the match is frozen until [`Executor::thaw`]
-    /// or [`Executor::drop_match`]. Returns its epoch.
-    ///
-    /// # Errors
-    /// Why the match keeps its version: `match.refused` (with the `reason`), `unavailable`.
-    pub async fn upgrade(&self, match_id: MatchId, module: Module) -> Result<u64, Refusal> {
-        let (epoch, _) = self.switch(match_id, module, Switch::Watched).await?;
-        Ok(epoch)
     }
 
     /// Switches a match to another version of its module, like [`Executor::upgrade`], with `how` selecting the mode. Returns the epoch and

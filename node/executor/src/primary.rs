@@ -161,7 +161,7 @@ impl Primary {
 
     /// Starts replication for a room whose database row names `backup`. That is its previous owner, which still has the room in the state
     /// in which it was handed over.
-    pub fn with_backup(room: &mut Room, backup: Option<NodeLife>) -> Self {
+    pub(crate) fn with_backup(room: &mut Room, backup: Option<NodeLife>) -> Self {
         room.begin_copying();
         if backup.is_some() {
             // Its answer shows that it still lives.
@@ -191,7 +191,7 @@ impl Primary {
     }
 
     /// Holds all output back until the match has a backup, or it is clear that it will not get one soon.
-    pub fn await_first_backup(&mut self, now_ms: u64) {
+    pub(crate) fn await_first_backup(&mut self, now_ms: u64) {
         self.first_backup_by_ms = Some(now_ms + FIRST_BACKUP_WITHIN_MS);
     }
 
@@ -200,7 +200,7 @@ impl Primary {
     }
 
     /// Restarts the replication state machine after a task has changed the match's row to the room's epoch, with no backup.
-    pub fn restart(&mut self, room: &Room) {
+    pub(crate) fn restart(&mut self, room: &Room) {
         (self.owner, self.swap) = (machine(room, None, self.executed), None);
         self.inputs = vec![Input::Wake];
     }
@@ -223,7 +223,7 @@ impl Primary {
         });
     }
 
-    pub fn is_moving(&self) -> bool {
+    pub(crate) fn is_moving(&self) -> bool {
         self.moving.is_some()
     }
 
@@ -232,17 +232,17 @@ impl Primary {
         self.moving.as_ref()?.yielded_ms
     }
 
-    pub fn machine(&self) -> &Owner<NodeLife, Changes> {
+    pub(crate) fn machine(&self) -> &Owner<NodeLife, Changes> {
         &self.owner
     }
 
     /// Whether the match has another owner, and must be dropped.
-    pub fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.is_stopped
     }
 
     /// The number of events that the backup has not acknowledged.
-    pub fn lag(&self) -> u64 {
+    pub(crate) fn lag(&self) -> u64 {
         self.executed - self.cleared
     }
 
@@ -260,7 +260,7 @@ impl Primary {
     }
 
     /// What the match is waiting for (`backup` or `store`), once it has been stalled long enough that its players should be told.
-    pub fn waits_for(&self, moment: Moment) -> Option<&'static str> {
+    pub(crate) fn waits_for(&self, moment: Moment) -> Option<&'static str> {
         self.held_since_ms
             .filter(|since_ms| moment.now_ms >= since_ms + TELL_AFTER_MS)?;
         self.owner.waits_for(moment).map(|what| match what {
@@ -270,7 +270,7 @@ impl Primary {
     }
 
     /// When replication next needs to run, if nothing happens before then.
-    pub fn next_wake_ms(&self, now_ms: u64) -> Option<u64> {
+    pub(crate) fn next_wake_ms(&self, now_ms: u64) -> Option<u64> {
         let tell = self
             .held_since_ms
             .map(|since_ms| since_ms + TELL_AFTER_MS)
@@ -295,14 +295,14 @@ impl Primary {
     }
 
     /// Records the time that executing events took, as an estimate of how long the backup would need to replay them.
-    pub fn took(&mut self, took: Duration) {
+    pub(crate) fn took(&mut self, took: Duration) {
         self.refresh.played(took);
         self.busy += took;
     }
 
     /// Removes from `effects` those that are visible outside the match, and holds them until the backup has their event. The rest may be
     /// performed at once.
-    pub fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
+    pub(crate) fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
         self.caused.extend(effects.extract_if(.., |effect| match effect {
             RoomEffect::Perform { .. }
             | RoomEffect::Forget { .. }

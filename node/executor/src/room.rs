@@ -209,11 +209,11 @@ impl Room {
         room
     }
 
-    pub fn id(&self) -> MatchId {
+    pub(crate) fn id(&self) -> MatchId {
         self.game.part().start().match_id
     }
 
-    pub fn module(&self) -> &str {
+    pub(crate) fn module(&self) -> &str {
         &self.head.module
     }
 
@@ -234,11 +234,11 @@ impl Room {
     }
 
     /// The gateways that subscribe to the match, and the numbers of their streams.
-    pub fn gateways(&self) -> impl Iterator<Item = (&NodeLife, u64)> {
+    pub(crate) fn gateways(&self) -> impl Iterator<Item = (&NodeLife, u64)> {
         self.streams.iter().map(|stream| (stream.gateway(), stream.number()))
     }
 
-    pub fn is_private(&self) -> bool {
+    pub(crate) fn is_private(&self) -> bool {
         self.config.private
     }
 
@@ -271,19 +271,19 @@ impl Room {
     }
 
     /// A recording of the match, to be replayed elsewhere.
-    pub fn capture(&mut self) -> Result<MatchCapture, Arc<str>> {
+    pub(crate) fn capture(&mut self) -> Result<MatchCapture, Arc<str>> {
         self.game.capture()
     }
 
     /// Records how long the last events took. Returns whether the match needs a new base snapshot for undoing failed calls; see
     /// [`Room::renew_base`].
-    pub fn took(&mut self, took: Duration) -> bool {
+    pub(crate) fn took(&mut self, took: Duration) -> bool {
         self.game.note_event_time(took)
     }
 
     /// Snapshots the current state as the base from which a failed call is undone. This takes time, which the caller should record with
     /// [`Room::base_took`].
-    pub fn renew_base(&mut self) {
+    pub(crate) fn renew_base(&mut self) {
         copying::renew_base(&mut self.game, self.life.end());
     }
 
@@ -298,16 +298,16 @@ impl Room {
     }
 
     /// Starts profiling the guest; see [`Match::begin_profile`].
-    pub fn begin_profile(&mut self) -> std::io::Result<bool> {
+    pub(crate) fn begin_profile(&mut self) -> std::io::Result<bool> {
         self.game.begin_profile()
     }
 
-    pub fn end_profile(&mut self) -> Option<Samples> {
+    pub(crate) fn end_profile(&mut self) -> Option<Samples> {
         self.game.end_profile()
     }
 
     /// Returns the counts since the last call, and resets them.
-    pub fn take_counts(&mut self) -> Counts {
+    pub(crate) fn take_counts(&mut self) -> Counts {
         self.counts.log_dropped = self.log.take_dropped();
         std::mem::take(&mut self.counts)
     }
@@ -370,12 +370,12 @@ impl Room {
     }
 
     /// Whether gateways may send to this match. Until it is open, they are answered as if the match were not on this node.
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.life.is_open()
     }
 
     /// Delivers the result of an effect to the match. `answer` is `None` for an effect that was performed and has no result.
-    pub fn answer(
+    pub(crate) fn answer(
         &mut self,
         now_ms: u64,
         id: EffectId,
@@ -423,17 +423,17 @@ impl Room {
     }
 
     /// Whether the match has read this collection of shared content.
-    pub fn has_read(&self, collection: &str) -> bool {
+    pub(crate) fn has_read(&self, collection: &str) -> bool {
         self.game.part().has_read(collection)
     }
 
     /// About how many bytes a mod's match has sent to players since the last call.
-    pub fn take_sent(&mut self) -> u64 {
+    pub(crate) fn take_sent(&mut self) -> u64 {
         std::mem::take(&mut self.streams.sent)
     }
 
     /// Signals the match logic that a value of shared content was changed or removed.
-    pub fn content_changed(&mut self, now_ms: u64, collection: &str, key: &str, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn content_changed(&mut self, now_ms: u64, collection: &str, key: &str, out: &mut Vec<RoomEffect>) {
         let topic = Topic::ContentChanged {
             collection: collection.into(),
             key: key.into(),
@@ -450,7 +450,7 @@ impl Room {
 
     /// Removes a player's seat, or their reservation. Returns whether they had either. With the reason `abandon`, a zone stops retrying a
     /// `leave` call for this player that keeps trapping.
-    pub fn kick(&mut self, now_ms: u64, player: PlayerId, reason: &str, out: &mut Vec<RoomEffect>) -> bool {
+    pub(crate) fn kick(&mut self, now_ms: u64, player: PlayerId, reason: &str, out: &mut Vec<RoomEffect>) -> bool {
         if reason.trim().eq_ignore_ascii_case(ABANDON) && self.abandon_leave(now_ms, player, out) {
             return true;
         }
@@ -485,7 +485,7 @@ impl Room {
     ///
     /// # Errors
     /// `match.closed`, `unavailable` (it does not run yet), `match.input_failed` (the call was undone).
-    pub fn signal(&mut self, now_ms: u64, data: String, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+    pub(crate) fn signal(&mut self, now_ms: u64, data: String, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
         if self.life.end().is_some() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over"));
         }
@@ -505,12 +505,12 @@ impl Room {
 
     /// How many seats the matchmaker may reserve now for backfill. `None` if the match is neither asking for players nor waiting for any
     /// that it asked for.
-    pub fn backfill_seats(&self) -> Option<u32> {
+    pub(crate) fn backfill_seats(&self) -> Option<u32> {
         reservations::open_seats(self.game.part()).filter(|_| self.life.is_running())
     }
 
     /// The match's openings for backfill, as the matchmaker sees them. `None` if [`Room::backfill_seats`] is `None`.
-    pub fn vacancy(&self) -> Option<Vacancy> {
+    pub(crate) fn vacancy(&self) -> Option<Vacancy> {
         Some(reservations::vacancy(self.game.part(), self.backfill_seats()?))
     }
 
@@ -519,7 +519,12 @@ impl Room {
     /// # Errors
     /// `match.closed` if the match does not ask for players, `match.full` if it asks for fewer, and `match.refused` if its players are not
     /// those that the matchmaker compared the invitees with. In these cases no seat is reserved.
-    pub fn reserve(&mut self, now_ms: u64, reservation: Reservation, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+    pub(crate) fn reserve(
+        &mut self,
+        now_ms: u64,
+        reservation: Reservation,
+        out: &mut Vec<RoomEffect>,
+    ) -> Result<(), Refusal> {
         let closed = || Refusal::new(ErrorCode::MatchClosed, "the match asks for no players");
         let (vacancy, until_ms) = (self.vacancy().ok_or_else(closed)?, now_ms + self.config.reserve_ms);
         let added = (self.reservations).add(self.game.part(), &vacancy, reservation, until_ms)?;
@@ -576,7 +581,7 @@ impl Room {
     }
 
     /// How the match is shown in lists; none if it is not listed.
-    pub fn listing(&self) -> Option<ListedMatch> {
+    pub(crate) fn listing(&self) -> Option<ListedMatch> {
         let part = self.game.part();
         let start = part.start();
         (self.life.is_running() && start.listed && !self.config.private).then(|| ListedMatch {
@@ -593,7 +598,7 @@ impl Room {
     }
 
     /// The match as operators see it. This hashes its state.
-    pub fn view(&mut self) -> MatchView {
+    pub(crate) fn view(&mut self) -> MatchView {
         let state_hash = self.game.state_hash().map(|hash| hash.to_string());
         let saves = self.save_health();
         let part = self.game.part();

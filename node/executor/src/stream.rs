@@ -79,7 +79,7 @@ const MESSAGE_WEIGHT: usize = 128;
 
 impl Stream {
     /// About how many bytes the gateway sends to players for a frame of this stream.
-    pub fn weight(&self, frame: &DownFrame) -> u64 {
+    pub(crate) fn weight(&self, frame: &DownFrame) -> u64 {
         use rookery_protocol::output::{Audience, Body};
         let of_item = |item: &Item| match item {
             Item::Output(output) => {
@@ -107,7 +107,7 @@ impl Stream {
     }
 
     /// A new stream, without seats.
-    pub fn new(gateway: NodeLife, number: u64) -> Self {
+    pub(crate) fn new(gateway: NodeLife, number: u64) -> Self {
         Self {
             gateway,
             number,
@@ -130,7 +130,7 @@ impl Stream {
 
     /// Continues the stream of a previous owner, from what the gateway has confirmed. Missing outputs are resent from the match's ring
     /// buffer.
-    pub fn handed(handed: HandedStream) -> Self {
+    pub(crate) fn handed(handed: HandedStream) -> Self {
         let seats = handed.seats.into_iter().map(|seat| {
             let HandedSeat {
                 seat,
@@ -163,7 +163,7 @@ impl Stream {
 
     /// Continues a previous owner's stream from a replica, after `last`, the highest `seq` in it. The first frame shows the gateway whether
     /// it has missed anything, and it then asks for that.
-    pub fn copied(handed: HandedStream, last: u64) -> Self {
+    pub(crate) fn copied(handed: HandedStream, last: u64) -> Self {
         Self {
             sent: last,
             collected: last,
@@ -173,30 +173,30 @@ impl Stream {
     }
 
     /// Counts an output as sent by the previous owner.
-    pub fn pass(&mut self, output: &Output) {
+    pub(crate) fn pass(&mut self, output: &Output) {
         if self.includes(output) {
             (self.sent, self.collected) = (output.seq, output.seq);
         }
     }
 
     /// The highest `seq` in the stream; none while it is stalled, and collects nothing.
-    pub fn last(&self) -> Option<u64> {
+    pub(crate) fn last(&self) -> Option<u64> {
         (!self.stalled).then_some(self.collected)
     }
 
     /// Whether the seats have changed since the last call.
-    pub fn take_changed(&mut self) -> bool {
+    pub(crate) fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.is_changed)
     }
 
     /// Whether the stream has nothing to send to its gateway, and no change to send to the backup.
-    pub fn is_quiet(&self, state: Option<&Replica>) -> bool {
+    pub(crate) fn is_quiet(&self, state: Option<&Replica>) -> bool {
         let lacks_state = state.is_some_and(|state| self.lacks(state));
         !self.has_frame() && !lacks_state && !self.is_changed
     }
 
     /// Exports the stream's state for the match's next owner.
-    pub fn hand_over(&self) -> HandedStream {
+    pub(crate) fn hand_over(&self) -> HandedStream {
         let seats = self.seats.iter().map(|(seat, state)| HandedSeat {
             seat: *seat,
             role: state.role,
@@ -214,27 +214,27 @@ impl Stream {
         }
     }
 
-    pub fn gateway(&self) -> &NodeLife {
+    pub(crate) fn gateway(&self) -> &NodeLife {
         &self.gateway
     }
 
-    pub fn number(&self) -> u64 {
+    pub(crate) fn number(&self) -> u64 {
         self.number
     }
 
-    pub fn is_stalled(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         self.stalled
     }
 
     /// The seats that are present in this stream.
-    pub fn seats(&self) -> impl Iterator<Item = Seat> + '_ {
+    pub(crate) fn seats(&self) -> impl Iterator<Item = Seat> + '_ {
         self.seats
             .iter()
             .filter(|(_, seat)| seat.left_at.is_none())
             .map(|(number, _)| *number)
     }
 
-    pub fn has(&self, seat: Seat) -> bool {
+    pub(crate) fn has(&self, seat: Seat) -> bool {
         self.seats.get(&seat).is_some_and(|seat| seat.left_at.is_none())
     }
 
@@ -254,7 +254,7 @@ impl Stream {
     }
 
     /// Adds a seat: its outputs are sent in this stream from now on.
-    pub fn seat(&mut self, seat: Seat, role: Role, req: u64, since: u64) {
+    pub(crate) fn seat(&mut self, seat: Seat, role: Role, req: u64, since: u64) {
         self.is_changed = true;
         self.seats.insert(
             seat,
@@ -278,7 +278,7 @@ impl Stream {
         }
     }
 
-    pub fn resumed_from(&self, seat: Seat) -> Option<u64> {
+    pub(crate) fn resumed_from(&self, seat: Seat) -> Option<u64> {
         self.seats
             .get(&seat)
             .filter(|seat| seat.left_at.is_none())?
@@ -293,7 +293,7 @@ impl Stream {
     }
 
     /// When the client of this seat asked for it, if that is known.
-    pub fn asked_ms(&self, seat: Seat) -> Option<u64> {
+    pub(crate) fn asked_ms(&self, seat: Seat) -> Option<u64> {
         self.seats.get(&seat).filter(|seat| seat.left_at.is_none())?.asked_ms
     }
 
@@ -303,7 +303,7 @@ impl Stream {
     }
 
     /// Seats that were left and whose last outputs are not confirmed, each with its last applied input.
-    pub fn departed(&self) -> impl Iterator<Item = (Seat, u64)> + '_ {
+    pub(crate) fn departed(&self) -> impl Iterator<Item = (Seat, u64)> + '_ {
         self.seats
             .iter()
             .filter(|(_, seat)| seat.left_at.is_some())
@@ -323,19 +323,19 @@ impl Stream {
     }
 
     /// Removes a seat that is served elsewhere now, or whose socket is gone: nothing more is sent to it here.
-    pub fn remove(&mut self, seat: Seat) {
+    pub(crate) fn remove(&mut self, seat: Seat) {
         self.is_changed |= self.seats.remove(&seat).is_some();
     }
 
     /// Whether one of the stream's seats is in the output's audience.
-    pub fn includes(&self, output: &Output) -> bool {
+    pub(crate) fn includes(&self, output: &Output) -> bool {
         self.seats.iter().any(|(number, seat)| {
             seat.left_at.is_none_or(|left_at| output.seq <= left_at) && output.audience.includes(*number, seat.role)
         })
     }
 
     /// Adds an output if one of the seats is in its audience. Outputs come in `seq` order.
-    pub fn collect(&mut self, output: &Arc<Output>) {
+    pub(crate) fn collect(&mut self, output: &Arc<Output>) {
         if !self.stalled && self.includes(output) {
             self.collected = output.seq;
             self.items.push(Item::Output(Arc::clone(output)));
@@ -383,14 +383,14 @@ impl Stream {
     }
 
     /// Adds an item that is not an output.
-    pub fn item(&mut self, item: Item) {
+    pub(crate) fn item(&mut self, item: Item) {
         if !self.stalled {
             self.items.push(item);
         }
     }
 
     /// The position of the next item, for [`Stream::item_at`].
-    pub fn place(&self) -> usize {
+    pub(crate) fn place(&self) -> usize {
         self.items.len()
     }
 
@@ -402,7 +402,7 @@ impl Stream {
     }
 
     /// Adds the failure of an input. It is sent before all acknowledgements.
-    pub fn input_failed(&mut self, item: Item) {
+    pub(crate) fn input_failed(&mut self, item: Item) {
         if !self.stalled {
             self.before_acks.push(item);
         }
@@ -419,7 +419,7 @@ impl Stream {
 
     /// Adds the end of the match, as if it were an output with this `seq`, so that a gateway that misses it asks for it
     /// again.
-    pub fn finish(&mut self, over: Over, seq: u64) {
+    pub(crate) fn finish(&mut self, over: Over, seq: u64) {
         if !self.stalled {
             self.collected = self.collected.max(seq);
             self.items.push(Item::Over(over));
@@ -428,7 +428,7 @@ impl Stream {
 
     /// Acknowledges a seat's inputs up to `n`, all of whose results are in outputs up to `seq`. Only the newest acknowledgement of each
     /// seat is kept. It is sent before the frame's outputs.
-    pub fn acknowledge(&mut self, seat: Seat, n: u64, seq: u64) {
+    pub(crate) fn acknowledge(&mut self, seat: Seat, n: u64, seq: u64) {
         match self.acks.iter_mut().find(|(acked, ..)| *acked == seat) {
             Some(ack) => *ack = (seat, n, seq),
             None => self.acks.push((seat, n, seq)),
@@ -436,19 +436,19 @@ impl Stream {
     }
 
     /// Adds the pace at which a seat's client is to make its inputs. Only the newest of each seat is kept.
-    pub fn advise(&mut self, seat: Seat, pace: u16) {
+    pub(crate) fn advise(&mut self, seat: Seat, pace: u16) {
         self.paces.retain(|(advised, _)| *advised != seat);
         self.paces.push((seat, pace));
     }
 
     /// Forces a frame to be sent, so that the gateway can check for gaps, for example after its connection broke.
-    pub fn check(&mut self) {
+    pub(crate) fn check(&mut self) {
         self.state_seq = None;
         self.check_due = true;
     }
 
     /// Records that the gateway has received everything up to `seq`.
-    pub fn confirm(&mut self, seq: u64) {
+    pub(crate) fn confirm(&mut self, seq: u64) {
         self.confirmed = self.confirmed.max(seq.min(self.sent));
         let confirmed = self.confirmed;
         // The last output to a seat that was left may be lower than `left_at`, which was an output for others.
@@ -461,7 +461,7 @@ impl Stream {
 
     /// The highest `seq` that the gateway has confirmed, or `None` if the stream has no seats. After a broken connection the gateway asks
     /// for everything above it, even outputs for other gateways. If the ring buffer had dropped those, its players would get a reset.
-    pub fn received(&self) -> Option<u64> {
+    pub(crate) fn received(&self) -> Option<u64> {
         (!self.seats.is_empty()).then_some(self.confirmed)
     }
 
@@ -471,13 +471,13 @@ impl Stream {
     }
 
     /// Whether the stream has no seats, and nothing left to send.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.seats.is_empty() && self.items.is_empty() && self.acks.is_empty() && !self.check_due
     }
 
     /// Restarts the stream after the output `last`. Queued items are dropped, since the match's ring buffer has them. The caller must
     /// collect from that buffer next.
-    pub fn rewind(&mut self, last: u64) {
+    pub(crate) fn rewind(&mut self, last: u64) {
         self.items.clear();
         self.state_seq = None;
         self.before_acks.clear();
@@ -489,12 +489,12 @@ impl Stream {
     }
 
     /// The highest `seq` handed to the transport. A stalled stream is resent from here.
-    pub fn sent(&self) -> u64 {
+    pub(crate) fn sent(&self) -> u64 {
         self.sent
     }
 
     /// Skips the stream ahead to `seq`, because the outputs that the gateway missed are no longer in the ring buffer.
-    pub fn reset(&mut self, seq: u64) {
+    pub(crate) fn reset(&mut self, seq: u64) {
         self.collected = self.collected.max(seq);
     }
 
@@ -541,7 +541,7 @@ impl Stream {
     }
 
     /// Marks the stream as stalled, because the transport was too full for the frame with this `prev`.
-    pub fn refused(&mut self, prev: u64) {
+    pub(crate) fn refused(&mut self, prev: u64) {
         self.sent = prev;
         self.collected = prev;
         self.head_due = true;

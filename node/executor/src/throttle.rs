@@ -21,7 +21,7 @@ use std::time::Duration;
 use rookery_protocol::Digest;
 
 /// The longest time for which a match is throttled, or a new one waits to start.
-pub const REST_MAX: Duration = Duration::from_secs(5);
+pub(crate) const REST_MAX: Duration = Duration::from_secs(5);
 
 /// The most CPU time that one failed call counts against its module. The excess ran at a low priority, as well-behaved logic may do too. If
 /// it counted, one looping match would keep all new matches of its module waiting, and would never have enough failures within a minute to

@@ -47,7 +47,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub fn new(inputs: Rate, control: Rate, chat: Rate) -> Self {
+    pub(crate) fn new(inputs: Rate, control: Rate, chat: Rate) -> Self {
         Self {
             inputs: Bucket::new(inputs),
             control: Bucket::new(control),
@@ -57,7 +57,7 @@ impl Limits {
     }
 
     /// Counts a request, or refuses it without counting it.
-    pub fn admit(&mut self, class: Class, now: Instant) -> Result<(), Refused> {
+    pub(crate) fn admit(&mut self, class: Class, now: Instant) -> Result<(), Refused> {
         match class {
             Class::Inputs => self.inputs.admit(now),
             Class::Control => self.control.admit(now),

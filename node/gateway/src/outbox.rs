@@ -117,7 +117,7 @@ impl Close {
         code: 1008,
         reason: "slow_consumer",
     };
-    pub const TOO_LARGE: Self = Self {
+    pub(crate) const TOO_LARGE: Self = Self {
         code: 1009,
         reason: "too_large",
     };
@@ -197,7 +197,7 @@ pub(super) enum Written {
 }
 
 impl Outbox {
-    pub fn new(encoding: Encoding, limits: OutboxLimits, slow_closed: IntCounter) -> Self {
+    pub(crate) fn new(encoding: Encoding, limits: OutboxLimits, slow_closed: IntCounter) -> Self {
         Self {
             encoding,
             limits,
@@ -231,13 +231,8 @@ impl Outbox {
         is_free
     }
 
-    /// The encoding of this socket's frames.
-    pub fn encoding(&self) -> Encoding {
-        self.encoding
-    }
-
     /// Encodes a message for this socket and queues it.
-    pub fn send(&self, id: Option<i64>, message: &ServerMessage) {
+    pub(crate) fn send(&self, id: Option<i64>, message: &ServerMessage) {
         self.push(message.encode(id, self.encoding));
     }
 

@@ -22,7 +22,7 @@ pub struct Proxies {
 
 impl Proxies {
     /// Whether this is the address of a trusted proxy.
-    pub fn is_trusted(&self, address: IpAddr) -> bool {
+    pub(crate) fn is_trusted(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.trusted.iter().any(|network| network.contains(&address))
     }
@@ -48,7 +48,7 @@ impl Proxies {
     /// The address of a request's client: `peer`, or the one that trusted proxies name. Each proxy appends the address
     /// from which it got the request. So the list is read from its end, and the first address that is not a trusted
     /// proxy's is the client's. What comes before it was written by the client.
-    pub fn client_of(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
+    pub(crate) fn client_of(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
         let mut client = peer;
         let lines = headers.get_all(X_FORWARDED_FOR).into_iter().rev();
         let mut hops = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));

@@ -20,7 +20,7 @@ pub struct Pair {
 
 impl Pair {
     /// Reads the contents of `tls.cert` (the chain, leaf first) and `tls.key`.
-    pub fn read(cert_pem: &[u8], key_pem: &[u8]) -> Result<Self, TlsError> {
+    pub(crate) fn read(cert_pem: &[u8], key_pem: &[u8]) -> Result<Self, TlsError> {
         let key = rookery_config::key_pair::read(cert_pem, key_pem)?;
         let not_after_s = key
             .cert
@@ -38,12 +38,12 @@ impl Pair {
 pub struct CertificateResolver(ArcSwap<CertifiedKey>);
 
 impl CertificateResolver {
-    pub fn new(pair: &Pair) -> Arc<Self> {
+    pub(crate) fn new(pair: &Pair) -> Arc<Self> {
         Arc::new(Self(ArcSwap::new(Arc::clone(&pair.key))))
     }
 
     /// Replaces the certificate, from the next handshake on. Open connections are not affected.
-    pub fn replace(&self, pair: &Pair) {
+    pub(crate) fn replace(&self, pair: &Pair) {
         self.0.store(Arc::clone(&pair.key));
     }
 

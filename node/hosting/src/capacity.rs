@@ -67,7 +67,7 @@ pub struct Usage {
 
 /// The highest number of matches up to which a node with this many takes new ones. `memory_bytes` is the address space
 /// of one match.
-pub fn matches_max(usage: Usage, matches: u64, memory_bytes: u64) -> u64 {
+pub(crate) fn matches_max(usage: Usage, matches: u64, memory_bytes: u64) -> u64 {
     matches_leaving(SPARE_PERCENT, usage, matches, memory_bytes)
 }
 
@@ -81,9 +81,6 @@ fn matches_leaving(spare_percent: u64, usage: Usage, matches: u64, memory_bytes:
     let by_address = free(ADDRESS_SPACE_BYTES, usage.address_bytes) / memory_bytes;
     matches + by_mappings.min(by_address)
 }
-
-/// The member fact by which a node announces that it takes no new matches.
-pub const FULL: &str = rookery_cluster::facts::FULL;
 
 /// What this node's copies take, and would take.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -218,7 +215,7 @@ pub struct Reservation {
 
 impl Reservation {
     /// The match has taken its memory, which is measured from now on.
-    pub fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         self.capacity.0.lock().starting_bytes -= std::mem::take(&mut self.bytes);
     }
 }
@@ -292,7 +289,7 @@ impl Capacity {
     }
 
     /// The kernel has refused a match its memory, although the figures showed room.
-    pub fn exhausted(&self) {
+    pub(crate) fn exhausted(&self) {
         self.0.lock().exhausted_until_ms = boot_ms() + REFUSED_FOR_MS;
     }
 
@@ -306,7 +303,7 @@ impl Capacity {
     }
 
     /// What nodes with this headroom together lack to take over so many matches of this one, if anything.
-    pub fn others_lack(&self, matches: u64, others: &[Headroom]) -> Option<&'static str> {
+    pub(crate) fn others_lack(&self, matches: u64, others: &[Headroom]) -> Option<&'static str> {
         self.0.lock().others_lack(matches, others)
     }
 

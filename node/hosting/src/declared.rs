@@ -6,7 +6,7 @@ mod boards;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::client::{BadPayload, has_reserved_key};
-use rookery_rules::schedule::{Calendar, Missed, Schedule};
+use rookery_rules::schedule::Schedule;
 use rookery_runtime::wasm::Manifest;
 use serde::{Deserialize, Serialize};
 
@@ -123,7 +123,7 @@ impl Declared {
 }
 
 /// Whether a function, a leaderboard or a schedule may have this name.
-pub fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let allowed = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_');
     (1..=NAME_LEN_MAX).contains(&name.len()) && name.bytes().all(allowed)
 }

@@ -39,7 +39,7 @@ impl Matches {
     ///
     /// # Errors
     /// `bad_message` for an invalid cursor.
-    pub async fn list(
+    pub(crate) async fn list(
         &self,
         module: Option<String>,
         label: Vec<(String, String)>,

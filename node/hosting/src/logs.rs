@@ -147,7 +147,7 @@ pub struct Logs {
 
 #[boxed]
 impl Logs {
-    pub fn start(context: &Arc<NodeContext>) -> Arc<Self> {
+    pub(crate) fn start(context: &Arc<NodeContext>) -> Arc<Self> {
         let logs = Arc::new(Self {
             context: Arc::clone(context),
             waiting: Mutex::default(),
@@ -173,7 +173,7 @@ impl Logs {
     }
 
     /// Adds a line that a match has logged.
-    pub fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
+    pub(crate) fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
         let level = match level {
             LogLevel::Debug => "debug",
             LogLevel::Info => "info",
@@ -184,7 +184,7 @@ impl Logs {
     }
 
     /// Adds a failed guest call to the match's log.
-    pub fn failure(&self, match_id: MatchId, failure: &MatchFailure) {
+    pub(crate) fn failure(&self, match_id: MatchId, failure: &MatchFailure) {
         let text = format!("{} failed, {}: {}", failure.call, failure.kind, failure.message);
         self.add(match_id, "error", text, Some(Box::new(failure.clone())));
     }
@@ -213,7 +213,7 @@ impl Logs {
     }
 
     /// Writes the buffered log lines of a match that is over. If the write fails, they stay buffered and are retried like any others.
-    pub async fn write_of(&self, match_id: MatchId) {
+    pub(crate) async fn write_of(&self, match_id: MatchId) {
         self.close_trouble_counts(match_id);
         let rows = self
             .waiting

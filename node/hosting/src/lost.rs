@@ -43,7 +43,7 @@ impl Matches {
     ///
     /// # Errors
     /// The database's error.
-    pub async fn lose_matches_of(self: &Arc<Self>, node: &NodeName, generation: u64) -> Result<(), StoreError> {
+    pub(crate) async fn lose_matches_of(self: &Arc<Self>, node: &NodeName, generation: u64) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         self.note_lost(node, generation, &store.lose_matches_of(node, generation).await?);
         while self.start_reassigned(

@@ -101,7 +101,7 @@ impl MailRouter {
     }
 
     /// Resolves a match name for a match that sends mail to it. The database query is retried until it is answered.
-    pub fn find(&self, sender: MatchId, name: String) {
+    pub(crate) fn find(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         if !self.is_served() {
             return matches.executor.found(sender, name, Err(Absence::NoPost));
@@ -140,7 +140,7 @@ impl MailRouter {
     }
 
     /// Finds the zone that a transfer names, and creates it if it is an on-demand zone.
-    pub fn summon(&self, sender: MatchId, name: String) {
+    pub(crate) fn summon(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         if matches.context.mods().of_match(sender).is_some() {
             return matches.executor.found(sender, name, Err(Absence::Gone));
@@ -161,7 +161,7 @@ impl MailRouter {
     }
 
     /// Sends a message if the owner of its target is known, and looks the owner up if not. Returns whether it was sent.
-    pub fn send_mail(self: &Arc<Self>, message: MailMessage) -> bool {
+    pub(crate) fn send_mail(self: &Arc<Self>, message: MailMessage) -> bool {
         let (from, to, need) = (message.from, message.to, Need::of(message.number));
         if !self.is_served() {
             self.matches.executor.target_gone(from, to, Absence::NoPost);
@@ -197,7 +197,7 @@ impl MailRouter {
 
     /// Sends a receipt or a notice to a node, which may be this one. If it is lost, the match that waits for it resends
     /// its mail.
-    pub fn notify(self: &Arc<Self>, to: &NodeLife, word: MailWord) {
+    pub(crate) fn notify(self: &Arc<Self>, to: &NodeLife, word: MailWord) {
         let _ = self.send(to, word);
     }
 

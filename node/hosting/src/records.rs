@@ -95,7 +95,7 @@ impl Records {
     }
 
     /// Queues a player who was seated in a match of this node. If the queue is full, the player is dropped and counted in a metric.
-    pub fn seated(&self, match_id: MatchId, player: PlayerId) {
+    pub(crate) fn seated(&self, match_id: MatchId, player: PlayerId) {
         if !self.waiting().add(match_id, player) {
             self.context.metrics().records_dropped.inc();
         }

@@ -130,7 +130,7 @@ impl Replicator {
     }
 
     /// Whether this node takes part in replication.
-    pub fn is_on(&self) -> bool {
+    pub(crate) fn is_on(&self) -> bool {
         self.parts.context.check_service(Service::Backups).is_ok()
     }
 

@@ -90,7 +90,7 @@ impl Searches {
     }
 
     /// Resets the backoff of a match's look-ups, because its owner has announced itself. Returns whether the match was looked up recently.
-    pub fn is_here(&mut self, to: MatchId) -> bool {
+    pub(crate) fn is_here(&mut self, to: MatchId) -> bool {
         let search = self.by_target.get_mut(&to);
         search.map(|search| search.backoff.reset()).is_some()
     }

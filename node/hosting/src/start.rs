@@ -144,7 +144,7 @@ impl Matches {
     /// The error to return to the match's creator. The row then says `failed`, with two exceptions. If a signature of the module is
     /// missing, the row stays `starting`, and the match is tried again within seconds. If the database did not answer, the
     /// row may say either, and the match continues as soon as it is known that the row says `running`.
-    pub async fn start(self: &Arc<Self>, row: MatchRow, published: Option<Published>) -> Result<(), Refusal> {
+    pub(crate) async fn start(self: &Arc<Self>, row: MatchRow, published: Option<Published>) -> Result<(), Refusal> {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         let begun = self.create_room(&row).await;
         drop(published);

@@ -65,7 +65,7 @@ pub fn limits(config: &Config) -> Limits {
 }
 
 /// Builds the row that the database holds for a match that was just created, without reading it.
-pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
+pub(crate) fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
     MatchRow {
         status: new.status(),
         started_at_ms: new.is_running.then_some(created_at_ms),

@@ -193,16 +193,9 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
     while restoring.join_next().await.is_some() {}
 }
 
-/// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take
-/// them over at once.
-#[boxed]
-pub(crate) async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
-    hand_back_around(matches, Instant::now(), async {}).await
-}
-
-/// Like [`hand_back`], but also awaits `last` once no further match can arrive. Matches that are still moving to this node are waited for
-/// until `arrivals_until`.
-pub(crate) async fn hand_back_around(
+/// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take them over at once.
+/// Matches that are still moving to this node are waited for until `arrivals_until`. Then `last` is awaited.
+pub(crate) async fn hand_back(
     matches: &Arc<Matches>,
     arrivals_until: Instant,
     last: impl Future<Output = ()>,

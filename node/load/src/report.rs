@@ -65,7 +65,8 @@ impl Report {
     }
 
     /// The figure of this name, if the run has it.
-    pub fn get(&self, name: &str) -> Option<f64> {
+    #[cfg(test)]
+    pub(crate) fn get(&self, name: &str) -> Option<f64> {
         self.figures
             .iter()
             .find(|(figure, _)| *figure == name)
@@ -73,12 +74,13 @@ impl Report {
     }
 
     /// The reasons why the run failed, if it did.
-    pub fn complaints(&self) -> &[String] {
+    #[cfg(test)]
+    pub(crate) fn complaints(&self) -> &[String] {
         &self.complaints
     }
 
     /// Success if there are no complaints.
-    pub fn exit_code(&self) -> ExitCode {
+    pub(crate) fn exit_code(&self) -> ExitCode {
         if self.complaints.is_empty() {
             ExitCode::SUCCESS
         } else {
@@ -87,7 +89,7 @@ impl Report {
     }
 
     /// The report as one line of JSON.
-    pub fn to_json(&self) -> String {
+    pub(crate) fn to_json(&self) -> String {
         let mut map: Map<String, Value> = self
             .figures
             .iter()

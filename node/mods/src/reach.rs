@@ -28,7 +28,7 @@ pub enum Reach {
 
 /// The permissions of mods, for each import and operation. Imports that change nothing outside the match are `Free`, and the node does not
 /// look them up.
-pub const TABLE: &[(&str, Reach)] = &[
+pub(crate) const TABLE: &[(&str, Reach)] = &[
     ("room.send", Free),
     ("room.publish", Free),
     ("room.kick", Free),
@@ -94,7 +94,7 @@ pub const TABLE: &[(&str, Reach)] = &[
 ];
 
 /// Looks up a mod's permission for an import or an operation. One that is not in the table is never allowed.
-pub fn of(row: &str) -> Reach {
+pub(crate) fn of(row: &str) -> Reach {
     let found = TABLE.iter().find(|(name, _)| *name == row);
     found.map_or(Never, |(_, reach)| *reach)
 }

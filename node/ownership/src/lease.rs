@@ -12,17 +12,17 @@ use crate::breaks::{Break, is_broken};
 use crate::row::Configuration;
 
 /// The default duration of a node's lease, counted from each renewal.
-pub const LEASE_MS: u64 = 10_000;
+pub(crate) const LEASE_MS: u64 = 10_000;
 
 /// The default duration of the lease for matches that have a backup, counted from each renewal.
 pub const PAIR_LEASE_MS: u64 = 15 * 60_000;
 
 /// How long before its lease ends a node stops sending. This covers drift between its clock and the database's over one lease, and the time
 /// that data handed to the transport takes to leave.
-pub const MARGIN_MS: u64 = 750;
+pub(crate) const MARGIN_MS: u64 = 750;
 
 /// How often the lease is renewed by default. Three renewals may fail before it lapses.
-pub const RENEW_EVERY_MS: u64 = 2_500;
+pub(crate) const RENEW_EVERY_MS: u64 = 2_500;
 
 /// The pause between two attempts to renew the lease while the database does not answer.
 const RETRY_MS: u64 = 500;
@@ -140,12 +140,7 @@ pub struct Lease {
 
 impl Lease {
     /// Creates a lease that was requested at `asked_ms`, by the node's registration.
-    pub fn new(asked_ms: u64) -> Self {
-        Self::with_times(asked_ms, LeaseTimes::NODE)
-    }
-
-    /// A lease like that of [`Lease::new`], with other times than the default ones.
-    pub fn with_times(asked_ms: u64, times: LeaseTimes) -> Self {
+    pub fn new(asked_ms: u64, times: LeaseTimes) -> Self {
         Self {
             times,
             until_ms: until(times, asked_ms),

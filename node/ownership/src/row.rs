@@ -137,7 +137,7 @@ impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
     }
 
     /// Whether `name` is one of this node's witnesses, and has not yet voted to end its lease.
-    pub fn awaits_vote_of(&self, name: &N) -> bool {
+    pub(crate) fn awaits_vote_of(&self, name: &N) -> bool {
         self.renewal.witnesses.contains(name) && !self.votes.contains(name)
     }
 }

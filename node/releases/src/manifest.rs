@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 /// The length of every chunk of a file but its last.
 pub const CHUNK_BYTES: usize = 1 << 20;
 
-pub const FILES_MAX: usize = 20_000;
-pub const PAGE_BYTES_MAX: u64 = 2 << 30;
-pub const PATH_BYTES_MAX: usize = 512;
-pub const MODULES_MAX: usize = 32;
+pub(crate) const FILES_MAX: usize = 20_000;
+pub(crate) const PAGE_BYTES_MAX: u64 = 2 << 30;
+pub(crate) const PATH_BYTES_MAX: usize = 512;
+pub(crate) const MODULES_MAX: usize = 32;
 /// The maximum total size of a game release's modules, which are all in memory while it is activated.
 pub(crate) const MODULES_BYTES_MAX: u64 = 128 << 20;
 
@@ -56,7 +56,7 @@ pub struct Blob {
 impl Manifest {
     /// Serializes the manifest in the form that is stored and signed. A field that is added later must be omitted when it has its default
     /// value.
-    pub fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a manifest is plain values")
     }
 
@@ -70,7 +70,7 @@ impl Manifest {
         modules.chain(self.files.values()).flat_map(Blob::pieces)
     }
 
-    pub fn page_bytes(&self) -> u64 {
+    pub(crate) fn page_bytes(&self) -> u64 {
         self.files.values().map(|file| file.bytes).fold(0, u64::saturating_add)
     }
 
@@ -153,7 +153,7 @@ impl Blob {
 ///
 /// # Errors
 /// The reason why the path is not allowed.
-pub fn check_path(path: &str) -> Result<(), &'static str> {
+pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
     let has_part = |fits: fn(&str) -> bool| path.split('/').any(fits);
     if path.len() > PATH_BYTES_MAX {
         Err("a path has at most 512 bytes")

@@ -20,7 +20,7 @@ impl Region {
     }
 
     #[inline]
-    pub fn at(start: usize, len: usize) -> Self {
+    pub(crate) fn at(start: usize, len: usize) -> Self {
         Self {
             start,
             end: start + len,
@@ -29,7 +29,7 @@ impl Region {
 
     /// Returns this region with its start moved back by `before` bytes.
     #[inline]
-    pub fn widened(self, before: usize) -> Self {
+    pub(crate) fn widened(self, before: usize) -> Self {
         Self {
             start: self.start.saturating_sub(before),
             ..self

@@ -68,9 +68,6 @@ use rookery_store::{self as store, ModuleLimits, Store};
 use self::life_file::LifeFile;
 use self::registration::Registered;
 
-/// Where in its data directory a node keeps compiled code that modules share.
-pub(crate) const SHARED_CODE_DIR: &str = rookery_config::ENGINES_DIR;
-
 /// A node that reaches no other node within this time starts as a cluster of its own.
 const JOIN_WITHIN: Duration = Duration::from_secs(5);
 
@@ -112,7 +109,7 @@ impl Listeners {
     ///
     /// # Errors
     /// Names the address and the key that sets it.
-    pub async fn bind(config: &Config) -> anyhow::Result<Self> {
+    pub(crate) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let listen = &config.listen;
         // First, since its error names the likely cause when all ports are taken.
         let client = sockets::tcp("client", listen.client).await?;

@@ -17,7 +17,7 @@ pub struct Changes {
 
 #[boxed]
 impl Changes {
-    pub fn add(&self, players: impl IntoIterator<Item = PlayerId>) {
+    pub(crate) fn add(&self, players: impl IntoIterator<Item = PlayerId>) {
         let has_some = {
             let mut set = self.players();
             set.extend(players);
@@ -29,7 +29,7 @@ impl Changes {
     }
 
     /// Removes and returns at most this many players.
-    pub fn take(&self, len_max: usize) -> Vec<PlayerId> {
+    pub(crate) fn take(&self, len_max: usize) -> Vec<PlayerId> {
         let mut set = self.players();
         let rest = set.iter().nth(len_max).copied();
         let rest = rest.map(|first| set.split_off(&first)).unwrap_or_default();
@@ -41,7 +41,7 @@ impl Changes {
     }
 
     /// Waits until there are players to take.
-    pub async fn changed(&self) {
+    pub(crate) async fn changed(&self) {
         self.added.notified().await;
     }
 

@@ -140,25 +140,25 @@ impl Chat {
     }
 
     /// Starts serving the queued channel rejoins of a session that has just opened, so that it receives the lines that it missed.
-    pub fn session_opened(self: &Arc<Self>, session: &Arc<Session>) {
+    pub(crate) fn session_opened(self: &Arc<Self>, session: &Arc<Session>) {
         self.begin_serving(session);
     }
 
     /// Removes a session whose socket has closed from all its channels.
-    pub fn session_closed(&self, session: &Session) {
+    pub(crate) fn session_closed(&self, session: &Session) {
         self.channels
             .step(|channels, now_ms, out| channels.remove_session(now_ms, session.id(), out));
     }
 
     /// Removes a session from a match's chat channel, because it no longer has a seat in that match.
-    pub fn match_left(&self, session: &Session, match_id: MatchId) {
+    pub(crate) fn match_left(&self, session: &Session, match_id: MatchId) {
         let name = ChannelName::Match(match_id);
         self.channels
             .step(|channels, now_ms, out| channels.leave(now_ms, &name, session.id(), out));
     }
 
     /// Serves a request after those that the session made before.
-    pub fn request(self: &Arc<Self>, session: &Arc<Session>, id: Option<i64>, request: ChannelRequest) {
+    pub(crate) fn request(self: &Arc<Self>, session: &Arc<Session>, id: Option<i64>, request: ChannelRequest) {
         if session.is_closed() {
             return;
         }
@@ -319,13 +319,13 @@ impl Chat {
     }
 
     /// Called when the send queue to a node has room again. Resends all chat state if a message to that node was dropped.
-    pub fn link_writable(&self, node: &NodeName) {
+    pub(crate) fn link_writable(&self, node: &NodeName) {
         self.channels
             .step(|channels, _, out| channels.queue_writable(node, out));
     }
 
     /// Forgets a node whose process has ended, and checks the database for lines that it committed but may not have sent.
-    pub fn node_gone(&self, node: &NodeLife) {
+    pub(crate) fn node_gone(&self, node: &NodeLife) {
         self.channels.step(|channels, _, _| channels.remove_node(node));
         self.acknowledged.notify_waiters();
         self.compare_soon();

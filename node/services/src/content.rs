@@ -26,10 +26,10 @@ use rookery_store::{ContentPage, ContentRow, content_cost};
 pub(crate) const COMPARE_EVERY_MS: u64 = 5_000;
 
 /// The delay before retrying a failed read of content from the database.
-pub const AGAIN_MS: u64 = 500;
+pub(crate) const AGAIN_MS: u64 = 500;
 
 /// The most content values in one database read. With the default limit of 256 KiB for a value, a page has at most 16 MiB.
-pub const PAGE_LEN: u32 = 64;
+pub(crate) const PAGE_LEN: u32 = 64;
 
 /// A value of shared content.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +60,7 @@ pub struct Size {
 }
 
 impl Snapshot {
-    pub fn get(&self, collection: &str, key: &str) -> Option<&Item> {
+    pub(crate) fn get(&self, collection: &str, key: &str) -> Option<&Item> {
         self.collections.get(collection)?.get(key)
     }
 
@@ -202,17 +202,17 @@ pub struct Replica {
 }
 
 impl Replica {
-    pub fn snapshot(&self) -> &Snapshot {
+    pub(crate) fn snapshot(&self) -> &Snapshot {
         &self.snapshot
     }
 
     /// Whether all content has been loaded at least once.
-    pub fn is_loaded(&self) -> bool {
+    pub(crate) fn is_loaded(&self) -> bool {
         self.is_loaded
     }
 
     /// Takes one input, and appends what the driver must do.
-    pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
+    pub(crate) fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
         match input {
             Input::Wake => {
                 if now_ms >= self.due_ms {
@@ -239,7 +239,7 @@ impl Replica {
     }
 
     /// When [`Input::Wake`] is due if nothing else comes first; none while a read is under way.
-    pub fn next_wake_ms(&self) -> Option<u64> {
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         (!self.is_reading).then_some(self.due_ms)
     }
 

@@ -188,7 +188,7 @@ impl Matchmaker {
     }
 
     /// Registers a newly opened session, which is then sent the state of its player's tickets.
-    pub fn session_opened(&self, session: &Session) {
+    pub(crate) fn session_opened(&self, session: &Session) {
         if self.is_serving() {
             self.notifications().opened(session.player(), session.id());
             self.changes.add([session.player()]);
@@ -197,7 +197,7 @@ impl Matchmaker {
 
     /// Unregisters a session whose socket has closed. Its player's tickets stay in their queues. If the client or an operator closed the
     /// session, they are not matched until the player is back.
-    pub fn session_closed(self: &Arc<Self>, session: &Session) {
+    pub(crate) fn session_closed(self: &Arc<Self>, session: &Session) {
         if self.is_serving() {
             self.notifications().closed(session.player(), session.id());
             if session.outbox().is_closed_by_client() || session.outbox().is_closed_by_operator() {
@@ -207,7 +207,7 @@ impl Matchmaker {
     }
 
     /// A player took a seat in a match here. If the match was formed with their ticket, the ticket is deleted.
-    pub fn seated(&self, player: PlayerId, match_id: MatchId) {
+    pub(crate) fn seated(&self, player: PlayerId, match_id: MatchId) {
         if self.is_serving() && self.notifications().seated(player, match_id) {
             self.used_tickets().push((player, match_id));
             self.changes.add([player]);
@@ -215,7 +215,7 @@ impl Matchmaker {
     }
 
     /// Handles another node's announcement that some players' tickets have changed.
-    pub fn announced(&self, bytes: &bytes::Bytes) {
+    pub(crate) fn announced(&self, bytes: &bytes::Bytes) {
         match peer::decode::<PlayersNews>(bytes) {
             Ok(news) => self.reread(&news.players),
             Err(_) => self.context.metrics().peer_undecodable.inc(),
@@ -223,7 +223,7 @@ impl Matchmaker {
     }
 
     /// Announces to all nodes, this one included, that the tickets of these players changed.
-    pub fn announce(&self, players: &[PlayerId]) {
+    pub(crate) fn announce(&self, players: &[PlayerId]) {
         if !self.is_serving() {
             return;
         }
@@ -253,7 +253,7 @@ impl Matchmaker {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub async fn request(
+    pub(crate) async fn request(
         self: Arc<Self>,
         session: Arc<Session>,
         id: Option<i64>,
@@ -454,7 +454,7 @@ impl Matchmaker {
     }
 
     /// The answer to `region.list`.
-    pub fn regions(&self) -> ServerMessage {
+    pub(crate) fn regions(&self) -> ServerMessage {
         let regions = self.member.regions().into_iter();
         let regions = regions.map(|(region, nodes)| Region { region, nodes }).collect();
         ServerMessage::Region(RegionMessage::Listed { regions })

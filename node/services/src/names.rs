@@ -37,7 +37,7 @@ impl Names {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub async fn request(
+    pub(crate) async fn request(
         self: Arc<Self>,
         session: Arc<Session>,
         request: PlayerRequest,

@@ -37,7 +37,7 @@ use crate::matchmaker::Matchmaker;
 pub const GROUP: &str = "parties";
 
 /// The most players in a party. A queue may accept fewer, as a party must fit into a team.
-pub const MEMBERS_MAX: usize = 16;
+pub(crate) const MEMBERS_MAX: usize = 16;
 
 /// A player without a session for this long is removed from the party.
 const UNSEEN_FOR_MS: u64 = 300_000;
@@ -106,7 +106,7 @@ impl Parties {
     }
 
     /// Registers a newly opened session, which is then sent its player's party.
-    pub fn session_opened(&self, session: &Session) {
+    pub(crate) fn session_opened(&self, session: &Session) {
         let mut players = self.players();
         let known = players.entry(session.player()).or_default();
         known.sessions.insert(session.id(), None);
@@ -115,7 +115,7 @@ impl Parties {
     }
 
     /// Unregisters a session whose socket has closed.
-    pub fn session_closed(&self, session: &Session) {
+    pub(crate) fn session_closed(&self, session: &Session) {
         let mut players = self.players();
         if let Some(known) = players.get_mut(&session.player()) {
             known.sessions.remove(&session.id());
@@ -126,7 +126,7 @@ impl Parties {
     }
 
     /// Handles another node's announcement that some players' party has changed.
-    pub fn announced(&self, bytes: &bytes::Bytes) {
+    pub(crate) fn announced(&self, bytes: &bytes::Bytes) {
         match peer::decode::<PlayersNews>(bytes) {
             Ok(news) => self.reread(&news.players),
             Err(_) => self.context.metrics().peer_undecodable.inc(),
@@ -158,7 +158,7 @@ impl Parties {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub async fn request(
+    pub(crate) async fn request(
         self: Arc<Self>,
         session: Arc<Session>,
         id: Option<i64>,

@@ -46,7 +46,7 @@ pub struct PlayerStatus {
 
 impl PlayerStatus {
     /// Combines the entries that nodes have for a player: online if there is any, with the last status and the last public match.
-    pub fn of(sightings: &[Sighting]) -> Self {
+    pub(crate) fn of(sightings: &[Sighting]) -> Self {
         let facts = || sightings.iter().map(|sighting| &sighting.fact);
         // The text breaks a tie, so that all nodes come to the same result.
         let status = facts().max_by_key(|fact| (fact.status_at, &fact.status));

@@ -76,19 +76,19 @@ impl Social {
 
     /// Registers a newly opened session, which is then sent its unread notifications. The presence service must already know of the
     /// session.
-    pub fn session_opened(&self, session: &Session) {
+    pub(crate) fn session_opened(&self, session: &Session) {
         let now_ms = self.parts.context.now_ms();
         self.deliveries.lock().opened(now_ms, session.player(), session.id());
         self.changes.add([session.player()]);
     }
 
     /// Unregisters a session whose socket has closed.
-    pub fn session_closed(&self, session: &Session) {
+    pub(crate) fn session_closed(&self, session: &Session) {
         self.deliveries.lock().closed(session.player(), session.id());
     }
 
     /// Handles another node's announcement that it has changed some players' inboxes.
-    pub fn announced(&self, bytes: &Bytes) {
+    pub(crate) fn announced(&self, bytes: &Bytes) {
         match peer::decode::<SocialNews>(bytes) {
             Ok(news) => self.take(&news),
             Err(_) => self.parts.context.metrics().peer_undecodable.inc(),

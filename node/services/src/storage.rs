@@ -59,7 +59,7 @@ impl PlayerStorage {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub fn request(
+    pub(crate) fn request(
         self: Arc<Self>,
         session: Arc<Session>,
         _id: Option<i64>,

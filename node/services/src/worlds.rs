@@ -121,7 +121,7 @@ impl Worlds {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub async fn request(
+    pub(crate) async fn request(
         self: Arc<Self>,
         backend: Arc<Backend>,
         session: Arc<Session>,
@@ -230,7 +230,7 @@ impl Worlds {
     }
 
     /// Handles a broadcast to `group`. Only an announcement of a published module matters here: it triggers a check of the zones.
-    pub fn broadcast(&self, group: &str) {
+    pub(crate) fn broadcast(&self, group: &str) {
         if group == MODULES_GROUP {
             self.published();
         }

@@ -135,14 +135,14 @@ impl Hub {
 
     /// Registers a newly opened session, and notifies the services. `channels` lists the chat channels that its client was in, each with
     /// the last line that it has.
-    pub fn session_opened(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
+    pub(crate) fn session_opened(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
         self.services().opening(session, channels);
         self.sessions().insert(Arc::clone(session));
         self.services().opened(session);
     }
 
     /// Unregisters a session whose socket has closed, and notifies the services.
-    pub fn session_closed(&self, session: &Session) {
+    pub(crate) fn session_closed(&self, session: &Session) {
         self.sessions().remove(session);
         self.services().closed(session);
     }

@@ -148,7 +148,7 @@ pub struct Identity {
 }
 
 impl Session {
-    pub fn new(identity: Identity, encoding: Encoding, outbox: Arc<Outbox>, hub: Arc<Hub>) -> Self {
+    pub(crate) fn new(identity: Identity, encoding: Encoding, outbox: Arc<Outbox>, hub: Arc<Hub>) -> Self {
         Self {
             player: identity.player,
             name: identity.name,

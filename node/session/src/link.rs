@@ -84,7 +84,7 @@ pub enum Route {
 
 impl Route {
     /// The newest epoch that is known.
-    pub fn epoch(&self) -> u64 {
+    pub(crate) fn epoch(&self) -> u64 {
         match self {
             Self::Known { epoch, .. } | Self::Locating { epoch } => *epoch,
         }

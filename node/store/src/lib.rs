@@ -114,7 +114,6 @@ pub use self::jobs::{
 pub use self::journals::{JournalPiece, ZoneWrite};
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
-pub(crate) use self::links::split_provider_key;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key};
 pub use self::logs::LogRow;
 pub use self::losses::{Loss, Sight};
@@ -147,7 +146,6 @@ pub use self::players::{
 };
 pub use self::provider_tokens::{DueToken, ProviderToken};
 pub use self::recorded::{Appended, NewPiece, RecordedMatch, RecordingBound, RecordingLimits, StoredPiece};
-pub(crate) use self::records::RECORD_PLAYERS_MAX;
 pub use self::records::{RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,

@@ -25,7 +25,7 @@ pub enum SanctionKind {
 }
 
 impl SanctionKind {
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Ban => "ban",
             Self::Mute => "mute",

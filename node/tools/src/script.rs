@@ -85,10 +85,6 @@ impl Script {
     }
 
     /// Compiles the script into a component. Whatever the script logs while it is evaluated goes to stderr.
-    pub fn component(&self, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
-        self.component_in(Mode::Compiled, engine, sources)
-    }
-
     pub fn component_in(&self, mode: Mode, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
         let bundle = sources.match_logic(&self.file)?;
         let make = match mode {
@@ -106,7 +102,7 @@ fn sources(root: &Path) -> Project {
 }
 
 /// Returns the folder in which this user's compiled script engines are cached. `None` if the user has no home directory.
-pub fn engines_dir() -> Option<PathBuf> {
+pub(crate) fn engines_dir() -> Option<PathBuf> {
     Some(rookery_platform::paths::cache_dir()?.join("rookery").join("engines"))
 }
 
@@ -129,11 +125,7 @@ pub fn check(engine: &Engine, component: &[u8]) -> Report {
 }
 
 /// The component in a file, or the one that a script makes.
-pub fn read_module(path: &Path) -> anyhow::Result<Vec<u8>> {
-    read_module_in(Mode::Compiled, path)
-}
-
-pub fn read_module_in(mode: Mode, path: &Path) -> anyhow::Result<Vec<u8>> {
+pub fn read_module(mode: Mode, path: &Path) -> anyhow::Result<Vec<u8>> {
     match Script::at(path) {
         Some(script) => script.component_in(mode, &engine()?, &mut script.sources()),
         None => std::fs::read(path).with_context(|| format!("cannot read {}", path.display())),

@@ -79,16 +79,6 @@ pub struct Naming {
     pub class: Option<ClassName>,
 }
 
-/// Generates the same source as [`source_of`], for a module without an input schema. It is kept for already released programs that call it.
-pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
-    let (state, namespace) = (schema.clone(), namespace.cloned());
-    source_of(
-        &Schemas { state, inputs: None },
-        language,
-        &Naming { namespace, class: None },
-    )
-}
-
 /// Returns a file with the type `State`, as clients see it, and the types in it.
 pub fn source_of(schemas: &Schemas, language: Language, naming: &Naming) -> String {
     let schema = &schemas.state;
@@ -243,7 +233,14 @@ mod tests {
         for language in [Language::Ts, Language::Rust] {
             check_golden(
                 &format!("{GOLDEN}.{}", language.extension()),
-                &source(&schema.state, language, None),
+                &source_of(
+                    &schema,
+                    language,
+                    &Naming {
+                        namespace: None,
+                        class: None,
+                    },
+                ),
             );
         }
     }

@@ -1,5 +1,7 @@
 use std::time::Duration;
 
+use rookery_store::boards::Definitions;
+
 use super::*;
 use rookery_store::internals::{Entry, insert};
 

@@ -1,5 +1,6 @@
 //! Published modules: the newest digest of a name, signatures, limits, and removal.
 
+use rookery_store::boards::Definitions;
 use std::collections::BTreeMap;
 
 use rookery_test_proxy::{Proxy, Speed};

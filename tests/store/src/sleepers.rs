@@ -1,6 +1,7 @@
 //! Tests sleeping matches: falling asleep and waking by one compare-and-swap each, alarms, their players, and upgrades.
 
 use rookery_ownership::row::Swap;
+use rookery_store::boards::Definitions;
 use rookery_store::copy::copy;
 
 use super::*;

@@ -84,7 +84,7 @@ impl Balancer {
     ///
     /// # Errors
     /// `unavailable`, naming the node or the database that it waits for, or if matches that could move or return to their regions did not.
-    pub async fn round(&self) -> Result<Rebalanced, Refusal> {
+    pub(crate) async fn round(&self) -> Result<Rebalanced, Refusal> {
         let survey = self.survey(&self.settled_members()?).await?;
         let (done, failure) = self.order(round_now(&survey)).await;
         if let Some(failure) = failure.filter(|_| done == Rebalanced::default()) {

@@ -39,7 +39,7 @@ pub enum Class {
 
 impl Class {
     /// The classes that one token can combine.
-    pub const ALL: [Self; 4] = [Self::View, Self::Moderate, Self::Deploy, Self::Erase];
+    pub(crate) const ALL: [Self; 4] = [Self::View, Self::Moderate, Self::Deploy, Self::Erase];
 
     pub fn as_str(self) -> &'static str {
         match self {

@@ -4,9 +4,7 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::{Method, Uri};
-use rookery_backend::leaderboards::BoardSummary;
-use rookery_backend::leaderboards::Removed;
-use rookery_backend::leaderboards::{self, refusal};
+use rookery_backend::leaderboards::{BoardSummary, Removed, refusal};
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::LeaderboardPage;
 use rookery_protocol::error::Refusal;
@@ -104,7 +102,7 @@ async fn read<O: Operations>(
         (Some(owner), None) => View::Around(owner),
         (Some(_), Some(_)) => return Err(Refusal::new(ErrorCode::BadMessage, "around takes no cursor").into()),
     };
-    let query = leaderboards::Query {
+    let query = rookery_rules::requests::Query {
         board,
         view,
         bucket: reading.bucket,

@@ -6,13 +6,13 @@ use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::Method;
 use rookery_protocol::client::{Group, GroupPage, JsonText, NotificationPage, RelationKind, RelationPage};
-use rookery_services::social::{Social, group_id, player_id};
+use rookery_services::social::{group_id, player_id};
 use rookery_store::{Paging, Shown};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Done, Route};
-use super::failure::{Answer, Failure};
+use super::failure::Answer;
 use super::operations::Operations;
 use super::request::{Node, read};
 

@@ -405,11 +405,11 @@ impl Operations for Node {
         absent()
     }
 
-    async fn queues(&self) -> Result<QueuesView, Refusal> {
+    async fn queues(&self) -> Result<rookery_services::matchmaker::view::QueuesView, Refusal> {
         Ok(Default::default())
     }
 
-    async fn worlds(&self) -> Result<WorldsView, Refusal> {
+    async fn worlds(&self) -> Result<rookery_services::worlds::view::WorldsView, Refusal> {
         Ok(Default::default())
     }
 }

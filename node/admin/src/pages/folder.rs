@@ -21,7 +21,6 @@ use rookery_platform::paths;
 use tracing::warn;
 use unicode_normalization::UnicodeNormalization;
 
-pub(crate) use super::answer::is_hashed;
 use super::answer::{FOR_GOOD, REVALIDATED, has_hashed_name, into_folder, not_found, requested, vary_by};
 pub use super::answer::{HASH_DIGITS, SERVED_BY_NODE, content_type};
 use super::content::{Content, Origin};
@@ -41,11 +40,6 @@ enum Entry {
     File(Content),
     Directory,
     Other,
-}
-
-/// The routes that serve the folder. The listener's other routes take precedence. Compressed copies are kept as temporary files.
-pub fn routes(dir: &Path) -> Router {
-    Folder::plain(dir).routes()
 }
 
 /// The routes of the folder, with a node's fallback and headers.

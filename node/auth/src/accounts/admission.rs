@@ -25,19 +25,7 @@ pub struct Admission {
 
 #[boxed]
 impl Accounts {
-    /// Checks the tokens of a `session.open`. `external_for` is `auth.reauthenticate_after`.
-    pub(crate) async fn admit_session(
-        &self,
-        access_token: Option<&str>,
-        resume_token: Option<&str>,
-        external_for: Duration,
-    ) -> Result<Admission, AuthError> {
-        let admission = self.identify_session(access_token, resume_token, external_for).await?;
-        self.gate_session(&admission).await?;
-        Ok(admission)
-    }
-
-    /// The first half of [`Accounts::admit_session`]: finds out whose session it is.
+    /// Checks the tokens of a `session.open`, and finds out whose session it is. `external_for` is `auth.reauthenticate_after`.
     pub async fn identify_session(
         &self,
         access_token: Option<&str>,
@@ -54,7 +42,7 @@ impl Accounts {
         Ok(admission)
     }
 
-    /// The second half of [`Accounts::admit_session`]: asks the game's sign-in gate, unless the session is a resumed one.
+    /// Asks the game's sign-in gate about an identified session, unless the session is a resumed one.
     pub async fn gate_session(&self, admission: &Admission) -> Result<(), AuthError> {
         // A session that is resumed must not depend on the database.
         if admission.resumed.is_none() {

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::error::Refusal;
 use rookery_store::{AccountOutcome, CredentialKind, NewAccount, OnExisting, Player, StoreError};
 
 use super::super::error::AuthError;

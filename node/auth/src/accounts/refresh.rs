@@ -21,7 +21,7 @@ const ATTEMPTS_MAX: usize = 3;
 #[boxed]
 impl Accounts {
     /// Replaces a refresh token by its successor, or revokes its sign-in if it was replaced before.
-    pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
+    pub(crate) async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
         let shown = RefreshToken::parse(refresh_token)?;
         let (chain, hash) = (&self.tokens.refresh, shown.hash());
         let successor = chain.successor(&shown);

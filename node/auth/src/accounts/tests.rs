@@ -83,7 +83,9 @@ async fn a_token_counts_on_every_node_until_the_sign_in_ends() {
         attachment: 7,
         node: None,
     });
-    assert_eq!(a.verify_resume(&resume).unwrap().attachment, 7);
+    let lifetime = Duration::from_secs(3600);
+    let admission = a.identify_session(None, Some(&resume), lifetime).await.unwrap();
+    assert_eq!(admission.resumed.unwrap().attachment, 7);
 
     a.logout(&tickets.refresh_token).await.unwrap();
     assert_eq!(a.verify(&tickets.access_token), Err(TokenError::Revoked));
@@ -93,7 +95,7 @@ async fn a_token_counts_on_every_node_until_the_sign_in_ends() {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(b.verify(&tickets.access_token), Err(TokenError::Revoked));
-    assert_eq!(b.verify_resume(&resume), Err(TokenError::Revoked));
+    assert!(b.identify_session(None, Some(&resume), lifetime).await.is_err());
     assert_eq!(
         code(b.refresh(&tickets.refresh_token).await.unwrap_err()),
         "unauthenticated"

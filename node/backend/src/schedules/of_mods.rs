@@ -8,9 +8,9 @@ use rookery_base::beat;
 use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_config::Quota;
-use rookery_hosting::declared::Missed;
 use rookery_hosting::matches::Matches;
 use rookery_mods::Mod;
+use rookery_rules::schedule::Missed;
 use rookery_store::StoreError;
 
 use super::{Due, declarations, due};

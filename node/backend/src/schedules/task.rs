@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use rookery_base::backoff;
 use rookery_cluster::context::NodeContext;
-use rookery_hosting::declared::{Calendar, Declared, Schedule};
+use rookery_hosting::declared::Declared;
 use rookery_protocol::Digest;
+use rookery_rules::schedule::{Calendar, Schedule};
 use rookery_runtime::wasm::Manifest;
 use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Store, StoreError, Watched};
 

@@ -1,6 +1,6 @@
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus as Chance;
-use rookery_hosting::declared::Schedule;
+use rookery_rules::schedule::Schedule;
 use serde_json::json;
 
 use super::*;

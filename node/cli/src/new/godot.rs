@@ -27,7 +27,7 @@ pub(super) fn create(dir: &Path, name: &str) -> anyhow::Result<()> {
     }
     append(&dir.join(".gitignore"), ".godot/\n")?;
     write_add_on(&dir.join(DIR).join(ADD_ON_DIR))?;
-    let module = script::engine()?.compile(&script::read_module_in(script::Mode::Interpreted, dir)?)?;
+    let module = script::engine()?.compile(&script::read_module(script::Mode::Interpreted, dir)?)?;
     keep_current(dir, module.manifest()).map(drop)
 }
 

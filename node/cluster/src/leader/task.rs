@@ -54,7 +54,7 @@ impl Leader {
         let leader = Arc::new(Self {
             context: Arc::clone(context),
             member: Arc::clone(member),
-            candidacy: Mutex::new(Candidacy::with_times(context.local().clone(), jitter_ms, times)),
+            candidacy: Mutex::new(Candidacy::new(context.local().clone(), jitter_ms, times)),
             wake: Notify::new(),
         });
         context.spawn(Arc::clone(&leader).run());

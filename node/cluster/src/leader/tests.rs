@@ -8,6 +8,8 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use super::*;
 
+const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
+
 /// The leader lease's row in the simulated database. Its expiry is in true time, not on any node's clock.
 #[derive(Debug, Default)]
 struct StoredLease {
@@ -117,7 +119,7 @@ impl World {
                 generation: 1,
             };
             Node {
-                candidacy: Candidacy::new(life.clone(), 100 * no as u64),
+                candidacy: Candidacy::new(life.clone(), 100 * no as u64, Timing::DEFAULT.leader),
                 offset_ms: *offset_ms,
                 rate_percent: *rate_percent,
                 is_paused: false,
@@ -269,7 +271,7 @@ impl World {
                 self.nodes[*no].is_paused = true;
                 self.nodes[*no].life.generation += 1;
                 let life = self.nodes[*no].life.clone();
-                self.nodes[*no].candidacy = Candidacy::new(life, 100 * *no as u64);
+                self.nodes[*no].candidacy = Candidacy::new(life, 100 * *no as u64, Timing::DEFAULT.leader);
                 self.wakes.entry(self.true_ms + down_ms).or_default().push(*no);
             }
             Fault::StoreAway { for_ms } => self.store_away_until_ms = self.true_ms + for_ms,
@@ -341,7 +343,7 @@ fn at_no_time_do_two_nodes_lead_and_no_duty_is_done_twice() {
                 let node = &mut world.nodes[no];
                 node.is_paused = false;
                 node.life.generation += 1;
-                node.candidacy = Candidacy::new(node.life.clone(), 100 * no as u64);
+                node.candidacy = Candidacy::new(node.life.clone(), 100 * no as u64, Timing::DEFAULT.leader);
             }
             world.run_until(130_000, &[]);
             prop_assert!(world.leaders().len() == 1, "nobody leads after ten seconds");
@@ -363,7 +365,7 @@ fn a_killed_leader_has_a_successor_within_ten_seconds() {
             panic!("one node leads")
         };
         world.nodes[leader].is_paused = true;
-        world.nodes[leader].candidacy = Candidacy::new(world.nodes[leader].life.clone(), 0);
+        world.nodes[leader].candidacy = Candidacy::new(world.nodes[leader].life.clone(), 0, Timing::DEFAULT.leader);
         world.run_until(20_000, &[]);
         assert_eq!(world.leaders().len(), 1, "seed {seed}");
         assert_ne!(world.leaders()[0], leader);
@@ -405,7 +407,7 @@ fn a_lease_from_before_the_clock_was_set_back_keeps_nobody_from_leading() {
         name: name.parse().unwrap(),
         generation: 1,
     };
-    let mut candidacy = Candidacy::new(life("a"), 100);
+    let mut candidacy = Candidacy::new(life("a"), 100, Timing::DEFAULT.leader);
     let mut out = Vec::new();
     candidacy.step(0, Input::Eligible(true), &mut out);
     assert_eq!(out, [Effect::Acquire { asked_ms: 0 }]);
@@ -438,7 +440,7 @@ fn a_candidate_that_sees_the_lease_renewed_asks_nothing_until_it_ends() {
         name: name.parse().unwrap(),
         generation: 1,
     };
-    let (mut candidacy, mut asked) = (Candidacy::new(life("a"), 100), Vec::new());
+    let (mut candidacy, mut asked) = (Candidacy::new(life("a"), 100, Timing::DEFAULT.leader), Vec::new());
     candidacy.eligible = true;
     let mut now_ms = 0_u64;
     while asked.is_empty() {

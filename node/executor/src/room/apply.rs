@@ -314,13 +314,13 @@ impl Room {
     }
 
     /// Whether the last event has caused follow-up events that wait: they come before any other event.
-    pub fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.life.is_open() && !self.follow_ups.is_empty()
     }
 
     /// Whether the match is throttled, because an aborted guest call took too much of the thread's time. Its events may be deferred until
     /// the throttle ends.
-    pub fn is_throttled(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_throttled(&self, now_ms: u64) -> bool {
         self.life.is_running() && now_ms < self.throttled_until_ms
     }
 

@@ -136,7 +136,7 @@ pub enum MatchEnd {
 
 impl MatchEnd {
     /// Converts the match's end into the form that is sent to players.
-    pub fn over(&self) -> Over {
+    pub(crate) fn over(&self) -> Over {
         match self {
             MatchEnd::Ended { outcome } => Over::Ended {
                 result: outcome.clone(),

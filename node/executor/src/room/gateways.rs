@@ -457,7 +457,7 @@ impl Room {
     }
 
     /// Records that the transport was too full for a frame that had waited for the backup. Later frames of its stream must not be sent.
-    pub fn frame_refused(&mut self, gateway: &NodeLife, stream: u64, prev: u64) {
+    pub(crate) fn frame_refused(&mut self, gateway: &NodeLife, stream: u64, prev: u64) {
         if let Some(stream) = self.streams.find_mut(gateway, stream) {
             stream.refused(prev);
         }

@@ -19,7 +19,13 @@ use super::{Room, RoomEffect};
 impl Room {
     /// The look-up of a name has ended. All waiting mail to that name is addressed to the match that was found, in its
     /// order, or answered with an error.
-    pub fn found(&mut self, now_ms: u64, name: &str, found: Result<MatchId, Absence>, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn found(
+        &mut self,
+        now_ms: u64,
+        name: &str,
+        found: Result<MatchId, Absence>,
+        out: &mut Vec<RoomEffect>,
+    ) {
         for effect in self.mail.found(self.game.part(), &self.config.kin, (name, found), out) {
             match found {
                 Ok(to) => self.apply(now_ms, Event::Addressed { effect, to }, out),
@@ -30,7 +36,7 @@ impl Room {
     }
 
     /// Resolves the pending mail to the match `to`, which no longer exists or never did.
-    pub fn target_gone(&mut self, now_ms: u64, to: MatchId, absence: Absence, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn target_gone(&mut self, now_ms: u64, to: MatchId, absence: Absence, out: &mut Vec<RoomEffect>) {
         for (number, effect) in mail::posted_to(self.game.part(), to) {
             match (self.mail).fate_without_target(self.game.part(), (number, effect), absence) {
                 Fate::Settled => self.settle_mail(now_ms, effect, out),
@@ -41,7 +47,7 @@ impl Room {
     }
 
     /// Handles a receipt from another match: drops the messages that have arrived, and fails those that never will.
-    pub fn receipt(&mut self, now_ms: u64, from: &NodeLife, receipt: Receipt, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn receipt(&mut self, now_ms: u64, from: &NodeLife, receipt: Receipt, out: &mut Vec<RoomEffect>) {
         for (number, effect) in mail::posted_to(self.game.part(), receipt.from) {
             match self.mail.fate_by_receipt(number, &receipt) {
                 Some(Fate::Settled) => {
@@ -104,7 +110,7 @@ impl Room {
     }
 
     /// Resends the mail without a receipt: a connection was broken, or a target was found.
-    pub fn resend_mail(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn resend_mail(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if !self.game.part().posted().is_empty() {
             self.send_mail(now_ms, true, out);
         }

@@ -40,17 +40,17 @@ impl Room {
         self.game.begin_copying();
     }
 
-    pub fn end_copying(&mut self) {
+    pub(crate) fn end_copying(&mut self) {
         self.game.end_copying();
     }
 
     /// Marks the room's state as changed, so that it is sent to the backup with the next changes.
-    pub fn mark_changed(&mut self) {
+    pub(crate) fn mark_changed(&mut self) {
         self.copying.mark_changed();
     }
 
     /// Whether the room has no frame to send, and no change but the records of its events.
-    pub fn is_quiet(&self) -> bool {
+    pub(crate) fn is_quiet(&self) -> bool {
         self.copying.is_quiet(self.game.part(), &self.streams)
     }
 
@@ -123,7 +123,7 @@ impl Room {
     ///
     /// # Errors
     /// The match logic does not resume from this state. The room cannot be used then; nothing was sent.
-    pub fn load(
+    pub(crate) fn load(
         &mut self,
         now_ms: u64,
         why: Resumption,
@@ -158,7 +158,7 @@ impl Room {
     ///
     /// Returns `None`, and the match stays here, if it is over, if its `save` failed, or if it is a consistent zone. Such a zone's saved
     /// state would lack the code that is suspended at an `await`.
-    pub fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
+    pub(crate) fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
         if !self.life.is_running() || self.game.part().is_consistent() {
             return None;
         }
@@ -299,7 +299,12 @@ impl Room {
     ///
     /// # Errors
     /// Why the match keeps its version.
-    pub fn save_for(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<Portable, String> {
+    pub(crate) fn save_for(
+        &mut self,
+        now_ms: u64,
+        module: &Module,
+        out: &mut Vec<RoomEffect>,
+    ) -> Result<Portable, String> {
         if !self.life.is_running() {
             return Err(NotUpgraded::Over.to_string());
         }
@@ -346,7 +351,7 @@ impl Room {
     }
 
     /// Collects the data from which a rollback is planned. `None` if the match is not waiting for a rollback.
-    pub fn rollback(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<Rollback> {
+    pub(crate) fn rollback(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<Rollback> {
         if !self.upgrade_watch.has_failed() {
             return None;
         }
@@ -356,7 +361,7 @@ impl Room {
     }
 
     /// Whether a rollback plan is still valid, because nothing has happened since it was made.
-    pub fn fits(&self, plan: &RollbackPlan) -> bool {
+    pub(crate) fn fits(&self, plan: &RollbackPlan) -> bool {
         self.upgrade_watch.has_failed() && !self.is_busy() && self.game.part().event_no() == plan.event_no
     }
 
@@ -364,7 +369,7 @@ impl Room {
     ///
     /// # Errors
     /// Why the match keeps the new version.
-    pub fn roll_back(
+    pub(crate) fn roll_back(
         &mut self,
         now_ms: u64,
         old: &Module,
@@ -394,7 +399,7 @@ impl Room {
     }
 
     /// Records that the match cannot be rolled back, and lets it continue under the new version.
-    pub fn stay(&mut self, now_ms: u64, why: String, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn stay(&mut self, now_ms: u64, why: String, out: &mut Vec<RoomEffect>) {
         if self.upgrade_watch.has_failed() {
             let (level, version) = (LogLevel::Error, &self.config.version);
             let line = format!("version {version} keeps failing, and the match cannot return to the one before: {why}");

@@ -22,7 +22,7 @@ const SLEEPS_WITHIN_MS: u64 = 20;
 
 impl Room {
     /// When [`Room::wake`] must be called, if no event comes before.
-    pub fn next_wake_ms(&self) -> Option<u64> {
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         let due_ms = self.due_ms()?;
         Some(match self.life.is_running() {
             true => due_ms.max(self.throttled_until_ms),
@@ -31,7 +31,7 @@ impl Room {
     }
 
     /// The memory regions that a wake-up will touch, for prefetching.
-    pub fn regions(&mut self) -> [Region; 3] {
+    pub(crate) fn regions(&mut self) -> [Region; 3] {
         self.game.regions()
     }
 
@@ -316,7 +316,7 @@ impl Room {
     }
 
     /// Records that the current save has finished. `written` is whether the database accepted it.
-    pub fn saved(&mut self, written: bool) {
+    pub(crate) fn saved(&mut self, written: bool) {
         self.saving.ended(written);
     }
 
@@ -326,13 +326,13 @@ impl Room {
     }
 
     /// Forces another save because the database has lost writes, even if nothing has happened in the match.
-    pub fn doubt_saves(&mut self) {
+    pub(crate) fn doubt_saves(&mut self) {
         self.saving.doubt();
         self.renew_write_log(self.game.part().is_consistent());
     }
 
     /// Whether the match is being saved, and how.
-    pub fn save_health(&self) -> SaveHealth {
+    pub(crate) fn save_health(&self) -> SaveHealth {
         SaveHealth {
             waiting: self.waiting.why(),
             ..self.saving.health()
@@ -345,7 +345,7 @@ impl Room {
     }
 
     /// When the next timer of a match without ticks is due.
-    pub fn quiet_until_unix_ms(&self) -> Option<u64> {
+    pub(crate) fn quiet_until_unix_ms(&self) -> Option<u64> {
         self.game.part().quiet_until_unix_ms()
     }
 }

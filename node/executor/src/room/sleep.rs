@@ -127,7 +127,12 @@ impl Room {
     ///
     /// # Errors
     /// What keeps it awake.
-    pub fn fall_asleep(&mut self, now_ms: u64, bedtime: Bedtime, out: &mut Vec<RoomEffect>) -> Result<Sleeper, Awake> {
+    pub(crate) fn fall_asleep(
+        &mut self,
+        now_ms: u64,
+        bedtime: Bedtime,
+        out: &mut Vec<RoomEffect>,
+    ) -> Result<Sleeper, Awake> {
         let why = if bedtime.is_ordered {
             self.why_sleepless()
         } else {

@@ -82,7 +82,7 @@ pub(super) enum TransferVerdict {
 impl Room {
     /// Removes from a step's `effects` those that must wait for a database write, and adds earlier ones whose write is confirmed. Every
     /// step's effects pass through here.
-    pub fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
+    pub(crate) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
         self.note_company(now_ms);
         if self.mail.has_mail(self.game.part()) {
             self.waiting.watch(now_ms);
@@ -122,7 +122,7 @@ impl Room {
 
     /// Handles the database's answer to a zone's write. `lost` lists the players that the zone failed to claim, or is `None` if the write
     /// failed.
-    pub fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
+    pub(crate) fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         if let Some(zone) = &mut self.zone {
             zone.write_log.written(now_ms, lost);
         }

@@ -92,7 +92,10 @@ async fn clients_are_served_over_tls() {
     let mut secure = Secure::start().await;
     secure.opened().await;
     assert!(secure.gateway.dial(&[]).await.is_err());
-    assert!(matches!(tls::Pair::read(b"", b""), Err(tls::TlsError::NoCertificate)));
+    assert!(matches!(
+        tls::Pair::read(b"", b""),
+        Err(rookery_config::key_pair::TlsError::NoCertificate)
+    ));
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_string()]).unwrap();
     assert!(tls::Pair::read(made.cert.pem().as_bytes(), b"no key").is_err());
 }

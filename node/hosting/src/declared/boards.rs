@@ -11,7 +11,7 @@ const DECLARED_MAX: usize = 100;
 
 impl Declared {
     /// Returns the definitions of the boards, without those that have a fault.
-    pub fn boards(&self) -> BTreeMap<String, Definition> {
+    pub(crate) fn boards(&self) -> BTreeMap<String, Definition> {
         let named = self.leaderboards.iter().filter(|(name, _)| is_name(name));
         let defined = named.filter_map(|(name, rules)| Some((name.clone(), Definition::declared(rules).ok()?)));
         defined.collect()

@@ -59,7 +59,7 @@ impl Modules {
     }
 
     /// Whether this node serves an older version of the name because it has yet to compile this one.
-    pub async fn awaits(&self, name: &str, digest: Digest) -> bool {
+    pub(crate) async fn awaits(&self, name: &str, digest: Digest) -> bool {
         if is_mod(name) || self.code(digest) != Code::Missing {
             return false;
         }

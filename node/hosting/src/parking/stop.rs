@@ -27,7 +27,7 @@ use super::queue::{BATCHES_MAX, is_full};
 use crate::losses::Tally;
 use crate::matches::Matches;
 use crate::moving::ready_life;
-use crate::takeover::{hand_back_around, last_saves};
+use crate::takeover::{hand_back, last_saves};
 
 /// Caps the time reserved at the end of a node's stop for writes in flight and for matches' final calls. The reserve is a quarter of the
 /// available time, up to this.
@@ -130,7 +130,7 @@ impl Stop {
         let matches = Arc::clone(&self.matches);
         self.park().await;
         let ended = self.end_the_rest().await;
-        let handed_back = hand_back_around(&matches, self.writes_until, self.park()).await;
+        let handed_back = hand_back(&matches, self.writes_until, self.park()).await;
         self.tally.note_finished();
         let (left, unanswered) = (matches.executor.count(|_| true), self.in_doubt.len());
         if self.parks && ended + left > 0 {

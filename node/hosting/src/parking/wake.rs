@@ -31,7 +31,7 @@ use super::resume::{claim, may_resume, takeover_of, takers_among};
 use super::waking::Woken;
 use crate::matches::Matches;
 use crate::modules::{Purpose, beside_matches, is_missing, unavailable};
-use crate::upgrading::{Care, upgrade};
+use crate::upgrading::{self, Care};
 
 /// How long another node may take to wake a match, before this one tries.
 const WOKEN_THERE_WITHIN: Duration = Duration::from_secs(2);
@@ -474,7 +474,7 @@ async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<Play
     if let Some((digest, is_forced)) = upgrade {
         let mut has_outcome = true;
         for tries in 1..=UPGRADE_TRIES {
-            match upgrade(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
+            match upgrading::upgrade(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
                 PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable && tries < UPGRADE_TRIES => {
                     tokio::time::sleep(AGAIN_AFTER * tries).await;
                     continue;

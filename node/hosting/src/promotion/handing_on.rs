@@ -186,7 +186,7 @@ impl Unstarted<'_> {
                 Effect::ReadRow => io.ask_row(match_id, None),
                 Effect::Stayed => self.is_moving = false,
                 Effect::Stop => self.is_gone = true,
-                Effect::Release { .. } | Effect::FindBackup { .. } => {}
+                Effect::Clear { .. } | Effect::FindBackup { .. } => {}
             }
         }
     }

@@ -63,7 +63,7 @@ impl Recorder {
     }
 
     /// Queues recording pieces from an executor thread, to be written to the database.
-    pub fn add(&self, recorded_piece: RecordedPiece) {
+    pub(crate) fn add(&self, recorded_piece: RecordedPiece) {
         let RecordedPiece {
             match_id,
             epoch,
@@ -94,7 +94,7 @@ impl Recorder {
     }
 
     /// Stops tracking a match that has left this node. Its queued pieces are still written.
-    pub fn forget(&self, match_id: MatchId) {
+    pub(crate) fn forget(&self, match_id: MatchId) {
         self.backlog.lock().forget(match_id);
     }
 

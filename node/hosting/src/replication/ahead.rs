@@ -45,7 +45,7 @@ impl ReplayAhead {
     }
 
     /// Takes the rebuilt match, blocking if its replay is still running. If the replay has not started, cancels it and returns `None`.
-    pub fn take(&self) -> Option<(Box<Rebuilt>, Reservation)> {
+    pub(crate) fn take(&self) -> Option<(Box<Rebuilt>, Reservation)> {
         match std::mem::replace(&mut *self.0.lock(), State::Gone) {
             State::Done(rebuilt, reservation) => Some((rebuilt, reservation)),
             State::Due { .. } | State::Gone => None,

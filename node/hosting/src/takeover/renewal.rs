@@ -34,7 +34,7 @@ pub enum Lapse {
 /// Renews the node's row, and with it the lease on the node's matches, until the node stops. `lapsed` is called if it must stop.
 pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(Lapse)) {
     let (context, timing) = (&matches.context, matches.context.config().timing());
-    let mut lease = Lease::with_times(asked_ms, timing.node);
+    let mut lease = Lease::new(asked_ms, timing.node);
     let term_ms = timing.unsupported_ms() - timing.node.margin_ms;
     let support = Arc::new(Mutex::new(Support::new(
         context.local().name.clone(),

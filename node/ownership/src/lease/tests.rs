@@ -11,7 +11,7 @@ fn step(lease: &mut Lease, now_ms: u64, input: Input) -> Vec<Effect> {
 
 #[test]
 fn a_lease_counts_from_when_it_was_asked_for() {
-    let mut lease = Lease::new(1_000);
+    let mut lease = Lease::new(1_000, LeaseTimes::NODE);
     assert_eq!(lease.until_ms(), 1_000 + LEASE_MS - MARGIN_MS);
     assert_eq!(lease.next_wake_ms(), Some(1_000 + RENEW_EVERY_MS));
     assert_eq!(step(&mut lease, 2_000, Input::Wake), []);
@@ -29,7 +29,7 @@ fn a_lease_counts_from_when_it_was_asked_for() {
 
 #[test]
 fn an_answer_that_comes_after_the_lease_is_not_believed_before_the_rows_were_read() {
-    let mut lease = Lease::new(0);
+    let mut lease = Lease::new(0, LeaseTimes::NODE);
     step(&mut lease, 2_500, Input::Wake);
     let late_ms = LEASE_MS + 5_000;
     assert_eq!(
@@ -55,7 +55,7 @@ fn an_answer_that_comes_after_the_lease_is_not_believed_before_the_rows_were_rea
 
 #[test]
 fn a_node_whose_time_may_have_stood_still_reads_its_rows_once() {
-    let mut lease = Lease::new(0);
+    let mut lease = Lease::new(0, LeaseTimes::NODE);
     step(&mut lease, 2_500, Input::Wake);
     assert_eq!(step(&mut lease, 2_510, Input::Doubted), []);
     let check = [Effect::Check { asked_ms: 2_500 }];
@@ -76,7 +76,7 @@ fn a_node_whose_time_may_have_stood_still_reads_its_rows_once() {
 
 #[test]
 fn a_store_that_does_not_answer_is_asked_again_soon() {
-    let mut lease = Lease::new(0);
+    let mut lease = Lease::new(0, LeaseTimes::NODE);
     step(&mut lease, 2_500, Input::Wake);
     assert_eq!(step(&mut lease, 2_600, Input::Failed), []);
     assert!(lease.next_wake_ms().is_some_and(|wake_ms| wake_ms <= 3_100));
@@ -212,8 +212,8 @@ mod world {
                     let (rate, offset) = (990 + rng.next_u64() % 21, rng.next_u64() % 1_000_000);
                     Node {
                         generation: 1,
-                        lease: Lease::new(offset),
-                        until_ms: Lease::new(offset).until_ms(),
+                        lease: Lease::new(offset, LeaseTimes::NODE),
+                        until_ms: Lease::new(offset, LeaseTimes::NODE).until_ms(),
                         owned: BTreeMap::new(),
                         answers: Vec::new(),
                         paused_until: 0,
@@ -317,7 +317,7 @@ mod world {
             let begun = &mut self.nodes[node];
             begun.dead_until = None;
             begun.generation = generation;
-            begun.lease = Lease::new(asked_ms);
+            begun.lease = Lease::new(asked_ms, LeaseTimes::NODE);
             begun.until_ms = begun.lease.until_ms();
             begun.look_at = now + 500;
         }

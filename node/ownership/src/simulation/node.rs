@@ -79,7 +79,7 @@ impl Node {
             until_ms: 0,
             clock_ahead_ms: clock.0,
             clock_ppm: clock.1,
-            lease: Lease::with_times(0, terms.node),
+            lease: Lease::new(0, terms.node),
             lease_ask: None,
             open_until_ms: 0,
             pairs_longer_ms: terms.pair_lease_ms - terms.node.lasts_ms,
@@ -113,7 +113,7 @@ impl Node {
 
     /// Starts the node's lease after its registration. `asked_ms` is when the registration was requested.
     pub(super) fn begin_lease(&mut self, terms: Terms, asked_ms: u64) {
-        self.lease = Lease::with_times(asked_ms, terms.node);
+        self.lease = Lease::new(asked_ms, terms.node);
         self.open_until_ms = self.lease.until_ms();
     }
 

@@ -155,7 +155,7 @@ impl History {
     }
 
     /// The `HostPart` (seats, timers and the like) of the base snapshot.
-    pub fn part(&self) -> &HostPart {
+    pub(crate) fn part(&self) -> &HostPart {
         &self.part
     }
 

@@ -104,7 +104,7 @@ impl Journal {
     }
 
     /// Empties the journal so that it continues after this event. The buffer is reused, and shrunk to `keep_bytes` if it is larger.
-    pub fn restart(&mut self, event_no: u64, at_ms: u64, keep_bytes: usize) {
+    pub(crate) fn restart(&mut self, event_no: u64, at_ms: u64, keep_bytes: usize) {
         self.bytes.clear();
         self.bytes.shrink_to(keep_bytes);
         let bytes = std::mem::take(&mut self.bytes);

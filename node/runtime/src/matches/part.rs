@@ -345,7 +345,7 @@ impl HostPart {
     }
 
     /// The number of the next output.
-    pub fn next_seq(&self) -> u64 {
+    pub(crate) fn next_seq(&self) -> u64 {
         self.last_seq() + 1
     }
 
@@ -379,7 +379,7 @@ impl HostPart {
     }
 
     /// Decides whether a player may take a seat. Nothing is changed: the event that follows assigns the seat.
-    pub fn admit(&self, player: PlayerId, role: Role) -> Admission {
+    pub(crate) fn admit(&self, player: PlayerId, role: Role) -> Admission {
         self.admit_as_if(self.joinable, player, role)
     }
 
@@ -631,11 +631,6 @@ impl HostPart {
     /// The number of aborted calls within the window that ended with the last one.
     pub fn recent_traps(&self) -> usize {
         self.traps_at_ms.len()
-    }
-
-    /// The number of aborted calls, by kind.
-    pub fn traps(&self) -> &BTreeMap<TrapKind, u32> {
-        &self.traps
     }
 
     /// Follow-ups that have not been applied yet, for an owner that takes the match over.

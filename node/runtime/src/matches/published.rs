@@ -22,7 +22,12 @@ pub struct Published {
 
 impl Published {
     /// Sets or removes the value of a key. Returns the key as it is stored and the previous value.
-    pub fn put(&mut self, to: Option<Seat>, key: &str, data: Option<Bytes>) -> (Arc<str>, Option<PublishedValue>) {
+    pub(crate) fn put(
+        &mut self,
+        to: Option<Seat>,
+        key: &str,
+        data: Option<Bytes>,
+    ) -> (Arc<str>, Option<PublishedValue>) {
         let Some(data) = data else {
             return match self.remove(to, key) {
                 Some(was) => (was.key.clone(), Some(was)),
@@ -79,7 +84,7 @@ impl Published {
     }
 
     /// All values, each with the seat that it is for.
-    pub fn iter(&self) -> impl Iterator<Item = (Option<Seat>, &PublishedValue)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<Seat>, &PublishedValue)> {
         let by_seat = self.by_seat.iter();
         let own = by_seat.flat_map(|(seat, values)| values.values().map(|value| (Some(*seat), value)));
         self.everyone.values().map(|value| (None, value)).chain(own)
@@ -111,14 +116,14 @@ impl Published {
     }
 
     /// The value of a key.
-    pub fn get(&self, to: Option<Seat>, key: &str) -> Option<&PublishedValue> {
+    pub(crate) fn get(&self, to: Option<Seat>, key: &str) -> Option<&PublishedValue> {
         match to {
             None => self.everyone.get(key),
             Some(seat) => self.by_seat.get(&seat)?.get(key),
         }
     }
 
-    pub fn keys(&self) -> usize {
+    pub(crate) fn keys(&self) -> usize {
         self.keys
     }
 

@@ -176,7 +176,7 @@ impl Recording {
     }
 
     /// Compiles the recording's component, and sets the match up at the starting snapshot for replay.
-    pub fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
+    pub(crate) fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
         self.play_on(&engine.compile(&self.component).map_err(UnplayableError::Module)?)
     }
 

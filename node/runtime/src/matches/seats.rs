@@ -45,7 +45,7 @@ pub struct Seats {
 }
 
 impl Seats {
-    pub fn insert(&mut self, seat: Seat, state: SeatState) {
+    pub(crate) fn insert(&mut self, seat: Seat, state: SeatState) {
         self.remove(seat);
         self.playing += usize::from(state.role != Role::Spectator);
         self.bots += usize::from(state.role == Role::Bot);
@@ -57,7 +57,7 @@ impl Seats {
         self.by_seat.insert(seat, state);
     }
 
-    pub fn remove(&mut self, seat: Seat) -> Option<SeatState> {
+    pub(crate) fn remove(&mut self, seat: Seat) -> Option<SeatState> {
         let state = self.by_seat.remove(&seat)?;
         self.playing -= usize::from(state.role != Role::Spectator);
         self.bots -= usize::from(state.role == Role::Bot);
@@ -69,26 +69,26 @@ impl Seats {
         Some(state)
     }
 
-    pub fn get(&self, seat: Seat) -> Option<&SeatState> {
+    pub(crate) fn get(&self, seat: Seat) -> Option<&SeatState> {
         self.by_seat.get(&seat)
     }
 
-    pub fn contains(&self, seat: Seat) -> bool {
+    pub(crate) fn contains(&self, seat: Seat) -> bool {
         self.by_seat.contains_key(&seat)
     }
 
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (Seat, &SeatState)> {
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (Seat, &SeatState)> {
         self.by_seat.iter().map(|(seat, state)| (*seat, state))
     }
 
-    pub fn seat_of(&self, player: PlayerId) -> Option<Seat> {
+    pub(crate) fn seat_of(&self, player: PlayerId) -> Option<Seat> {
         self.iter()
             .find(|(_, state)| state.player == Some(player))
             .map(|(seat, _)| seat)
     }
 
     /// Marks a seat as away. False if it is empty or was away already.
-    pub fn mark_away(&mut self, seat: Seat, now_ms: u64) -> bool {
+    pub(crate) fn mark_away(&mut self, seat: Seat, now_ms: u64) -> bool {
         match self.by_seat.get_mut(&seat) {
             Some(state) if state.away_since_ms.is_none() => {
                 state.away_since_ms = Some(now_ms);
@@ -116,7 +116,7 @@ impl Seats {
         self.away.first().copied()
     }
 
-    pub fn attach(&mut self, seat: Seat, attachment: Attachment) {
+    pub(crate) fn attach(&mut self, seat: Seat, attachment: Attachment) {
         if let Some(state) = self.by_seat.get_mut(&seat) {
             state.attachment = Some(attachment);
             self.unclaimed -= usize::from(std::mem::take(&mut state.is_unclaimed));
@@ -140,33 +140,33 @@ impl Seats {
         })
     }
 
-    pub fn note_joined(&mut self, seat: Seat, seq: u64) {
+    pub(crate) fn note_joined(&mut self, seat: Seat, seq: u64) {
         if let Some(state) = self.by_seat.get_mut(&seat) {
             state.joined_seq = seq;
         }
     }
 
     /// The number of bots, which the match itself controls.
-    pub fn bots(&self) -> usize {
+    pub(crate) fn bots(&self) -> usize {
         self.bots
     }
 
     /// The number of players and bots, without spectators.
-    pub fn playing(&self) -> usize {
+    pub(crate) fn playing(&self) -> usize {
         self.playing
     }
 
     /// The number of players who are not away, plus the bots.
-    pub fn present(&self) -> usize {
+    pub(crate) fn present(&self) -> usize {
         self.playing - self.playing_away
     }
 
     /// The number of players and spectators who are not away. Bots are not counted, and are never away.
-    pub fn connected(&self) -> usize {
+    pub(crate) fn connected(&self) -> usize {
         self.humans().saturating_sub(self.away.len())
     }
 
-    pub fn spectators(&self) -> usize {
+    pub(crate) fn spectators(&self) -> usize {
         self.by_seat.len() - self.playing
     }
 

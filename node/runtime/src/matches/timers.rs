@@ -13,7 +13,7 @@ pub struct Timers {
 
 impl Timers {
     /// Sets, moves or cancels a timer. Returns when it was due before.
-    pub fn put(&mut self, id: u32, due_ms: Option<u64>) -> Option<u64> {
+    pub(crate) fn put(&mut self, id: u32, due_ms: Option<u64>) -> Option<u64> {
         let was = match due_ms {
             Some(due_ms) => self.by_id.insert(id, due_ms),
             None => self.by_id.remove(&id),
@@ -27,25 +27,21 @@ impl Timers {
         was
     }
 
-    pub fn due_ms(&self, id: u32) -> Option<u64> {
+    pub(crate) fn due_ms(&self, id: u32) -> Option<u64> {
         self.by_id.get(&id).copied()
     }
 
     /// The next timer: when it is due, and its id.
-    pub fn first(&self) -> Option<(u64, u32)> {
+    pub(crate) fn first(&self) -> Option<(u64, u32)> {
         self.by_due.first().copied()
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
         self.by_id.keys().copied()
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.by_id.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.by_id.is_empty()
     }
 }
 

@@ -38,7 +38,7 @@ impl StartRecord {
 impl HostPart {
     /// Returns this state adapted to run under `module`, which may be a different version than before. Unchanged if the version is the
     /// same.
-    pub fn under(mut self, module: &Module) -> HostPart {
+    pub(crate) fn under(mut self, module: &Module) -> HostPart {
         if self.start.digest == module.digest() {
             return self;
         }

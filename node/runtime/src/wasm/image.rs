@@ -88,7 +88,7 @@ impl Image {
     }
 
     /// A hash of the content. Two instances of a module whose images have the same hash behave alike.
-    pub fn hash(&self) -> Digest {
+    pub(crate) fn hash(&self) -> Digest {
         let mut context = Context::new(&SHA256);
         context.update(&self.module.0);
         for memory in &self.memories {

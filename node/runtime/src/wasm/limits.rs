@@ -131,7 +131,7 @@ impl Limits {
 
     /// Computes a module's CPU budgets: what its manifest requests, capped at the allowed maximum, or these limits' own values if it
     /// requests nothing.
-    pub fn cpu(&self, manifest: &Manifest) -> CpuBudgets {
+    pub(crate) fn cpu(&self, manifest: &Manifest) -> CpuBudgets {
         let granted = |asked_ms: Option<u32>, usual_us: u64| {
             let max_us = self.cpu_max_us.unwrap_or(0).max(usual_us);
             asked_ms.map_or(usual_us, |ms| (u64::from(ms) * 1_000).min(max_us))

@@ -50,7 +50,7 @@ pub(crate) const TICK_HZ_MAX: u32 = 128;
 
 /// The most seats of one role in one match. A seat costs the host a few hundred bytes, so this bounds what a manifest
 /// can demand.
-pub const SEATS_MAX: u32 = 100_000;
+pub(crate) const SEATS_MAX: u32 = 100_000;
 
 /// The longest grace period in a match that does not sleep: a day.
 pub const GRACE_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
@@ -187,7 +187,7 @@ impl Manifest {
     }
 
     /// The CPU time that the author requests for each call of `start`, `save` and `load`.
-    pub fn state_cpu_ms(&self) -> Option<u32> {
+    pub(crate) fn state_cpu_ms(&self) -> Option<u32> {
         self.millis(CPU_KEYS[1])
     }
 

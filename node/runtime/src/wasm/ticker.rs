@@ -18,7 +18,7 @@ use self::pace::{Look, Pace};
 mod pace;
 
 /// How often long calls check their budgets. A call may exceed its budget by this much.
-pub const TICK: Duration = Duration::from_millis(1);
+pub(crate) const TICK: Duration = Duration::from_millis(1);
 
 /// The longest interval between the ticker's polls of the running calls. A wake-up costs up to 30 µs of CPU time, and a call with a budget
 /// of 10 ms is still found soon enough.
@@ -94,7 +94,7 @@ pub struct Ticker {
 
 impl Ticker {
     /// Starts the thread. It ends by itself when the engine is dropped.
-    pub fn start(engine: EngineWeak) -> std::io::Result<Arc<Ticker>> {
+    pub(crate) fn start(engine: EngineWeak) -> std::io::Result<Arc<Ticker>> {
         let ticker = Arc::new(Ticker {
             look_every_us: AtomicU64::new(LOOK_EVERY_MAX.as_micros() as u64),
             asleep: AtomicBool::new(false),
@@ -111,7 +111,7 @@ impl Ticker {
     }
 
     /// Watches the call that this thread makes next, until the guard is dropped.
-    pub fn running(&self, budget: Duration) -> Running {
+    pub(crate) fn running(&self, budget: Duration) -> Running {
         let every_us = look_every(budget).as_micros() as u64;
         if every_us < self.look_every_us.load(Ordering::Relaxed) {
             self.look_every_us.fetch_min(every_us, Ordering::Relaxed);
@@ -126,7 +126,7 @@ impl Ticker {
     }
 
     /// Ends the thread.
-    pub fn end(&self) {
+    pub(crate) fn end(&self) {
         self.ended.store(true, Ordering::SeqCst);
         self.wake();
     }

@@ -63,13 +63,13 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn pass(&mut self, check: Check, detail: impl ToString) {
+    pub(crate) fn pass(&mut self, check: Check, detail: impl ToString) {
         let detail = detail.to_string();
         self.passed.push(Passed { check, detail });
     }
 
     /// Adds a finding to the report. A problem that two checks detect is reported only once.
-    pub fn find(&mut self, check: Check, problem: impl ToString, remedy: impl ToString) {
+    pub(crate) fn find(&mut self, check: Check, problem: impl ToString, remedy: impl ToString) {
         let finding = Finding::new(check, problem, remedy);
         if !self.findings.iter().any(|known| known.problem == finding.problem) {
             self.findings.push(finding);

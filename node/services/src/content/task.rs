@@ -99,7 +99,7 @@ impl Content {
     }
 
     /// Handles another node's announcement that it has written content.
-    pub fn announced(&self, bytes: &Bytes) {
+    pub(crate) fn announced(&self, bytes: &Bytes) {
         match peer::decode::<ContentNews>(bytes) {
             Ok(news) => self.set_announced(news.version),
             Err(_) => self.context.metrics().peer_undecodable.inc(),

@@ -1,7 +1,6 @@
 //! Validates a match's effect, and turns it into a job for the node to perform.
 
 use bytes::Bytes;
-use rookery_backend::requests;
 use rookery_config::Service;
 use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
@@ -146,7 +145,9 @@ impl Effects {
                     text,
                 }))
             }
-            Effect::Backend { json, at_ms, .. } if requests::Way::of(&json) == requests::Way::Commit => {
+            Effect::Backend { json, at_ms, .. }
+                if rookery_rules::requests::Way::of(&json) == rookery_rules::requests::Way::Commit =>
+            {
                 match commits::read(self.context.config(), (match_id, module), id, &json, at_ms) {
                     Ok(commit) => Job::Write(Change::Commit(Box::new(commit))),
                     Err(rejection) => {

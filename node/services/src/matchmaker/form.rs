@@ -94,7 +94,8 @@ pub struct Plan {
 }
 
 /// Returns all matches that can start now, ignoring regions, blocks between players and backfill of running matches.
-pub fn form(rules: &Rules, pool: &[Waiting]) -> Vec<Formed> {
+#[cfg(test)]
+pub(crate) fn form(rules: &Rules, pool: &[Waiting]) -> Vec<Formed> {
     plan(rules, pool, &Conditions::default(), &[]).formed
 }
 

@@ -72,7 +72,7 @@ enum Last {
 }
 
 impl Notifications {
-    pub fn opened(&mut self, player: PlayerId, session: SessionId) {
+    pub(crate) fn opened(&mut self, player: PlayerId, session: SessionId) {
         self.players
             .entry(player)
             .or_default()
@@ -81,7 +81,7 @@ impl Notifications {
             .or_default();
     }
 
-    pub fn closed(&mut self, player: PlayerId, session: SessionId) {
+    pub(crate) fn closed(&mut self, player: PlayerId, session: SessionId) {
         if let Some(known) = self.players.get_mut(&player) {
             known.sessions.remove(&session);
             if known.sessions.is_empty() {
@@ -90,19 +90,19 @@ impl Notifications {
         }
     }
 
-    pub fn has(&self, player: PlayerId) -> bool {
+    pub(crate) fn has(&self, player: PlayerId) -> bool {
         self.players.contains_key(&player)
     }
 
     /// Records that a session has sent `queue.join`. It gets no ticket notifications until that is answered.
-    pub fn joining(&mut self, player: PlayerId, session: SessionId) {
+    pub(crate) fn joining(&mut self, player: PlayerId, session: SessionId) {
         if let Some(connection) = self.connection(player, session) {
             connection.joining += 1;
         }
     }
 
     /// Records that a session's `queue.join` was answered. `ticket` is `None` if it was refused.
-    pub fn answered(&mut self, player: PlayerId, session: SessionId, ticket: Option<TicketId>) {
+    pub(crate) fn answered(&mut self, player: PlayerId, session: SessionId, ticket: Option<TicketId>) {
         let Some(connection) = self.connection(player, session) else {
             return;
         };
@@ -136,7 +136,7 @@ impl Notifications {
     }
 
     /// Records that the player left the queue. Apart from the answer to that request, nothing more is sent about the ticket.
-    pub fn left(&mut self, player: PlayerId, ticket: TicketId) {
+    pub(crate) fn left(&mut self, player: PlayerId, ticket: TicketId) {
         if let Some(known) = self.players.get_mut(&player) {
             known.tickets.remove(&ticket);
             for connection in known.sessions.values_mut() {
@@ -147,7 +147,7 @@ impl Notifications {
 
     /// Records that a player has taken a seat in a match. Returns whether that match was formed with one of their tickets, which is now
     /// used up.
-    pub fn seated(&mut self, player: PlayerId, match_id: MatchId) -> bool {
+    pub(crate) fn seated(&mut self, player: PlayerId, match_id: MatchId) -> bool {
         let Some(known) = self.players.get_mut(&player) else {
             return false;
         };
@@ -188,7 +188,7 @@ impl Notifications {
 
     /// Updates these players' tickets from `rows`, which are all their rows as just read. Appends the resulting notifications and deletions
     /// to `out`.
-    pub fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
+    pub(crate) fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
         let mut of: BTreeMap<PlayerId, Vec<&TicketRow>> = BTreeMap::new();
         for row in rows {
             of.entry(row.player).or_default().push(row);
@@ -307,7 +307,7 @@ impl Connection {
 }
 
 /// A ticket as the message `queue.state`.
-pub fn state_of(row: &TicketRow) -> QueueMessage {
+pub(crate) fn state_of(row: &TicketRow) -> QueueMessage {
     let state = match row.standing {
         TicketStatus::Waiting => TicketState::Waiting,
         TicketStatus::Matched { .. } => TicketState::Matched,

@@ -16,7 +16,7 @@ use serde_json::value::RawValue;
 use self::exact::Exact;
 
 /// The maximum size of a ticket's properties, and of its query. Both are stored in the ticket's row and passed to the match.
-pub const BYTES_MAX: usize = 4_096;
+pub(crate) const BYTES_MAX: usize = 4_096;
 
 /// Why a ticket's properties or query are refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -64,7 +64,7 @@ impl Properties {
 
     /// Parses stored properties without the size check: they were validated when the ticket was created, and a rating may have made them
     /// longer since. Properties from another version that this one cannot parse count as empty.
-    pub fn read_stored(text: &str) -> Self {
+    pub(crate) fn read_stored(text: &str) -> Self {
         Self::of(serde_json::from_str(text).unwrap_or_default()).unwrap_or_default()
     }
 
@@ -101,7 +101,7 @@ impl Properties {
 }
 
 /// Returns the JSON `properties` with `name` set to `number`. It replaces any earlier value, even a duplicate or differently escaped key.
-pub fn with_number(properties: &str, name: &str, number: i64) -> String {
+pub(crate) fn with_number(properties: &str, name: &str, number: i64) -> String {
     let number = serde_json::value::to_raw_value(&number).expect("a number is JSON");
     let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(properties).unwrap_or_default();
     fields.insert(name.to_owned(), &number);

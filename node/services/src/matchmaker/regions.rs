@@ -42,7 +42,7 @@ pub struct Position {
 impl Position {
     /// Builds a position from the round-trip times that a client reports. Unknown regions are dropped, since the client's list may be older
     /// than the cluster's.
-    pub fn stated(home: Option<&str>, rtt: &[(String, u32)], exists: impl Fn(&str) -> bool) -> Self {
+    pub(crate) fn stated(home: Option<&str>, rtt: &[(String, u32)], exists: impl Fn(&str) -> bool) -> Self {
         let known = rtt.iter().filter_map(|(region, ms)| {
             let region = zone_fact(Some(region)).filter(|region| exists(region))?;
             Some((region, (*ms).min(RTT_MAX_MS)))
@@ -54,20 +54,20 @@ impl Position {
     }
 
     /// Parses a position from its column in a ticket's row. A ticket created by a 0.1.0 node has none, and gets the default.
-    pub fn read(stored: Option<&str>) -> Self {
+    pub(crate) fn read(stored: Option<&str>) -> Self {
         stored
             .and_then(|text| serde_json::from_str(text).ok())
             .unwrap_or_default()
     }
 
     /// Serializes the position for its column in a ticket's row. `None` if nothing is known.
-    pub fn stored(&self) -> Option<String> {
+    pub(crate) fn stored(&self) -> Option<String> {
         (*self != Self::default()).then(|| serde_json::to_string(self).expect("names and numbers"))
     }
 
     /// The regions that the player accepts after waiting `waited_ms`, as indices into `regions`, nearest first. A player without round-trip
     /// times accepts all.
-    pub fn accepted(&self, rule: &RttRule, waited_ms: u64, regions: &[String]) -> Vec<usize> {
+    pub(crate) fn accepted(&self, rule: &RttRule, waited_ms: u64, regions: &[String]) -> Vec<usize> {
         let rtt_ms = |place: &usize| u64::from(self.rtt_ms(&regions[*place]));
         let mut places: Vec<usize> = (0..regions.len()).collect();
         places.sort_by_cached_key(|place| (rtt_ms(place), !self.is_at_home_in(&regions[*place])));

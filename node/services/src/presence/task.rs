@@ -95,25 +95,25 @@ impl Presence {
         }
     }
 
-    pub fn session_opened(&self, session: &Session) {
+    pub(crate) fn session_opened(&self, session: &Session) {
         let (player, number) = (session.player(), session.attachment().number);
         self.step(|tracker, out| tracker.opened(player, session.id(), number, out));
     }
 
-    pub fn session_closed(&self, session: &Session) {
+    pub(crate) fn session_closed(&self, session: &Session) {
         let now_ms = self.context.now_ms();
         self.step(|tracker, out| tracker.closed(now_ms, session.player(), session.id(), out));
         self.leaving.notify_one();
     }
 
     /// Records that a session has taken a seat in a public match.
-    pub fn seated(&self, session: &Session, match_id: MatchId) {
+    pub(crate) fn seated(&self, session: &Session, match_id: MatchId) {
         let unix_ms = self.context.unix_ms();
         self.step(|tracker, out| tracker.seated(unix_ms, session.player(), session.id(), match_id, out));
     }
 
     /// Records that a session has left a match.
-    pub fn left(&self, session: &Session, match_id: MatchId) {
+    pub(crate) fn left(&self, session: &Session, match_id: MatchId) {
         self.step(|tracker, out| tracker.left(session.player(), session.id(), match_id, out));
     }
 
@@ -182,7 +182,7 @@ impl Presence {
 
     /// Serves a request of a session. Returns the answer, or none if it was sent already. Everything that depends on the order of a
     /// session's requests happens when this is called, not when the future is polled.
-    pub fn request(
+    pub(crate) fn request(
         self: Arc<Self>,
         session: Arc<Session>,
         id: Option<i64>,

@@ -28,7 +28,7 @@ impl Social {
     ///
     /// # Errors
     /// The refusal that the client gets.
-    pub async fn relation_request(self: Arc<Self>, session: Arc<Session>, request: RelationRequest) -> Answer {
+    pub(crate) async fn relation_request(self: Arc<Self>, session: Arc<Session>, request: RelationRequest) -> Answer {
         let own = session.player();
         let change = match request {
             RelationRequest::List {

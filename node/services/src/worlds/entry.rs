@@ -114,7 +114,7 @@ impl Worlds {
     }
 
     /// Answers a join of the zone with this id and full name.
-    pub async fn enter_zone(
+    pub(crate) async fn enter_zone(
         &self,
         backend: &Arc<Backend>,
         request: SeatRequest<Session>,

@@ -24,7 +24,7 @@ pub enum ZoneStatus {
 }
 
 impl ZoneStatus {
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Running => "running",
             Self::Moving => "moving",
@@ -82,14 +82,14 @@ pub struct ZoneOverview {
 }
 
 impl ZoneOverview {
-    pub fn match_id(&self) -> Option<MatchId> {
+    pub(crate) fn match_id(&self) -> Option<MatchId> {
         self.row.as_ref().map(|row| row.id)
     }
 }
 
 impl WorldOverview {
     /// Whether all its zones run or sleep.
-    pub fn is_online(&self) -> bool {
+    pub(crate) fn is_online(&self) -> bool {
         self.zones.iter().all(|zone| zone.state != ZoneStatus::Missing)
     }
 
@@ -100,7 +100,7 @@ impl WorldOverview {
     }
 
     /// Why it is not online: the reason for the first missing zone, and how many others are missing.
-    pub fn why(&self) -> Option<String> {
+    pub(crate) fn why(&self) -> Option<String> {
         let mut missing = self.zones.iter().filter(|zone| zone.state == ZoneStatus::Missing);
         let first = missing.next()?;
         let why = first.why.as_deref().unwrap_or("it does not run");
@@ -127,7 +127,7 @@ pub fn names(worlds: &BTreeMap<String, World>) -> Vec<String> {
 }
 
 /// Returns the state of each world.
-pub fn assemble(worlds: &BTreeMap<String, World>, facts: &Facts) -> Vec<WorldOverview> {
+pub(crate) fn assemble(worlds: &BTreeMap<String, World>, facts: &Facts) -> Vec<WorldOverview> {
     worlds
         .iter()
         .map(|(world, rules)| WorldOverview {

@@ -20,10 +20,10 @@ pub(crate) const PLACED_AT_ONCE: usize = 16;
 const PLACED_IN_A_ROUND: usize = 256;
 
 /// The most zones that are being moved at once. Each is paused for a moment.
-pub const MOVED_AT_ONCE: usize = 2;
+pub(crate) const MOVED_AT_ONCE: usize = 2;
 
 /// Zones are rebalanced only after the set of nodes was unchanged for this long, so that nodes that join together are handled together.
-pub const SETTLED_AFTER_MS: u64 = 3_000;
+pub(crate) const SETTLED_AFTER_MS: u64 = 3_000;
 
 /// The initial backoff before retrying a zone that failed to start or ended soon after. It doubles with each failure.
 const RETRY_MS_MIN: u64 = 1_000;
@@ -146,7 +146,7 @@ pub struct Placement {
 
 impl Placement {
     /// Takes one input, and appends what the driver must do.
-    pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Order>) {
+    pub(crate) fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Order>) {
         match input {
             Input::Observed(situation) => self.observe(now_ms, &situation, out),
             Input::Placed { zone, outcome } => {
@@ -182,17 +182,17 @@ impl Placement {
     }
 
     /// Whether a zone is being moved.
-    pub fn is_moving(&self, zone: &str) -> bool {
+    pub(crate) fn is_moving(&self, zone: &str) -> bool {
         self.moving.contains_key(zone)
     }
 
     /// The zones that are being moved.
-    pub fn moving(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn moving(&self) -> impl Iterator<Item = &str> {
         self.moving.keys().map(String::as_str)
     }
 
     /// The zones that failed to start or ended soon, each with the reason.
-    pub fn failures(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn failures(&self) -> impl Iterator<Item = (&str, &str)> {
         self.failures
             .iter()
             .map(|(zone, failure)| (zone.as_str(), failure.why.as_str()))

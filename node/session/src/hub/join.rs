@@ -118,7 +118,7 @@ impl Hub {
     }
 
     /// A session joins the match to which its player was transferred.
-    pub fn follow(self: &Arc<Self>, session: Arc<Session>, moved: Moved) {
+    pub(crate) fn follow(self: &Arc<Self>, session: Arc<Session>, moved: Moved) {
         let Moved {
             from,
             to,

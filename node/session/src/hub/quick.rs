@@ -133,7 +133,7 @@ impl Hub {
     ///
     /// # Errors
     /// As [`Matches::create`](rookery_hosting::matches::Matches::create) and [`Hub::join`].
-    pub async fn quick(
+    pub(crate) async fn quick(
         self: &Arc<Self>,
         session: &Arc<Session>,
         id: Option<i64>,

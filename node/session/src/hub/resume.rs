@@ -18,7 +18,7 @@ use crate::listener::Listener;
 impl Hub {
     /// Reclaims the seat that the session's client had in a match, and queues the outputs that it missed, or a reset. `None` if the player
     /// no longer has a seat there, or if the owner does not answer by the deadline `by`.
-    pub async fn resume(
+    pub(crate) async fn resume(
         self: &Arc<Self>,
         session: &Arc<Session>,
         match_id: MatchId,

@@ -238,7 +238,11 @@ impl Hub {
 impl Session {
     /// Chooses the match to which quick play or matchmaking returns a player: the newest that `fits`, preferring a seat that is still held
     /// to one that has lapsed. It skips `held`, the result of [`Session::held_matches`] at the time of the request.
-    pub fn way_back(seats: &[FoundSeat], held: &[MatchId], fits: impl Fn(&FoundSeat) -> bool) -> Option<MatchId> {
+    pub(crate) fn way_back(
+        seats: &[FoundSeat],
+        held: &[MatchId],
+        fits: impl Fn(&FoundSeat) -> bool,
+    ) -> Option<MatchId> {
         let open = seats
             .iter()
             .filter(|seat| seat.hold.is_resumable && seat.hold.role == Role::Player && !held.contains(&seat.target));

@@ -24,11 +24,11 @@ pub(crate) const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub(crate) const STATE_JS: &str = include_str!("../../../assets/state.js");
 pub(super) const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
 pub(super) const WATCH_JS: &str = include_str!("../../../assets/watch.js");
-pub const INDEX: &str = "index.html";
+pub(crate) const INDEX: &str = "index.html";
 
 /// The name of a page's entry script, without its extension. `BOT` is the name of the bot's entry script.
 pub const MAIN: &str = "main";
-pub const BOT: &str = "bot";
+pub(crate) const BOT: &str = "bot";
 
 pub(crate) const DIR: &str = "client";
 
@@ -148,7 +148,7 @@ impl Site {
 
     /// Reads a file of the page by its URL path, unescaped and without the leading `/`. Hidden files and files outside the page's folder
     /// are not found, unless a script refers to them.
-    pub fn read(&self, path: &str) -> Option<Vec<u8>> {
+    pub(crate) fn read(&self, path: &str) -> Option<Vec<u8>> {
         if let Some(text) = self.made.get(path) {
             return Some(text.clone().into_bytes());
         }

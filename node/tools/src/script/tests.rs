@@ -28,7 +28,7 @@ fn built(engine: &Engine, file: &str, text: &str) -> anyhow::Result<Module> {
     let path = dir.path().join(file);
     write(&path, text)?;
     let script = Script::at(&path).unwrap();
-    Ok(engine.compile(&script.component(engine, &mut script.sources())?)?)
+    Ok(engine.compile(&script.component_in(Mode::Compiled, engine, &mut script.sources())?)?)
 }
 
 fn begin(module: &Module, name: &str) -> (Run, Turn) {
@@ -127,7 +127,7 @@ fn a_join_that_needs_the_data_of_its_gate_passes_the_check() {
     let gate = "export const gates = { join: () => ({ data: { level: 1 } }) };";
     for (more, finding) in [("", "error: join failed"), (gate, "note: join takes no player without")] {
         std::fs::write(&file, format!("{logic}{more}")).unwrap();
-        let report = check(&engine, &read_module_in(Mode::Interpreted, &file).unwrap());
+        let report = check(&engine, &read_module(Mode::Interpreted, &file).unwrap());
         assert!(report.to_string().contains(finding), "{report}");
         assert_eq!(report.is_ok(), more == gate, "{report}");
     }

@@ -267,11 +267,11 @@ impl Operations for ValidatingNode {
         None
     }
 
-    async fn queues(&self) -> Result<view::QueuesView, Refusal> {
+    async fn queues(&self) -> Result<rookery_services::matchmaker::view::QueuesView, Refusal> {
         Ok(Default::default())
     }
 
-    async fn worlds(&self) -> Result<view::WorldsView, Refusal> {
+    async fn worlds(&self) -> Result<rookery_services::worlds::view::WorldsView, Refusal> {
         Ok(Default::default())
     }
 }

@@ -35,7 +35,7 @@ use self::image::Additions;
 use self::script::Script;
 
 /// The name under which the module imports the engine's exports.
-pub const ENGINE: &str = "engine";
+pub(crate) const ENGINE: &str = "engine";
 
 /// The engine's description of the script cannot be read by this compiler.
 #[derive(Debug, thiserror::Error)]

@@ -35,7 +35,7 @@ impl Office {
         let url = format!("sqlite://{}/rookery.db", directory.path().display());
         let (store, metrics) = (Store::open(&url, options).await.unwrap(), Metrics::new());
         let (tokens, audit) = (
-            Tokens::new(store.clone()),
+            Tokens::new(store.clone(), None),
             Audit::new(store.clone(), metrics.clone(), "node-1"),
         );
         let mut tasks = JoinSet::new();

@@ -3,6 +3,7 @@ use std::os::unix::fs::symlink;
 use tempfile::TempDir;
 
 use super::*;
+use crate::pages::answer::is_hashed;
 use crate::pages::tests::{fetch_from, header};
 
 const SCRIPT: &str = "main-0f3a9c1b5d7e2468.js";
@@ -27,7 +28,7 @@ fn project() -> TempDir {
 }
 
 async fn get(project: &TempDir, path: &str, more: &str) -> (u16, Vec<(String, String)>, String) {
-    let routes = routes(&project.path().join("dist"));
+    let routes = Folder::plain(&project.path().join("dist")).routes();
     fetch_from(routes, &format!("GET {path} HTTP/1.1{more}")).await
 }
 

@@ -6,7 +6,7 @@ use rookery_store::Player;
 
 use super::mock::ticket;
 use super::*;
-use crate::{Gates, Passed};
+use crate::{Admitted, Applicant, Decided, Gates, Passed};
 
 fn with(mut proof: Value, field: &str, value: &str) -> Value {
     proof[field] = value.into();

@@ -133,7 +133,7 @@ fn base_named(name: &str) -> Manifest {
 }
 
 fn manifest_of(project: &Path) -> Manifest {
-    let component = script::read_module_in(Mode::Interpreted, project).unwrap();
+    let component = script::read_module(Mode::Interpreted, project).unwrap();
     script::engine()
         .unwrap()
         .compile(&component)

@@ -32,7 +32,7 @@ pub enum FileError {
 }
 
 impl RecordingFile {
-    pub fn encode(mut self) -> Bytes {
+    pub(crate) fn encode(mut self) -> Bytes {
         let chapters = self.whole.chapters();
         let mut encoded = chapters.iter().map(|chapter| {
             let component = self.components.remove(&chapter.digest()).unwrap_or_default();

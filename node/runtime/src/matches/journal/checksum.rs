@@ -13,10 +13,10 @@ pub struct Checksum(u64);
 
 impl Checksum {
     /// The checksum of an event without outputs or effects.
-    pub const EMPTY: Checksum = Checksum(0);
+    pub(crate) const EMPTY: Checksum = Checksum(0);
 
     /// The checksum's value, as it is stored in a journal record.
-    pub fn value(self) -> u64 {
+    pub(crate) fn value(self) -> u64 {
         self.0
     }
 
@@ -26,7 +26,7 @@ impl Checksum {
     }
 
     /// Adds some bytes.
-    pub fn bytes(&mut self, bytes: &[u8]) {
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.number(xxh3_64(bytes));
     }
 
@@ -40,7 +40,7 @@ impl Checksum {
     }
 
     /// Adds an output.
-    pub fn output(&mut self, output: &Output) {
+    pub(crate) fn output(&mut self, output: &Output) {
         self.number(output.seq);
         self.number(output.at_ms);
         match &output.audience {
@@ -99,7 +99,7 @@ impl Checksum {
     }
 
     /// Adds a request to the outside.
-    pub fn effect(&mut self, effect: &Effect) {
+    pub(crate) fn effect(&mut self, effect: &Effect) {
         self.number(u64::from(effect.request().unwrap_or(0)));
         match effect {
             Effect::Tell { target, data, .. } => {

@@ -74,7 +74,7 @@ impl Applied {
     }
 
     /// The checksum of all results of the event, as the journal stores it.
-    pub fn checksum(&self) -> Checksum {
+    pub(crate) fn checksum(&self) -> Checksum {
         let mut sum = self.put;
         self.outputs.iter().for_each(|output| sum.output(output));
         self.effects.iter().for_each(|(_, effect)| sum.effect(effect));

@@ -79,7 +79,7 @@ impl Departures {
 
 impl HostPart {
     /// Whether the match is a zone of a world.
-    pub fn is_zone(&self) -> bool {
+    pub(crate) fn is_zone(&self) -> bool {
         self.start.name.as_ref().is_some_and(|name| name.contains('/'))
     }
 

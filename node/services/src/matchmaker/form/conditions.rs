@@ -39,7 +39,7 @@ pub struct Blocks(BTreeMap<PlayerId, BTreeSet<PlayerId>>);
 
 impl Blocks {
     /// Whether one of `players` blocks, or is blocked by, one of `others`.
-    pub fn separate(
+    pub(crate) fn separate(
         &self,
         players: impl Iterator<Item = PlayerId>,
         others: impl Iterator<Item = PlayerId> + Clone,

@@ -50,7 +50,7 @@ pub struct Ending {
 impl Ending {
     /// Builds the refusal for a join of this ended match. Its details must be valid in both encodings, so a binary result is written in
     /// base64.
-    pub fn refusal(&self) -> Refusal {
+    pub(crate) fn refusal(&self) -> Refusal {
         let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", self.status.as_str());
         let refusal = match &self.reason {
             Some(reason) => refusal.with("reason", reason.as_str()),
@@ -78,7 +78,7 @@ impl Hub {
     ///
     /// # Errors
     /// Any database error.
-    pub async fn ending_of(&self, match_id: MatchId, player: PlayerId) -> Result<Option<Ending>, StoreError> {
+    pub(crate) async fn ending_of(&self, match_id: MatchId, player: PlayerId) -> Result<Option<Ending>, StoreError> {
         match self.context().store().read_match(match_id).await? {
             Some(row) if !row.status.is_live() => self.ending(&row, player).await.map(Some),
             Some(_) | None => Ok(None),
@@ -89,7 +89,7 @@ impl Hub {
     ///
     /// # Errors
     /// Any database error.
-    pub async fn ending(&self, row: &MatchRow, player: PlayerId) -> Result<Ending, StoreError> {
+    pub(crate) async fn ending(&self, row: &MatchRow, player: PlayerId) -> Result<Ending, StoreError> {
         let mut ending = Ending {
             status: row.status,
             result: None,
