@@ -14,8 +14,7 @@ use tokio::time::Instant;
 use crate::bucket::Bucket;
 use crate::identity::NodeId;
 
-/// The most requests of one peer that may be handled at once. A single connection cannot reach this, so it only limits a peer that opens
-/// several.
+/// The most requests of one peer handled at once. A single connection cannot reach this, so it only limits a peer that opens several.
 const REQUESTS_MAX: usize = 256;
 
 /// The most memory that one peer's received requests and unread answers may use, in multiples of the maximum message size. Without this

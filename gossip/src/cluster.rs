@@ -321,8 +321,7 @@ impl Cluster {
         self.shared.reach.subscribe()
     }
 
-    /// Returns a peer's address, if it is reachable there from any socket. Only such an address can be used to test whether the peer's port
-    /// is closed.
+    /// Returns a peer's address, if any socket can reach it there. Only such an address can show whether the peer's port is closed.
     pub fn open_address(&self, peer: &Peer) -> Option<SocketAddr> {
         self.shared.dialler.book().open_address(&peer.life())
     }
@@ -383,8 +382,7 @@ impl Cluster {
         }
     }
 
-    /// Publishes a key-value fact about this node to all others. Keys are at most 126 printable ASCII characters, values at most 1,000
-    /// bytes.
+    /// Publishes a key-value fact about this node to all others. Keys have up to 126 printable ASCII characters, values 1,000 bytes.
     pub fn set_fact(&self, key: &str, value: &str) -> Result<(), FactError> {
         let now = self.shared.now();
         self.shared.with_own(|own| own.set_fact(now, key, value))
@@ -396,8 +394,7 @@ impl Cluster {
         self.shared.with_own(|own| own.remove_fact(now, key));
     }
 
-    /// Joins the cluster through the peer at `addr` (`host:port`), and returns that peer. The address is kept as a seed even if this
-    /// attempt fails.
+    /// Joins the cluster through the peer at `addr` (`host:port`), and returns that peer. The address is kept as a seed even on failure.
     pub async fn join_peer(&self, addr: &str) -> Result<Peer, JoinPeerError> {
         let malformed = || JoinPeerError::Malformed { addr: addr.to_owned() };
         let target = match Target::parse(addr).ok_or_else(malformed)? {
@@ -604,8 +601,7 @@ impl Cluster {
         }
     }
 
-    /// Leaves the cluster gracefully and stops. Queued messages are flushed for up to a second, and then all peers see this node leave at
-    /// once.
+    /// Leaves the cluster gracefully and stops. Queued messages are flushed for up to 1 s, and then all peers see it leave at once.
     pub async fn leave(&self) {
         self.set_state(MemberState::Leaving);
         // What does not arrive in time is lost; whoever needs more waits for its own confirmation before it leaves.

@@ -35,8 +35,7 @@ use crate::stats::Counters;
 use crate::suspicion::Time;
 use crate::view::Parting;
 
-/// The capacity of each peer's outgoing gossip queue. When it is full the oldest message is dropped, because old gossip only delays new
-/// gossip.
+/// The capacity of each peer's outgoing gossip queue. When full, it drops the oldest message, as old gossip only delays new gossip.
 const GOSSIP_QUEUE_LEN: usize = 16;
 
 /// The maximum size of a gossip message. The library stays within 64 KiB except for its digest, which grows by 55 bytes per node.

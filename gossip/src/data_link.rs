@@ -59,8 +59,7 @@ const MESSAGE_COST: usize = 32;
 /// How much a reader takes from a stream at once.
 const READ_BYTES: usize = 256 << 10;
 
-/// How long the handling of a peer's goodbye waits for its earlier messages to be delivered. The data has already arrived, so only a
-/// starved node hits this timeout.
+/// How long a peer's goodbye waits for its earlier messages to be delivered. They have already arrived, so only a starved node times out.
 const READ_TO_END_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The initial backoff before a broken connection is redialled. It doubles up to 2 s, with jitter.
@@ -134,8 +133,7 @@ impl DataLinks {
         }
     }
 
-    /// Returns the link to this node process, creating it if needed and ending any link to an older process. `None` if a newer one is
-    /// linked.
+    /// Gets or creates the link to this node process, ending any link to an older process. `None` if a newer one is linked.
     pub(crate) fn ensure(&self, identity: &Identity) -> Option<Arc<DataLink>> {
         let changing = self.changing.lock().expect("nothing panics under this lock");
         let life = identity.peer.life();

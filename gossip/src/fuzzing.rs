@@ -144,8 +144,7 @@ pub fn certificate_seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Fuzzes the parsing of the hello that a peer with an operator's certificate sends, and of the TLS server name that an unauthenticated
-/// client requests.
+/// Fuzzes parsing the hello of a peer with an operator's certificate, and the TLS server name that an unauthenticated client requests.
 pub fn hello(input: &[u8]) {
     if let Some(hello) = Hello::read(input) {
         assert!(!hello.cluster.contains(char::is_control), "it goes into the log");

@@ -24,8 +24,7 @@ const VALUE_LEN_MAX: usize = 4_096;
 /// The most nodes that one message may name, including those that died in the last 15 minutes.
 const NODES_MAX: usize = 16_384;
 
-/// The most bytes to which one message may decompress. Our messages have at most 64 KiB of compressed text, which compresses tenfold at
-/// best.
+/// The most bytes to which a message may decompress. Ours have at most 64 KiB of compressed text, which compresses tenfold at best.
 const UNPACKED_MAX: usize = 4 << 20;
 
 /// The largest block of the library's format.
@@ -148,8 +147,7 @@ fn digest(bytes: &mut &[u8]) -> Result<(), InvalidGossip> {
     Ok(())
 }
 
-/// Validates a delta: nodes' key updates, as a stream of operations in blocks. If it includes this node, returns only the other nodes'
-/// operations.
+/// Validates a delta: nodes' key updates, as a stream of operations in blocks. If it includes this node, returns only the others' part.
 fn delta(local: &Life, stated_up_to: u64, mut bytes: &[u8]) -> Result<Option<Vec<u8>>, InvalidGossip> {
     let unpacked = unpack(&mut bytes)?;
     let mut operations = &unpacked[..];

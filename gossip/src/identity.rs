@@ -1,6 +1,5 @@
-//! The types that identify a node: its name, its generation (which run of the process this is), and its advertised address. Identity is
-//! proved by the certificate of a connection (see `quic/tls.rs`, and `quic/hello.rs` where the certificate is an operator's), never by a
-//! message.
+//! The types that identify a node: its name, its generation (which run of the process it is), and its advertised address. A connection's
+//! certificate proves identity (see `quic/tls.rs`, and `quic/hello.rs` for an operator's certificate); a message never does.
 
 use std::fmt;
 use std::net::SocketAddr;

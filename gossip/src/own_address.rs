@@ -107,8 +107,7 @@ impl OwnAddress {
         self.direct.push(addr);
     }
 
-    /// The addresses at which any socket can reach this node. Its other addresses may be per-flow NAT mappings, which look like a closed
-    /// port to other senders.
+    /// The addresses where any socket can reach this node. Its others may be per-flow NAT mappings, which look closed to other senders.
     pub(crate) fn open(&self) -> Vec<SocketAddr> {
         match self.verdict {
             _ if self.is_guess => self.direct.clone(),

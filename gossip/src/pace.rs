@@ -12,8 +12,7 @@ use crate::suspicion::Time;
 /// How many peers a node gossips with in one round at the full rate. The gossip library uses the same number.
 pub(crate) const PARTNERS: usize = 3;
 
-/// How many full-rate gossip rounds follow a change. Together with the immediate round, the chance that a node is missed by all others is
-/// e^-9.
+/// How many full-rate gossip rounds follow a change. With the immediate round, the chance that all others miss a node is e^-9.
 const ROUNDS_AFTER_NEWS: u32 = 2;
 
 /// How often an idle node gossips with one peer. This repairs lost updates and keeps heartbeats circulating.

@@ -18,8 +18,7 @@ use crate::identity::{Life, NodeId};
 use crate::silence::{Silence, Traffic};
 use crate::suspicion::Time;
 
-/// With up to this many peers, even an idle node pings them all. That also detects a broken link between two nodes that exchange no
-/// traffic.
+/// With up to this many peers, even an idle node pings them all. That also detects a broken link between nodes without traffic.
 const ALL_PINGED_UP_TO: usize = 3;
 
 /// How long a node stays alert (keeps pinging all members) after the cause is gone. Each node that passes an alert on shortens it, so that
@@ -34,8 +33,7 @@ const ALERT_PING_EVERY: Duration = Duration::from_millis(900);
 /// reach the peer, its heartbeats still arrive through other members.
 const UNHEARD_INTERVALS: u32 = 3;
 
-/// For how many gossip intervals the heartbeats of an unconnected peer must be missing before it is suspected. They are its only sign of
-/// life.
+/// After how many gossip intervals without heartbeats an unconnected peer is suspected. They are its only sign of life.
 const UNHEARD_INTERVALS_UNCONNECTED: u32 = 6;
 
 /// One member's connection and liveness data, sampled each time the ping schedule runs.
@@ -101,8 +99,7 @@ impl PingSchedule {
         self.is_waiting
     }
 
-    /// How long this node has been running since the last wake-up. Capped at about one gossip interval, so that a pause of this node does
-    /// not count.
+    /// How long this node has run since the last wake-up. Capped at about one gossip interval, so that its own pauses do not count.
     pub(crate) fn ran(&self, now: Time) -> Duration {
         (now - self.woke_at).min(self.timing.gossip_interval.mul_f64(1.1))
     }
@@ -112,8 +109,7 @@ impl PingSchedule {
         self.alert_until = now + ALERT_FOR;
     }
 
-    /// Handles a ping by which a peer makes this node alert (ping all members) for `left`. Returns whether the schedule must run
-    /// immediately.
+    /// Handles a peer's ping that makes this node alert (ping all members) for `left`. Returns whether the schedule must run at once.
     pub(crate) fn alerted(&mut self, now: Time, by: &Life, left: Duration) -> bool {
         let was_alert = self.is_alert(now);
         self.alert_until = self.alert_until.max(now + left.min(ALERT_FOR));
@@ -146,8 +142,7 @@ impl PingSchedule {
         self.ping(now, readings, out);
     }
 
-    /// Evaluates one peer's reading, and reports a silent peer or a broken connection in `out`. Returns whether the peer is a reason to
-    /// ping all members.
+    /// Evaluates a peer's reading, and reports silence or a broken connection in `out`. Returns whether it warrants pinging all members.
     fn judge(&mut self, now: Time, ran: Duration, reading: &Reading, out: &mut Vec<Effect>) -> bool {
         let interval = self.timing.gossip_interval;
         let watched = self.peers.get_mut(&reading.life).expect("each reading has an entry");

@@ -48,8 +48,7 @@ pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the application that embeds the mesh may take to decide whether to admit a peer.
 pub(crate) const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long one end waits for the dialler's greeting or the acceptor's welcome. It allows for the other end running its admission check or
-/// dialling back.
+/// How long to wait for the dialler's greeting or the acceptor's welcome. It allows for the other end's admission check or dial-back.
 const GREETING_TIMEOUT: Duration = DIAL_TIMEOUT.saturating_add(ADMIT_TIMEOUT);
 
 /// Keep-alives only hold the mappings of NATs and firewalls open, the shortest of which last 30 s; `silence.rs` finds a broken connection.
@@ -181,8 +180,7 @@ pub(crate) fn remote(connection: &quinn::Connection) -> SocketAddr {
     canonical(connection.remote_address())
 }
 
-/// Reads the traffic counters by which `silence.rs` detects a broken connection. QUIC's own pings are left out, because MTU probes may be
-/// lost.
+/// Reads the traffic counters by which `silence.rs` detects a broken connection. QUIC's pings are left out, as MTU probes may be lost.
 pub(crate) fn traffic(connection: &quinn::Connection) -> Traffic {
     let stats = connection.stats();
     Traffic {
@@ -230,8 +228,7 @@ pub(crate) struct Trust<'a> {
 /// This node's QUIC endpoint, with the credentials that it needs to authenticate peers.
 pub(crate) struct Quic {
     endpoint: Endpoint,
-    /// The TLS credentials. They are replaced when the operator's certificate files change; a running handshake keeps the ones it began
-    /// with.
+    /// The TLS credentials. They are replaced when the operator's certificate files change; a running handshake keeps the old ones.
     credentials: ArcSwap<Credentials>,
     control_transport: Arc<TransportConfig>,
     data_transport: Arc<TransportConfig>,

@@ -27,8 +27,7 @@ pub(crate) enum Tie {
     Failed(String),
 }
 
-/// Decides whether this node is reachable, from the check of its advertised address and its connections to `serving`, the other nodes that
-/// are ready.
+/// Decides whether this node is reachable, from its advertised address's check and its connections to the other ready nodes, `serving`.
 pub(crate) fn judge(advertised: &Verdict, serving: &[(NodeId, Tie)]) -> Reach {
     let count = |wanted: &Tie| serving.iter().filter(|(_, tie)| tie == wanted).count();
     let (connected, dialling) = (count(&Tie::Connected), count(&Tie::Dialling));

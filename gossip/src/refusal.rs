@@ -47,8 +47,7 @@ pub(crate) enum Refusal {
     Secret { ours: String, theirs: String },
     /// The peer's certificate is from a different operator-provided CA. Holds the fingerprints of both CAs.
     Authority { ours: String, theirs: String },
-    /// The peer authenticates with the cluster secret and this node with operator-provided certificates, or the other way round. Holds both
-    /// fingerprints.
+    /// One of the two nodes authenticates with the cluster secret, and the other with an operator's certificates. Holds both fingerprints.
     Sort { ours: (Sort, String), theirs: String },
     /// The peer has our secret, but a different cluster name.
     ClusterName { ours: String, theirs: String },
@@ -187,8 +186,7 @@ impl Refusal {
     }
 }
 
-/// The key by which repeated refusals are deduplicated: host, reason, and what the peer presented. It omits the port, which may change with
-/// each attempt.
+/// The key that deduplicates refusals: host, reason, and what the peer presented. It omits the port, which may change with each attempt.
 type Key = (IpAddr, &'static str, String);
 
 impl Refusal {

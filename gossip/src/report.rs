@@ -1,5 +1,4 @@
-//! Defines the report in which a node describes its view of the mesh to an operator. It is a snapshot for display; no decision depends on
-//! it.
+//! Defines a node's report to an operator on its view of the mesh. It is a snapshot for display; no decision depends on it.
 
 use std::time::Duration;
 
@@ -63,8 +62,7 @@ pub struct OwnReport {
     /// This node's local health score, as in the Lifeguard failure detector: 0 is healthy, 8 is the worst. It rises when this node's timers
     /// run late, when members asked for an indirect probe do not reply, and when its suspicions prove wrong.
     pub health: u32,
-    /// Whether this node may be cut off itself, and so distrusts its view of the others; see
-    /// [`Cluster::is_isolated`](crate::Cluster::is_isolated).
+    /// Whether this node may be cut off, and so distrusts its view of others; see [`Cluster::is_isolated`](crate::Cluster::is_isolated).
     pub isolated: bool,
     /// How many facts and groups this node publishes in gossip.
     pub own_keys: usize,

@@ -12,20 +12,17 @@ use crate::identity::NodeId;
 pub struct RefusedCounts {
     /// Peers refused because they have a different cluster secret.
     pub secret: u64,
-    /// Peers refused because their certificate is from another CA, or because only one of the two nodes uses operator-provided
-    /// certificates.
+    /// Peers refused because their certificate is from another CA, or only one of the two nodes uses operator-provided certificates.
     pub authority: u64,
     /// Peers refused because they have a different cluster name.
     pub cluster_name: u64,
-    /// Peers refused because they have no certificate of this cluster, or one that has expired, names another node or is otherwise
-    /// unusable.
+    /// Peers refused because they have no certificate of this cluster, or it has expired, names another node or is otherwise unusable.
     pub certificate: u64,
     /// Peers refused because a newer generation (a later run) of the same node is known.
     pub superseded: u64,
     /// Peers refused because this node had reached its maximum number of peers.
     pub crowded: u64,
-    /// Peers refused because the application on one of the two nodes does not admit the other; see
-    /// [`Inbound::admit`](crate::Inbound::admit).
+    /// Peers refused because the application on either node does not admit the other; see [`Inbound::admit`](crate::Inbound::admit).
     pub not_admitted: u64,
 }
 

@@ -173,8 +173,7 @@ struct Watched {
     probed_at: Option<Time>,
     /// How many times in a row this peer did not reply when asked to probe a suspect.
     unhelpful: u32,
-    /// How many times the peer has been suspected recently. The count drops by one every `FLAP_FORGIVEN_AFTER`, measured from
-    /// `flaps_since`.
+    /// How often the peer was suspected recently. The count drops by one every `FLAP_FORGIVEN_AFTER`, measured from `flaps_since`.
     flaps: u32,
     flaps_since: Time,
 }
@@ -561,8 +560,7 @@ impl Suspicion {
         }
     }
 
-    /// Handles a direct probe that ended without an answer, by marking the peer as unreachable from this node. It stays a member if others
-    /// still hear from it.
+    /// Marks a peer as unreachable from this node after an unanswered direct probe. It stays a member if others still hear from it.
     fn silent(&mut self, life: &Life) {
         if let Some(watched) = self.peers.get_mut(life)
             && watched.answered_at < watched.probed_at
@@ -614,8 +612,7 @@ impl Suspicion {
         self.start_rounds_again(now, out);
     }
 
-    /// Restarts the suspicion rounds when most peers become suspect together, since the fault is then probably this node's. It needs at
-    /// least two peers.
+    /// Restarts the suspicion rounds when most peers, and at least two, become suspect together, as the fault is probably this node's.
     fn notice_majority(&mut self, now: Time, out: &mut Vec<Effect>) {
         let watched = self.peers.values().filter(|watched| !watched.is_dead()).count();
         let suspects = self.peers.values().filter(|watched| watched.is_suspect()).count();

@@ -87,8 +87,7 @@ pub(crate) enum Effect {
     },
 }
 
-/// How many gossip keys are accepted from one member: several times what a Rookery node may publish. `gossip_filter.rs` has already checked
-/// their lengths.
+/// The most gossip keys accepted from a member: several times what a node may publish. `gossip_filter.rs` has checked their lengths.
 const KEYS_MAX: usize = 4_096;
 
 /// The maximum length of an address, which is a host name and a port.
@@ -397,8 +396,7 @@ impl View {
         }
     }
 
-    /// Whether the end of a connection means that the peer has left cleanly. A lost connection counts too, if the peer had announced that
-    /// it is leaving.
+    /// Whether a connection's end means that the peer left cleanly. A lost one counts too, if the peer had announced its leaving.
     pub(crate) fn is_goodbye(&self, life: &Life, parting: Parting) -> bool {
         let leaves = |entry: &Entry| entry.identity.peer.life() == *life && entry.state == MemberState::Leaving;
         parting == Parting::Goodbye || self.entries.get(&life.node).is_some_and(leaves)

@@ -95,8 +95,7 @@ macro_rules! ulid_id {
 }
 
 ulid_id!(
-    /// The id of a match, valid as long as the match has a row in the database. It has 26 characters on the wire, and sorts by creation
-    /// time.
+    /// A match's id, valid as long as the match has a database row. It has 26 characters on the wire, and sorts by creation time.
     MatchId,
     "match"
 );

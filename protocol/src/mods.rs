@@ -12,8 +12,7 @@ use crate::MatchId;
 /// The key in a manifest's `extra` for the game's notes to modders, which cover what its schemas do not.
 pub const NOTES_KEY: &str = "for-modders";
 
-/// The maximum lengths of a modder's name and of a mod's name without the modder prefix. Combined, they fit within the limit on module
-/// names.
+/// The maximum lengths of a modder's name and of a mod's name without the modder prefix. Together they fit the module name limit.
 pub const MODDER_LEN_MAX: usize = 24;
 pub const OWN_NAME_LEN_MAX: usize = 39;
 
@@ -55,8 +54,7 @@ pub fn match_id(module: &str, unix_ms: u64, random: u128) -> MatchId {
     MatchId::from_parts(unix_ms, random)
 }
 
-/// Whether a match id has the bit pattern that marks matches of mods. All of those have it, and by chance so does one in 2^28 of the game's
-/// own matches.
+/// Whether a match id has the bit pattern of mods' matches. All of those have it, and by chance one in 2^28 of the game's own does.
 pub fn is_marked(id: MatchId) -> bool {
     id.to_u128() & MARK_BITS == MARK
 }

@@ -83,8 +83,7 @@ pub struct Joined {
     /// Outputs that were sent to the seat before this connection was attached, and that a transferred or reconnecting player missed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missed: Vec<Arc<Output>>,
-    /// For a reconnecting client: `missed` has every output that it missed after this `seq`. `None` if some of those outputs are no longer
-    /// kept.
+    /// For a reconnecting client: `missed` has every output that it missed after this `seq`. `None` if some are no longer kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
     /// The number of the join request that this answers, or 0 if a later join for the seat has been applied. Set together with `since`.
@@ -104,8 +103,7 @@ pub struct PublishedValue {
     pub data: Bytes,
 }
 
-/// Identifies the connection that holds a seat. Between two connections, the higher `number` wins. The other fields locate the connection's
-/// session.
+/// Identifies the connection that holds a seat. Of two connections, the higher `number` wins. The other fields locate its session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     /// A fencing number that increases with every connection that takes the seat. The session first proposes max(now in Unix milliseconds,

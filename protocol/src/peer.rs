@@ -172,8 +172,7 @@ pub struct JoinRequest {
 pub struct Returning {
     /// The highest output `seq` that the client has received.
     pub seq: u64,
-    /// The previous session, which the joining session resumes. Its connection loses the seat without being consulted, even if it is not
-    /// yet known to be dead.
+    /// The previous session, which the joining one resumes. Its connection loses the seat unasked, even if not yet known to be dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionId>,
     /// Whether the join may only take back the player's existing seat, and never a new one.
@@ -181,8 +180,7 @@ pub struct Returning {
     pub keeps_seat: bool,
 }
 
-/// The tie-breaker between two connections of one player that want the same seat: when the client asked, and which competing connection it
-/// knows of.
+/// The tie-breaker between a player's two connections that want one seat: when the client asked, and which rival connection it knows of.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asked {
     /// How long ago the client asked. A duration and not a time, because nodes' clocks differ.
@@ -506,15 +504,13 @@ pub enum PeerRequest {
     /// The sender cannot renew its lease in the database, and asks the receiver to vouch for it, so that its matches can keep running.
     /// `renewal` is the number of its last lease renewal.
     Vouch { life: NodeLife, renewal: u64 },
-    /// Ask how far the receiver's database writes have progressed in its run `of`. With `with_primary`, also ask which PostgreSQL primary
-    /// it reaches now.
+    /// Ask how far the receiver's database writes have got in its run `of`, and with `with_primary` which PostgreSQL primary it reaches.
     Position {
         of: NodeLife,
         asker: Box<failover::Position>,
         with_primary: bool,
     },
-    /// Run a large database operation on behalf of a node of the same version that has a high latency to the database. The answer is a
-    /// [`PeerAnswer::Piece`].
+    /// Run a large database operation for a node of the same version with high database latency. The answer is a [`PeerAnswer::Piece`].
     Relayed(Bytes),
     /// Ask how many matches, backups and sessions the receiver has.
     Holdings,
@@ -526,8 +522,7 @@ pub enum PeerRequest {
     Profile { target: MatchId, for_ms: u64 },
     /// The synced state of a match that the receiver runs.
     State { target: MatchId },
-    /// List the receiver's matches of a module that want more players, for backfill. They are in id order, starting after `after` and
-    /// wrapping around.
+    /// List the receiver's matches of a module that want more players (backfill), in id order from after `after`, wrapping around.
     Vacancies { module: String, after: Option<MatchId> },
     /// Reserve seats in a match that the receiver runs. Answered when its backup knows of them.
     Reserve(backfill::Reservation),
@@ -696,8 +691,7 @@ pub enum PeerAnswer {
     Vacancies(Vec<backfill::Vacancy>),
     Sessions(Vec<players::PlayerSession>),
     Trouble(Vec<crate::trouble::ModuleTrouble>),
-    /// The answer to `PeerRequest::LoadReleases`: messages for the operator about the parts of the active game release that the receiver
-    /// does not apply.
+    /// Answers `PeerRequest::LoadReleases`: operator messages about parts of the active game release that the receiver does not apply.
     ReleasesLoaded(Vec<String>),
 }
 

@@ -53,8 +53,7 @@ pub trait Slot {
     /// Called before `start` and `load`.
     fn prepare() {}
 
-    /// Called after each call except `save`, to sync the state. `is_due` forces a sync even in a match that normally syncs only after
-    /// ticks.
+    /// Syncs the state after each call except `save`. `is_due` forces a sync even in a match that normally syncs only after ticks.
     fn end_call(_game: &Self::Game, _is_due: bool) {}
 
     /// Adds the declarations of the backend to the manifest.

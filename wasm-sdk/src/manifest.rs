@@ -210,8 +210,7 @@ impl Manifest {
         }
     }
 
-    /// Removes a player whose inputs keep making the match logic fail, with the reason `failing_inputs`. By default such a player is only
-    /// slowed down.
+    /// Removes a player whose inputs keep failing the match logic, with the reason `failing_inputs`. By default they are only slowed.
     pub fn remove_failing_players(self) -> Self {
         self.extra("failing-players", "remove")
     }
@@ -224,8 +223,7 @@ impl Manifest {
         self.extra("paced-hz", &hz.to_string()).extra("paced-except", &except)
     }
 
-    /// Sets the CPU time after which a call is aborted and undone; the default is 250 ms. It is capped by the operator's limit, 5,000 ms by
-    /// default.
+    /// Sets the CPU time after which a call is aborted and undone (default 250 ms), up to the operator's limit (default 5,000 ms).
     pub fn cpu_ms(self, ms: u32) -> Self {
         self.extra("cpu-ms", &ms.to_string())
     }

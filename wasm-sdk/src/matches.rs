@@ -38,8 +38,7 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, seat, reason);
     }
 
-    /// Applies one input of a client. The input is untrusted: [`Context::input`] checks it against a schema, and [`Context::input_json`] by
-    /// serde.
+    /// Applies a client's input, which is untrusted: [`Context::input`] checks it against a schema, and [`Context::input_json`] by serde.
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
         let _ = (ctx, from, input);
     }

@@ -88,8 +88,7 @@ pub(crate) use recorder::Recorder;
 #[doc(hidden)]
 pub use {inventory::submit, tables::SyncedMatch};
 
-/// The maximum number of consecutive answers. Beyond it, the mock assumes that the match is in an endless loop, making a new request after
-/// each answer.
+/// The most consecutive answers. Beyond it, the mock assumes that the match loops endlessly, making a new request after each answer.
 const ANSWERS_MAX: u32 = 100_000;
 
 /// Why a player did not get a seat.

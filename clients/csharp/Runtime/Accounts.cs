@@ -104,18 +104,14 @@ namespace Rookery
             }
         }
 
-        /// <summary>
-        /// Resets a password with a reset code. The stored account is left unchanged, because it may belong to another player.
-        /// </summary>
+        /// <summary>Resets a password with a reset code. The stored account is unchanged, since it may be another player's.</summary>
         public void Reset(Json body, Action<Json> done, Action<RookeryException> failed) => calls.Post("reset", body, null, done, failed);
 
         /// <summary>Signs in with a password or a provider.</summary>
         public void Named(string call, Json body, Action<Identity, Json> done, Action<RookeryException> failed) =>
             calls.Post(call, body, null, answer => done(new Identity(answer, answer["name"].AsStringOrNull() ?? body["name"].AsStringOrNull()), answer), failed);
 
-        /// <summary>
-        /// Makes an account call with the signed-in player's access token. If the token has expired, renews it and retries once.
-        /// </summary>
+        /// <summary>Makes an account call with the player's access token. If it has expired, renews it and retries once.</summary>
         public void Authorized(SignedIn holder, string call, Json body, Action<Json> done, Action<RookeryException> failed)
         {
             void Post(Action<RookeryException> refused) => calls.Post(call, body, holder.Identity.AccessToken, done, refused);
@@ -153,9 +149,7 @@ namespace Rookery
             EndTurn(done, name);
         });
 
-        /// <summary>
-        /// Renews the signed-in player's access token. If the server no longer knows the account, it is removed from the token store.
-        /// </summary>
+        /// <summary>Renews the player's access token. Removes the stored account if the server no longer knows it.</summary>
         public void Renew(SignedIn holder, Action<Identity> done, Action<RookeryException> failed) => InTurn(() =>
         {
             var old = Kept is { } kept && kept.Player == holder.Identity.Player ? kept : holder.Identity;

@@ -23,9 +23,7 @@ namespace Rookery
 
         public AuthCalls(Places places, IHttp http, Loop loop) => (this.places, this.http, this.loop) = (places, http, loop);
 
-        /// <summary>
-        /// Sends an HTTP request to <c>/v1/auth/CALL</c>. Either <c>done</c> or <c>failed</c> is called later, inside Poll.
-        /// </summary>
+        /// <summary>Posts to <c>/v1/auth/CALL</c>. Either <c>done</c> or <c>failed</c> is called later, inside Poll.</summary>
         public void Post(string call, Json body, string? token, Action<Json> done, Action<RookeryException> failed)
         {
             var (text, left) = (body.ToString(), new Queue<string>(places.All));

@@ -18,9 +18,7 @@ namespace Rookery
         public string AccessToken { get; }
         public string? RefreshToken { get; }
 
-        /// <summary>
-        /// The name and device id with which the guest account was created. <c>null</c> after a sign-in with a password or a provider.
-        /// </summary>
+        /// <summary>The name and device id that the guest was created with. <c>null</c> after a password or provider sign-in.</summary>
         public Json? Guest { get; }
 
         public string? Device => Guest?["device"].AsStringOrNull();

@@ -101,15 +101,11 @@ namespace Rookery
         /// <summary>Converts a nullable double to a JSON number. <c>null</c> becomes the absent value.</summary>
         public static implicit operator Json(double? number) => number is null ? Absent : new Json(JsonKind.Number, number.Value);
 
-        /// <summary>
-        /// Converts a <c>long</c> to a JSON number without loss of precision, as needed for the ids of stores and platforms.
-        /// </summary>
+        /// <summary>Converts a <c>long</c> to a JSON number losslessly, as the ids of stores and platforms require.</summary>
         public static implicit operator Json(long number) =>
             new Json(JsonKind.Number, number, Math.Abs((double)number) < 9.2e18 && (long)(double)number == number ? null : (object)number);
 
-        /// <summary>
-        /// Converts a nullable <c>long</c> to a JSON number without loss of precision. <c>null</c> becomes the absent value.
-        /// </summary>
+        /// <summary>Converts a nullable <c>long</c> to a JSON number losslessly. <c>null</c> becomes the absent value.</summary>
         public static implicit operator Json(long? number) => number is null ? Absent : (Json)number.Value;
 
         /// <summary>Makes <c>true</c> or <c>false</c>.</summary>
@@ -157,9 +153,7 @@ namespace Rookery
         /// <exception cref="ArgumentException">The value is nested too deeply, or contains itself.</exception>
         public Json Clone() => Clone(0);
 
-        /// <summary>
-        /// Returns a shallow copy of this object with the field <c>name</c> set, or removed if the value is <c>null</c> or absent.
-        /// </summary>
+        /// <summary>Returns a shallow copy with the field <c>name</c> set, or removed if the value is <c>null</c> or absent.</summary>
         public Json With(string name, Json? value)
         {
             var copy = new Json();

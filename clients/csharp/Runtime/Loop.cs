@@ -17,9 +17,7 @@ namespace Rookery
         private readonly Queue<Action> posted = new Queue<Action>();
         private readonly List<Func<bool>> watches = new List<Func<bool>>();
 
-        /// <summary>
-        /// Creates the event loop. <paramref name="failed"/> receives the exceptions that handlers throw, and must not throw itself.
-        /// </summary>
+        /// <summary>Creates the event loop. <paramref name="failed"/> receives handlers' exceptions, and must not throw.</summary>
         public Loop(Func<double> clock, Action<Exception> failed) => (this.clock, this.failed) = (clock, failed);
 
         public double Now => clock();

@@ -150,9 +150,7 @@ namespace Rookery
             }
         }
 
-        /// <summary>
-        /// Checks immediately whether the connection still works. Call it when the network changes or the game returns to the foreground.
-        /// </summary>
+        /// <summary>Checks the connection at once. Call it when the network changes or the game returns to the foreground.</summary>
         public void CheckConnection() => signedIn?.Driver.Feed(new Input.Hint());
 
         /// <summary>Connects again after <see cref="LinkState.Offline"/>, for example when another device took the session over.</summary>

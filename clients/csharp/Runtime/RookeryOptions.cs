@@ -25,9 +25,7 @@ namespace Rookery
         /// <summary>Whether the client uses the addresses of other nodes that the server tells it. Default: <c>true</c>.</summary>
         public bool LearnNodes { get; set; } = true;
 
-        /// <summary>
-        /// Where the account's tokens are stored. Default: nowhere, so the sign-in lasts only as long as this client object.
-        /// </summary>
+        /// <summary>Where the account's tokens are stored. Default: nowhere, so the sign-in ends with this client object.</summary>
         public ITokenStore? TokenStore { get; set; }
 
         /// <summary>Opens the sockets. Default: the library's own transport.</summary>

@@ -15,10 +15,7 @@ namespace Rookery
         /// <summary>A generation counter that increases with each new sign-in attempt and each <see cref="Cancel"/>.</summary>
         public int Epoch { get; private set; }
 
-        /// <summary>
-        /// Starts <paramref name="signIn"/>, or shares the attempt in progress if its key equals <paramref
-        /// name="what"/>.
-        /// </summary>
+        /// <summary>Starts <paramref name="signIn"/>, or shares the running attempt if its key is <paramref name="what"/>.</summary>
         public void Run<T>(object what, Pending<T> pending, Action<Attempt> signIn)
         {
             var before = current;

@@ -30,9 +30,7 @@ namespace Rookery
         /// <summary>The current state of the connection. Its change event may not be raised until the next Poll.</summary>
         public LinkState Link { get; set; }
 
-        /// <summary>
-        /// Whether a new guest may be created if the current guest's account no longer exists. True only until the session has opened.
-        /// </summary>
+        /// <summary>Whether a new guest may be created if the current guest's account is gone. False once the session opens.</summary>
         public bool MayReplace { get; set; } = true;
 
         /// <summary>The application's <c>Match</c> objects, by the key of their seat.</summary>

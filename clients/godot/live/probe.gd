@@ -1,6 +1,5 @@
 extends SceneTree
-## The Godot client's test program for the test cases that all clients share. tests/clients/README.md describes the commands that it takes
-## and the reports that it prints.
+## The Godot client's program for the test cases that all clients share. tests/clients/README.md describes its commands and reports.
 
 const Json := preload("res://addons/rookery/driver/json.gd")
 

@@ -91,8 +91,7 @@ pub(crate) enum IfGone {
 #[derive(Clone)]
 pub(crate) struct Kept {
     pub(crate) path: Option<PathBuf>,
-    /// Outdated accounts whose replacement could not be written to the file. The file may still hold one, and its refresh token must not be
-    /// used again.
+    /// Outdated accounts whose replacement could not be saved. The file may still hold one, whose refresh token must not be reused.
     pub(crate) stale: Vec<Account>,
 }
 

@@ -30,8 +30,7 @@ pub(crate) struct AccountFile {
 }
 
 impl AccountFile {
-    /// Waits for the lock, and reads the account. It is an error if the file holds anything other than an account, so that such a file is
-    /// not overwritten.
+    /// Waits for the lock, and reads the account. Fails if the file holds anything else, so that such a file is not overwritten.
     pub(crate) async fn open(path: &Path) -> Result<Self, Error> {
         let opening = async {
             let _lock = lock(path).await?;
@@ -41,8 +40,7 @@ impl AccountFile {
         opening.await.map_err(|error| failure(path, &error))
     }
 
-    /// Replaces the file atomically, so that a crash leaves either the old account or the new one. Does nothing if the file has changed
-    /// since it was opened.
+    /// Replaces the file atomically, so a crash leaves the old or the new account. Does nothing if the file changed since it was opened.
     pub(crate) async fn write(&self, account: &Account) -> Result<(), Error> {
         let writing = async {
             let draft = tokio::task::spawn_blocking({

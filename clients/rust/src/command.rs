@@ -71,8 +71,7 @@ pub(crate) enum Command {
     Renew(Reply<()>),
     /// Switches to a new sign-in of the same player. Replies once the status and the account file hold it.
     Adopt(Account, Reply<()>),
-    /// Reopens the session with the newest access token, if it was opened with another. Replies once that is done, or the client is
-    /// offline.
+    /// Reopens the session with the newest access token, if it used another. Replies once that is done, or the client is offline.
     Unite(Reply<()>),
     /// The application dropped the match.
     Dropped(SeatId),

@@ -264,8 +264,7 @@ impl Driver {
         }
     }
 
-    /// Whether a token renewal is in progress whose result must still be written to the account file. The file's refresh token may already
-    /// be spent.
+    /// Whether a token renewal is in progress and must still be written to the account file, whose refresh token may already be spent.
     fn is_storing(&self) -> bool {
         self.kept.path.is_some() && !self.renewals.is_empty()
     }
@@ -400,8 +399,7 @@ impl Driver {
         self.inputs.push_back(input);
     }
 
-    /// Handles an unreadable frame: returns the input that closes its connection, or the one that ends the session if reconnecting has not
-    /// helped.
+    /// Handles an unreadable frame: returns the input that closes its connection, or ends the session if reconnecting has not helped.
     fn fail_to_read(&mut self, socket: SocketId, reason: String) -> Input {
         let (now, code) = (self.now(), BROKEN);
         if socket != self.session.socket() || !self.unreadable.is_last(now) {

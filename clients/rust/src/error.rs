@@ -92,8 +92,7 @@ impl Error {
         )
     }
 
-    /// Builds an error from the fields of a server error. The server's `retry` flag is stored in the details if this version does not know
-    /// the code.
+    /// Builds an error from a server error's fields. Its `retry` flag goes into the details if this version does not know the code.
     pub(crate) fn of_parts(code: &str, message: &str, mut details: Map<String, Value>, retry: bool) -> Self {
         let code = Code::parse(code);
         if retry && matches!(code, Code::Unknown(_)) {

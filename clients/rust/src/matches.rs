@@ -151,8 +151,7 @@ impl Match {
         .await
     }
 
-    /// Returns the seat id to use for inputs, or 0, which no seat has, once this handle is over. Another handle may still hold the real
-    /// seat.
+    /// Returns the seat id for inputs, or 0, which no seat has, once this handle is over. Another handle may still hold the real seat.
     pub(crate) fn seat_id(&self) -> SeatId {
         if self.is_over() { SeatId(0) } else { self.table.seat }
     }
@@ -239,8 +238,7 @@ impl Match {
 #[derive(Debug)]
 pub(crate) struct Keeping {
     pub(crate) has_detached: AtomicBool,
-    /// Whether the player had the seat before the join, or the application has received the handle. If so, dropping the handle keeps a
-    /// lasting seat.
+    /// Whether the player had the seat before the join, or the application got the handle. If so, dropping it keeps a lasting seat.
     pub(crate) is_wanted: AtomicBool,
 }
 
@@ -286,8 +284,7 @@ impl Table {
         self.news.notify_waiters();
     }
 
-    /// Applies an event to the handle's state, and queues it for the application. Returns false if the queue overflowed, in which case the
-    /// unread events are dropped.
+    /// Applies an event to the handle's state, and queues it for the application. On overflow, drops the unread events and returns false.
     pub(crate) fn hear(&self, event: MatchEvent) -> bool {
         let missed = self.view().note(&event);
         self.wake();

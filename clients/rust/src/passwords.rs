@@ -88,8 +88,7 @@ impl Rookery {
         self.listing("unlink", json!({"password": current})).await
     }
 
-    /// Makes the next account call, the account file and the session all use the same sign-in, since a password change revokes every other
-    /// one.
+    /// Makes the next account call, the account file and the session use the same sign-in, since a password change revokes all others.
     pub(crate) async fn unite(&self) -> Result<(), Error> {
         let own = self.status().account;
         let file = Kept::new(self.kept_in.clone()).open(&own.player).await;

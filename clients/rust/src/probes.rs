@@ -43,8 +43,7 @@ impl Probes {
         }
     }
 
-    /// Takes the open probe socket to this URL, for the session to use. Behind a load balancer a new socket might reach the silent node
-    /// again.
+    /// Takes the open probe socket to this URL for the session. Behind a load balancer a new socket might reach the silent node again.
     pub(crate) fn take(&mut self, url: &str) -> Option<Connection> {
         self.sockets.get_mut(url)?.take()
     }

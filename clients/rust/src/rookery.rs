@@ -382,8 +382,7 @@ impl Rookery {
         *self.handle.transport.borrow()
     }
 
-    /// Returns a receiver that is notified when the session switches transport. No frames are lost in a switch, and the game need not do
-    /// anything.
+    /// Returns a receiver that is notified when the session switches transport. A switch loses no frames, and the game need not act.
     pub fn watch_transport(&self) -> watch::Receiver<Transport> {
         self.handle.transport.clone()
     }

@@ -53,8 +53,7 @@ pub(crate) enum SocketEvent {
     Unreadable(String),
 }
 
-/// The channel on which sockets report their events. Each event carries its socket's id, because events of an older socket may still be in
-/// flight.
+/// The channel for sockets' events. Each carries its socket's id, because events of an older socket may still be in flight.
 pub(crate) type SocketEvents = mpsc::Sender<(SocketId, SocketEvent)>;
 
 /// The handle for sending on a WebSocket. Dropping it closes the socket after the queued frames are sent.

@@ -1,5 +1,4 @@
-//! The application's handles to a match's synced state. They connect the I/O-free logic in `machine/synced` to the client's task and the
-//! clock.
+//! The application's handles to a match's synced state. They connect the I/O-free `machine/synced` to the client's task and the clock.
 
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -247,8 +246,7 @@ impl<R> Drop for Rows<R> {
     }
 }
 
-/// A running client-side prediction of one row ([`World::predict`]) or of several ([`World::predict_rows`]). Dropping it ends the
-/// prediction.
+/// A running client-side prediction of one row ([`World::predict`]) or of several ([`World::predict_rows`]). It ends when dropped.
 pub struct Prediction<R, I> {
     predictor: Predictor<R, I>,
     game_match: Match,

@@ -24,16 +24,10 @@ export interface Account {
  */
 export type Keep = "memory" | "tab" | "browser";
 
-/**
- * Whether `storage` is Node.js's built-in one. That `sessionStorage` is shared by the whole process, so all its bots would be the same
- * player.
- */
+/** Whether `storage` is Node.js's built-in `sessionStorage`. The whole process shares it, so all its bots would be the same player. */
 const isOfNode = (storage?: Storage) => /^Node/.test(globalThis.navigator?.userAgent) && storage?.constructor === globalThis.Storage;
 
-/**
- * The credentials for signing in with one of the server's sign-in providers. docs/reference/accounts.md says which fields each provider
- * takes.
- */
+/** The credentials for one of the server's sign-in providers. docs/reference/accounts.md says which fields each provider takes. */
 export interface Proof {
   /** An ID token, a Steam ticket in hexadecimal, or Discord's access token. */
   token?: string;
@@ -228,9 +222,7 @@ export class Accounts {
     });
   }
 
-  /**
-   * Removes the stored account and revokes its tokens and those of `own`. A stored account of a different player than `own` is left alone.
-   */
+  /** Removes the stored account and revokes its tokens and those of `own`. Another player's stored account is left alone. */
   async logout(own?: Account): Promise<void> {
     this.#logouts += 1;
     const kept = !own || this.kept?.player === own.player ? this.kept : null;
@@ -251,9 +243,7 @@ export class Accounts {
     });
   }
 
-  /**
-   * Posts an auth call to each node in turn until one answers. It cannot be aborted, because a response with new tokens must not be lost.
-   */
+  /** Posts an auth call to each node in turn until one answers. It cannot be aborted, because new tokens must not be lost. */
   async post<T = Account>(call: string, body: object, check = isAccount, token?: string): Promise<T> {
     let failure: RookeryError | undefined;
     // A browser's `fetch` refuses any other object as `this`.

@@ -79,10 +79,7 @@ export class Backend extends Events<BackendEvents> {
     return (await this.#game.request("region.list", {}, signal)).regions;
   }
 
-  /**
-   * Measures the round-trip time to each region in milliseconds, for the `rtt` option of `game.queue`. Regions that do not answer in time
-   * are left out.
-   */
+  /** Measures each region's round trip in ms, for the `rtt` option of `game.queue`. Regions that do not answer in time are left out. */
   async roundTrips({ timeoutMs = 3000, signal }: { timeoutMs?: number; signal?: AbortSignal } = {}): Promise<Record<string, number>> {
     return roundTrips(await this.regions(signal), this.#game.dial, timeoutMs, signal);
   }

@@ -179,10 +179,7 @@ export class Driver {
     this.feed({ type: "token", token });
   }
 
-  /**
-   * Returns the receiver of the session's synced state, creating it on first use. A session that had not requested synced state reconnects
-   * to request it.
-   */
+  /** Gets or creates the receiver of the session's synced state. A session that had not requested synced state reconnects to do so. */
   receiver(make: MakeReceiver): FrameReceiver {
     if (!this.#receiver) {
       this.#receiver = make(errorOf, (why) => this.hooks.hear({ do: "push", message: { type: "error", ...why } }));

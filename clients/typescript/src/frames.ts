@@ -61,9 +61,7 @@ export function copyPayload(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value, refuseBytes) ?? "null");
 }
 
-/**
- * Fast path that copies a flat object of numbers, strings and booleans, as most inputs are. The result equals that of a JSON round trip.
- */
+/** Fast path that copies a flat object of numbers, strings and booleans, as most inputs are. It matches a JSON round trip. */
 function copyFlat(value: unknown): object | undefined {
   if (!value || Object.getPrototypeOf(value) !== Object.prototype || (value as Message).toJSON) return undefined;
   const copy: Record<string, unknown> = {};

@@ -127,18 +127,13 @@ export class Link {
     this.#dueAt = now + this.heartbeatMs / 3;
   }
 
-  /**
-   * Records that a request was sent on the open connection. An answer is now expected, so silence triggers a ping sooner than when idle.
-   */
+  /** Records that a request was sent on the open connection. An answer is expected, so silence triggers a ping sooner than when idle. */
   asked(now: number): void {
     this.lookout.asked(now);
     if (this.phase === "open" && this.#pings === 0) this.#dueAt = Math.min(this.#dueAt, now + this.#everyMs);
   }
 
-  /**
-   * Schedules a reconnect after the socket closed or was abandoned. An open session retries the same node; a failed attempt moves on to
-   * the next node.
-   */
+  /** Schedules a reconnect after the socket closed or was abandoned. An open session retries its node; a failed attempt tries the next. */
   lost(now: number, atLeastMs = 0): void {
     const wasOpen = this.phase === "open";
     this.socket = this.number();

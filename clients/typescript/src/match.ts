@@ -246,10 +246,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     }
   }
 
-  /**
-   * Emits one `players` event for the difference between `before` and the current players, after a reset. The reasons why other players
-   * left are unknown.
-   */
+  /** After a reset, emits one `players` event for the changes since `before`. The reasons why other players left are unknown. */
   #tellMissed(before: Match["players"], own: number): void {
     const only = (one: Match["players"], other: Match["players"]) =>
       Array.from(one.values()).filter(({ seat, player }) => other.get(seat)?.player !== player);

@@ -1,5 +1,4 @@
-// Encodes and decodes the subset of MessagePack that the protocol uses: no extension types. Integers always decode to `number`, since the
-// protocol's are below 2^53.
+// Encodes and decodes the protocol's MessagePack subset: no extension types. Its integers are below 2^53, so they decode to `number`.
 
 // They are made on first use: React Native has no TextDecoder, and needs none for frames of JSON.
 let encoder: TextEncoder | undefined;

@@ -14,10 +14,7 @@ import type { Replay, ReplayOptions } from "./watch/replay.js";
 export type MakeReceiver = (errorOf: (why: Reason) => RookeryError, warn: (why: Reason) => void) => FrameReceiver;
 
 export interface FrameReceiver {
-  /**
-   * Called when a new connection begins. Returns the handler for everything that arrives on it. The handler passes ordinary messages on to
-   * `hear`.
-   */
+  /** Called when a connection begins. Returns the handler for all that arrives on it, which passes ordinary messages on to `hear`. */
   connection(write: (frame: Uint8Array) => void, hear: (message: Message) => void): (heard: Message | Uint8Array) => void;
   /** Accepts a node's offer of datagrams, and returns the carrier that uses them. Absent if the platform has no WebTransport. */
   carry?: ((offer: DatagramOffer, host: CarrierHost) => Carrier) | undefined;

@@ -45,10 +45,7 @@ function seating<T extends MatchTypes>(game: Rookery, join: Join<T>): Start<Matc
   };
 }
 
-/**
- * Joins once, and returns a cleanup function that leaves the match. Calls `again` when the session of that join has ended and a new one
- * has begun.
- */
+/** Joins once, and returns a cleanup function that leaves the match. Calls `again` when a new session has replaced that join's. */
 function sit<T extends MatchTypes>(
   game: Rookery,
   join: Join<T>,

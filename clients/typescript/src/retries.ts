@@ -1,5 +1,4 @@
-// Retries an account call that the node has refused temporarily. Only a refusal with a retry delay is retried, never a call that got no
-// answer.
+// Retries an account call that the node refused temporarily, with a retry delay. A call that got no answer is never retried.
 
 import { overtaken, RookeryError } from "./errors.js";
 

@@ -57,9 +57,7 @@ export interface GameEvents {
   transport: (transport: Transport) => void;
   /** A match was formed for this player without a pending `queue` call, for example because the party's leader queued: join it. */
   matched: (matched: Matched) => void;
-  /**
-   * The final outcome of a match result that was announced as `unconfirmed`. `written` means that its commits, such as prizes, are stored.
-   */
+  /** The final outcome of a match result announced as `unconfirmed`. `written` means that its commits, such as prizes, are stored. */
   settled: (settled: { match: string; commits: "written" | "refused" | "lost" }) => void;
   party: (party: PartyState) => void;
   presence: (player: PlayerPresence) => void;
@@ -269,10 +267,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   // Matches.
 
-  /**
-   * Returns the matches in which the player has a seat or a reservation, and their matchmaking tickets. It also works after a reload, and
-   * from another device.
-   */
+  /** Returns the matches where the player has a seat or reservation, and their matchmaking tickets, even across reloads and devices. */
   current(signal?: AbortSignal): Promise<Answers["player.places"]> {
     return this.request("player.current", {}, signal);
   }
@@ -377,10 +372,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return watchMatches(this, filter, show, (error) => this.#report(error));
   }
 
-  /**
-   * Lists a page of the mods, those with the most players first. Their titles and descriptions are untrusted input: show them as text,
-   * never as markup.
-   */
+  /** Lists a page of mods, most players first. Their titles and descriptions are untrusted: show them as text, never as markup. */
   mods(query: Requests["module.list"] = {}, signal?: AbortSignal): Promise<Answers["module.listed"]> {
     return this.request("module.list", query, signal);
   }

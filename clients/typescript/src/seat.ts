@@ -71,19 +71,13 @@ export class Seat {
   #status: "seated" | "away" | "over" = "seated";
   /** The seat's reference count: how many of the application's joins hold it and have not left. */
   #holders = 1;
-  /**
-   * The number of the pending call that leaves the seat. 0 if the application does not wait for the result, and `null` if no leave is
-   * pending.
-   */
+  /** The number of the pending call that leaves the seat: 0 if the application does not await it, and `null` if there is none. */
   #leaving: number | null = null;
   /** The earliest time at which `match.leave` or `match.detach` may be sent. `NEVER` while one is in flight. */
   #leaveAt = NEVER;
   /** Whether the leave is a detach, which keeps the seat. */
   #detaches = false;
-  /**
-   * Whether the detach is waiting for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges no inputs
-   * after it.
-   */
+  /** Whether the detach waits for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges none after it. */
   #drains = false;
   /** Why the match is paused, as the application was told. */
   #waitsFor: string | null = null;
@@ -202,10 +196,7 @@ export class Seat {
     this.#joinAt = NEVER;
   }
 
-  /**
-   * Reports the match as `parked`, because the server has stopped. A node that has already sent its players away cannot report that pause
-   * itself.
-   */
+  /** Reports the match as `parked`, because the server has stopped. A node that has sent its players away cannot report that itself. */
   park(): void {
     if (this.#waitsFor !== "parked") this.hear({ type: "match.waiting", why: "parked" });
   }
@@ -450,10 +441,7 @@ export class Seat {
     this.#last = Math.max(this.#last, n);
   }
 
-  /**
-   * Renumbers the pending inputs to start at `n`, which the server expects next, if they start later. A gap in the numbers would block the
-   * seat forever.
-   */
+  /** Renumbers pending inputs to start at `n`, which the server expects next, if they start later. A gap would block the seat forever. */
   #renumber(n: number): void {
     const first = this.#inputs[0]?.n ?? this.#last + 1;
     if (first <= n) return;

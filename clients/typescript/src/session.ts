@@ -1,6 +1,5 @@
-// The state machine of the player's session, across all its connections. It has no clock, sockets or timers of its own. `step` takes the
-// time and an event, and returns the effects to perform, in order. `nextWake` returns when a `wake` event is due if nothing else happens
-// first.
+// The state machine of the player's session, across its connections. It has no clock, sockets or timers. `step` takes the time and an
+// event, and returns the effects to perform, in order. `nextWake` returns when a `wake` event is due if nothing else happens first.
 
 import { type Message, payloadBytes } from "./frames.js";
 import { Link } from "./link.js";
@@ -117,10 +116,7 @@ export class Session implements SeatHost {
   /** The optional features that the session requests in `session.open`. */
   #abilities: { state?: 1; datagrams?: 1 } = {};
   #shortcut: Shortcut | null = null;
-  /**
-   * Whether the previous connection stayed open while this one was opened. It may have delivered chat messages newer than `channel.joined`
-   * reports.
-   */
+  /** Whether the previous connection stayed open while this one opened. It may have delivered newer chat than `channel.joined` reports. */
   #hasOverlapped = false;
 
   /** `clock` may be carried over from an earlier session, to keep its estimate of the server's time. */
@@ -155,10 +151,7 @@ export class Session implements SeatHost {
     return at;
   }
 
-  /**
-   * The URLs of other nodes that the driver should probe with extra sockets while the session's socket is silent. It changes only in
-   * `step`.
-   */
+  /** The URLs of other nodes for the driver to probe with extra sockets while the session's socket is silent. Only `step` changes it. */
   get probes(): readonly string[] {
     return this.#link.lookout.probes;
   }
@@ -378,10 +371,7 @@ export class Session implements SeatHost {
     this.#lose();
   }
 
-  /**
-   * Closes the connection and schedules a reconnect. Unanswered requests are resent on the next connection, unless that could apply them
-   * twice.
-   */
+  /** Closes the connection and schedules a reconnect. Unanswered requests are then resent, unless that could apply them twice. */
   #lose(atLeastMs = 0): void {
     this.#dropShortcut();
     this.#effects.push({ do: "close", socket: this.#link.socket });

@@ -21,10 +21,7 @@ export class SignIns {
     return !!this.#attempt?.isWanted;
   }
 
-  /**
-   * Starts `signIn`, or shares the attempt in progress if it has the same key `what`. `signIn` must begin a session only while `isWanted`
-   * returns true.
-   */
+  /** Starts `signIn`, or shares a running attempt with the key `what`. `signIn` may begin a session only while `isWanted()` is true. */
   run<T>(what: unknown, signIn: (isWanted: () => boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       const done = onAbort(signal, (why) => {

@@ -1,15 +1,11 @@
-// Helpers for waits that an `AbortSignal` can cancel. They use only `aborted` and the abort event, because older platforms lack the rest
-// of the API.
+// Helpers for waits that an `AbortSignal` can cancel. They use only `aborted` and the abort event, as older platforms lack the rest.
 
 import { errorOf } from "./errors.js";
 import { reason } from "./refusal.js";
 
 export const IGNORE = (): void => {};
 
-/**
- * Registers `aborted` to be called with the signal's reason, and returns a function that unregisters it. Throws the reason if the signal
- * has already fired.
- */
+/** Registers `aborted` to get the signal's reason, and returns a function to unregister it. Throws the reason if already aborted. */
 export function onAbort(signal: AbortSignal | undefined, aborted: (why: unknown) => void): () => void {
   const why = () => signal?.reason ?? errorOf(reason("aborted", "the call was aborted"));
   if (signal?.aborted) throw why();

@@ -10,10 +10,7 @@ export interface Stored<V = unknown> {
   version: string;
 }
 
-/**
- * Options for reading storage. With `module`, the call reads what that module stores for the player. `codec` is that module's codec, if it
- * is not `json`.
- */
+/** Options for reading storage. `module` selects what that module stores for the player. `codec` is its codec, if not `json`. */
 export interface StorageOptions {
   module?: string;
   codec?: Codec;

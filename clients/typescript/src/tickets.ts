@@ -48,10 +48,7 @@ export class Tickets {
     private readonly unasked: (push: Message) => void,
   ) {}
 
-  /**
-   * Waits in the queue until a match is formed, calls `join` with its id, and resolves to the result. Rejects with `queue.expired` if the
-   * ticket expires.
-   */
+  /** Waits in the queue for a match, and resolves to what `join` returns for its id. Rejects with `queue.expired` if the ticket expires. */
   wait<T>(fields: Requests["queue.join"], join: (match: string) => Promise<T>, signal?: AbortSignal): Promise<T> {
     let done = IGNORE;
     return new Promise<T>((resolve, reject) => {

@@ -53,10 +53,7 @@ class Work<R> {
     return () => this.#listen(null);
   };
 
-  /**
-   * Runs the pending `shown` callbacks if `result` is the current one. Called from an effect, once React has committed the render with
-   * that result.
-   */
+  /** Runs the pending `shown` callbacks if `result` is current. Called from an effect, once React has committed that result's render. */
   committed(result: R): void {
     if (result === this.#result) for (const shown of this.#shown.splice(0)) shown();
   }

@@ -1,5 +1,4 @@
-// The entry point `rookery/vite`. Loads the Vite plugin from the game's `.rookery` folder, and first generates that folder in a fresh
-// clone.
+// The entry point `rookery/vite`. Loads the Vite plugin from the game's `.rookery` folder, which it first generates in a fresh clone.
 
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";

@@ -18,8 +18,7 @@ const CHANGES_LEN_MAX: usize = 512;
 /// Publishes the membership task's view of the members to subscribers, as a stream of changes.
 #[derive(Debug)]
 pub(crate) struct Feed {
-    /// The last published view of the members. Locked while a view's changes are queued, so that a new subscriber starts before or after
-    /// all of them.
+    /// The last published member view. Locked while a view's changes are queued, so a new subscriber starts before or after all of them.
     shown: Mutex<Members>,
     queue: broadcast::Sender<Change>,
     stop: CancellationToken,

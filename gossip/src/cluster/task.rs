@@ -32,8 +32,7 @@ use crate::suspend_detector::SuspendDetector;
 use crate::suspicion::{self, Sign, Suspicion, TICK, Time, Timeouts};
 use crate::view::{self, Parting, View};
 
-/// The minimum interval between reads of the gossip library's state. Keys take longer to spread through the cluster, so this adds little
-/// delay.
+/// The minimum interval between reads of the gossip library's state. Keys take longer to spread, so this adds little delay.
 const READ_EVERY: Duration = Duration::from_millis(50);
 
 /// How long the membership task waits for an overdue tick of the gossip library before it wakes on its own timer.

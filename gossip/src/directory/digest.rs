@@ -62,8 +62,7 @@ impl Checksums {
     }
 }
 
-/// Hashes an entry's key, generation and version, with two rounds of splitmix64's finaliser. The result must be the same in every release,
-/// since nodes compare it.
+/// Hashes an entry's key, generation and version with two rounds of splitmix64's finaliser. Nodes compare it, so it must never change.
 fn fingerprint(key: Key, generation: u64, version: u64) -> u64 {
     let bytes = key.bytes();
     let half = |at: usize| u64::from_le_bytes(std::array::from_fn(|index| bytes[at + index]));

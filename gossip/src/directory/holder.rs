@@ -206,8 +206,7 @@ impl Holder {
     }
 }
 
-/// The result of comparing bucket checksums with a replica: the matching buckets as a bit mask, the buckets that are empty at the replica,
-/// and those that differ.
+/// The result of comparing bucket checksums with a replica: the buckets that match (a bit mask), are empty there, or differ.
 #[derive(Debug, Default)]
 pub(super) struct Differences {
     pub(super) same: u64,

@@ -75,8 +75,7 @@ pub(super) fn keys_in<V>(table: &BTreeMap<Key, V>, bucket: u8) -> impl Iterator<
     })
 }
 
-/// Returns the next keys after `last` in a round-robin over the table. Their number is proportional to `passed`, so that each key comes up
-/// once per `round`.
+/// Returns the next keys after `last` in a round-robin over the table, in proportion to `passed`, so each comes up once per `round`.
 pub(super) fn turn<V>(table: &BTreeMap<Key, V>, last: Option<Key>, passed: Duration, round: Duration) -> Vec<Key> {
     let share = passed.as_secs_f64() / round.as_secs_f64();
     // Rounded up, so that a round is never longer than it should be.

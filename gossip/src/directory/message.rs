@@ -46,8 +46,7 @@ pub struct State {
     pub(super) key: Key,
     #[serde(rename = "e")]
     pub(super) entries: Vec<Entry>,
-    /// The holders that withdrew their entry since the last state was sent, each with the withdrawal's version. The other replica may not
-    /// know of it yet.
+    /// The holders that withdrew their entry since the last state sent, with each withdrawal's version. The other replica may not know yet.
     #[serde(rename = "w", default)]
     pub(super) withdrawn: Vec<(Life, u64)>,
 }

@@ -60,8 +60,7 @@ impl Watcher {
         true
     }
 
-    /// Stops watching a key, and returns whether it was watched. If `held`, this node holds the key, so the other holders' entries are
-    /// kept.
+    /// Stops watching a key, and returns whether it was watched. If this node holds it (`held`), other holders' entries are kept.
     pub(super) fn unwatch(&mut self, key: Key, held: bool) -> bool {
         let watched = self.watched.remove(&key).is_some();
         if watched && !held {

@@ -20,8 +20,7 @@ const DIGEST_LEN_MAX: usize = 48 << 10;
 /// The bytes of each digest entry besides the node's id: its heartbeat, garbage-collected version and highest version.
 const NUMBERS_LEN: usize = 24;
 
-/// A node process that no message has named for this long stops counting against the limit. The gossip library forgets dead nodes after
-/// half this time.
+/// A node process that no message names for this long no longer counts against the limit. Gossip forgets dead nodes in half this time.
 const NAMED_FOR: Duration = Duration::from_secs(30 * 60);
 
 /// Tracks the node processes that gossip messages have named, to keep the library's digest within its size limit.
@@ -33,8 +32,7 @@ pub(crate) struct LifeLimiter {
 }
 
 impl LifeLimiter {
-    /// Records the node processes named in a message that has passed `check`. If the new ones do not fit the limit, refuses the message and
-    /// records nothing.
+    /// Records the node processes named in a message that passed `check`. If they exceed the limit, refuses it and records nothing.
     pub(crate) fn admit(&mut self, now: Time, message: &[u8]) -> Result<(), InvalidGossip> {
         let named = named_in(message)?;
         let wanted = named

@@ -100,8 +100,7 @@ impl Shown {
 /// Why the dialler rejected the acceptor's certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mistrust {
-    /// The certificate's CA has the same source as ours (secret or operator) but another key. Its fingerprint is unknown if the peer did
-    /// not present the CA.
+    /// The certificate's CA has our source (secret or operator) but another key. Its fingerprint is unknown unless the peer presented it.
     OtherAuthority { theirs: String },
     /// The certificate's CA is operator-provided while ours is derived from the secret, or the other way round.
     OtherSort { theirs: String },

@@ -16,8 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_protocol::NodeName;
 use rookery_protocol::peer::{Holdings, Shed};
 
-/// How long the load must have been uneven, with unchanged membership, before rebalancing starts. Most steps of a rolling restart come
-/// sooner than this.
+/// How long the load must be uneven, with unchanged membership, before rebalancing starts. Most steps of a rolling restart come sooner.
 const UNEVEN_FOR_MS: u64 = 10_000;
 
 /// The most matches that one node sends back to their regions in a round.

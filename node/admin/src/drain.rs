@@ -30,8 +30,7 @@ const END_NOTICE_MS: u64 = 500;
 /// How long a node must see no other node before it counts as alone, because the view of the members may be wrong for a moment.
 const ALONE_AFTER_MS: u64 = 2_000;
 
-/// The minimum time that a drain reserves for parking matches. The reserve is a third of the drain, clamped to this and `PARKING_MAX_MS`,
-/// and never more than half.
+/// The least time that a drain reserves for parking matches. It reserves a third, clamped to this and `PARKING_MAX_MS`, and at most half.
 const PARKING_MIN_MS: u64 = 2_000;
 const PARKING_MAX_MS: u64 = 10_000;
 
@@ -113,8 +112,7 @@ impl Drain {
         self.parking_ms = Some((within_ms / 3).clamp(PARKING_MIN_MS, PARKING_MAX_MS).min(within_ms / 2));
     }
 
-    /// Skips the wait before this node counts as alone. Call it when no other member is suspected or dead, so the membership view is
-    /// reliable.
+    /// Skips the wait before this node counts as alone. Call it when no other member is suspected or dead, so the view is reliable.
     fn trust_view(&mut self) {
         self.alone_since_ms = Some(0);
     }

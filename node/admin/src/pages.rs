@@ -48,8 +48,7 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// The `Cache-Control` of the embedded files: browsers cache them but revalidate each time. After an upgrade of the node, a mixture of two
-/// versions would not work.
+/// The embedded files' `Cache-Control`: browsers cache but always revalidate them, as mixed versions would not work after an upgrade.
 const CACHING: HeaderValue = HeaderValue::from_static("no-cache");
 
 /// The disk space that page files leave free for the database and the logs. On a small disk it is a twentieth of the disk instead.

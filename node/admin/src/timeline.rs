@@ -306,8 +306,7 @@ async fn wait_for(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refusa
     turn.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "the node is busy with other replays"))
 }
 
-/// Runs `work` on the blocking pool, off the threads that serve sockets. The permit is held until the work is done, even if the caller has
-/// gone.
+/// Runs `work` on the blocking pool, off the threads that serve sockets. The permit is held until it ends, even if the caller has gone.
 async fn in_turn<T: Send + 'static>(
     turn: OwnedSemaphorePermit,
     work: impl FnOnce() -> Result<T, Refusal> + Send + 'static,

@@ -53,8 +53,7 @@ pub(crate) enum NoHolder {
 
 #[derive(Default)]
 struct Known {
-    /// Each token's holder, by the token's hash. The lookup need not take constant time, since part of a hash reveals nothing about the
-    /// token.
+    /// Each token's holder, by the token's hash. The lookup need not take constant time, as part of a hash reveals nothing of the token.
     by_hash: HashMap<String, Holder>,
     /// When the last reload of the tokens began, whether or not it succeeded.
     tried_at: Option<Instant>,
@@ -208,8 +207,7 @@ impl Tokens {
         self.known.borrow().read_at.is_none_or(|at| at.elapsed() > STALE_AFTER)
     }
 
-    /// Triggers a reload of the tokens and waits for one that began after this call. Returns at once if the database is known to be
-    /// unavailable.
+    /// Triggers a reload of the tokens and waits for one begun after this call. Returns at once if the database is known to be down.
     pub(crate) async fn catch_up(&self) {
         if !*self.store.up().borrow() {
             return;

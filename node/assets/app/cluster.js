@@ -41,10 +41,7 @@ export class Cluster {
   #lastOut = 0;
   #known = null;
 
-  /**
-   * `elements` are `card, picture, route, age, second`. `onView(view)` is called with every new state. `noun` is the page's word for the
-   * match.
-   */
+  /** `elements` are `card, picture, route, age, second`. `onView(view)` gets every new state. `noun` is the page's word for the match. */
   constructor(elements, onView, noun = "match") {
     this.#elements = elements;
     this.#onView = onView;

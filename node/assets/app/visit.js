@@ -82,10 +82,7 @@ export class Visit {
     });
   }
 
-  /**
-   * Returns the text that explains why the match has stalled. `why` is the server's reason, if it gave one, and `owner` the node that runs
-   * the match.
-   */
+  /** Explains why the match has stalled. `why` is the server's reason, if it gave one, and `owner` the node that runs the match. */
   silence(why, owner) {
     if (why === "parked") return "the server restarts";
     const who = this.#isAnswered ? (owner ?? "its node") : this.game.node;

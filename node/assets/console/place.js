@@ -1,5 +1,4 @@
-// Reads and changes the console's location: the part of the URL after `#`. It holds filters, tabs and list pages, so that every view can
-// be linked.
+// Reads and changes the console's location, the URL after `#`. It holds filters, tabs and list pages, so every view can be linked.
 
 import { withQuery } from "./api.js";
 import { redraw } from "./live.js";

@@ -3,10 +3,7 @@
 
 import { pack } from "./msgpack.js";
 
-/**
- * Parses typed text into a payload for a module whose `codec` is "json" or "binary". Throws with a reason if the text is not a valid
- * payload.
- */
+/** Parses typed text into a payload for a module whose `codec` is "json" or "binary". Throws with a reason if the text is invalid. */
 export function write(codec, text) {
   const trimmed = text.trim();
   if (codec === "json") return trimmed === "" ? null : JSON.parse(trimmed);

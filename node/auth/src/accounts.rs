@@ -72,8 +72,7 @@ const REVOCATIONS_OVERLAP_MS: u64 = 10_000;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(600);
 
-/// How many sign-outs, and how many password changes, may wait to be announced to other nodes. The other nodes learn of any excess from the
-/// database.
+/// How many sign-outs, and how many password changes, may wait to be announced. Other nodes learn of any excess from the database.
 const SIGN_OUTS_MAX: usize = 1_024;
 
 /// How many players of an external issuer are cached in memory. Beyond that the cache is cleared, and refilled from the database.

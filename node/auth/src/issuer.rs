@@ -27,8 +27,7 @@ pub(super) struct RefreshIntervals {
     pub(super) url: Duration,
     /// The pause after a failed fetch. It doubles each time, up to `url`.
     pub(super) after_failure: Duration,
-    /// The minimum interval between reloads triggered by a token with an unknown key. It is limited because any client can send such a
-    /// token.
+    /// The minimum interval between reloads triggered by a token with an unknown key, since any client can send such a token.
     pub(super) unknown_key: Duration,
 }
 

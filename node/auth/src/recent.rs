@@ -8,8 +8,7 @@ use rookery_store::{NewCredential, Player};
 
 use super::token::RefreshToken;
 
-/// How many recent sign-ins and refreshes are remembered, in about 5 MB. The oldest are dropped first. At 500 a second they span half a
-/// minute.
+/// How many recent sign-ins and refreshes are remembered, in about 5 MB. The oldest are dropped first. At 500 a second they span 30 s.
 const RECENT_MAX: usize = 16_384;
 
 /// How long issued accounts and tokens are remembered. It covers a database standby's lag and the outage before its promotion.

@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 /// How long a replaced refresh token may be presented again. After that it is treated as stolen.
 const REPEAT_WITHIN: Duration = Duration::from_secs(30);
 
-/// Tracks when the last database outage began and ended, to extend the time for retrying a refresh. Outages in close succession count as
-/// one.
+/// Tracks when the last database outage began and ended, to extend a refresh's retry window. Outages in close succession count as one.
 #[derive(Default)]
 pub(crate) struct RepeatWindow {
     began_at: Option<Instant>,

@@ -18,8 +18,7 @@ const PREFIX: &str = "rookery_reset_";
 const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 const LEN: usize = 26;
 
-/// How many valid reset codes a player may have before a module is refused further ones. So nobody can flood a player's mailbox through a
-/// game's function.
+/// How many valid reset codes a player may have before a module is refused more, so nobody can flood their mailbox through a function.
 const VALID_MAX: u64 = 5;
 
 /// Who issues a reset code.

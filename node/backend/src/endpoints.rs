@@ -95,8 +95,7 @@ pub(crate) struct Reply {
     pub(crate) retry_after: Option<Duration>,
 }
 
-/// Why a request to an endpoint got no answer. The messages are for game developers and operators, and are worded to follow the endpoint's
-/// name.
+/// Why a request to an endpoint got no answer. The messages are for game developers and operators, and follow the endpoint's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EndpointError {
     #[error("is not configured on this node, see `endpoints` in docs/reference/configuration.md")]

@@ -97,8 +97,7 @@ impl Rules {
         retry_wait_ms(attempts, self.retry_after_ms, self.retry_for_ms)
     }
 
-    /// When to renew a job's lease that was requested at `asked_ms`: after a third of its length, so that two renewals may fail before it
-    /// ends.
+    /// When to renew a job's lease requested at `asked_ms`: after a third of its length, so that two renewals may fail before it ends.
     fn renew_at_ms(&self, asked_ms: u64) -> u64 {
         asked_ms + self.lease_ms / 3
     }

@@ -58,8 +58,7 @@ impl Leaderboards {
         }
     }
 
-    /// Returns one page of a leaderboard. For a job, relative periods (such as the previous one) are counted from `due_ms`, when the job
-    /// was due.
+    /// Returns a page of a leaderboard. For a job, relative periods (such as the previous one) count from its due time, `due_ms`.
     pub async fn page(&self, namespace: &str, query: &Query, due_ms: Option<u64>) -> Result<LeaderboardPage, Fault> {
         let view = match &query.view {
             View::Top { .. } => BoardView::Top,

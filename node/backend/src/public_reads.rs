@@ -70,8 +70,7 @@ struct Read {
 
 struct Answers {
     cache: Cache,
-    /// The function runs in progress, which identical requests share. Each counts as a request of [`PUBLIC`], so
-    /// `limits.requests_per_player` bounds them.
+    /// The running function calls, which identical requests share. Each counts against `limits.requests_per_player` of [`PUBLIC`].
     running: HashMap<Key, watch::Receiver<Option<Outcome>>>,
 }
 
@@ -236,8 +235,7 @@ impl Read {
         Ok(ended)
     }
 
-    /// Converts a call's error to the public HTTP response. It reveals the reason of a refusal, and nothing else about the module or the
-    /// node.
+    /// Converts a call's error to the public HTTP response. It reveals a refusal's reason, and nothing else about the module or node.
     fn failure_of(&self, error: CallError) -> Failure {
         match error {
             CallError::Refused(_) => (StatusCode::BAD_REQUEST, error.refusal()),

@@ -35,8 +35,7 @@ enum Due {
         due_ms: Vec<u64>,
         until_ms: u64,
     },
-    /// Move the schedule's progress back to `until_ms`. A due time that therefore comes twice gets the same job, whose commit applies only
-    /// once.
+    /// Move the schedule's progress back to `until_ms`. A due time that then comes twice gets the same job, which commits only once.
     Back {
         until_ms: u64,
     },

@@ -103,8 +103,7 @@ fn traces_url(endpoint: &str) -> String {
     }
 }
 
-/// The HTTP client that posts batches of spans. It is the blocking client that the commands use, which is fine because the exporter has its
-/// own thread.
+/// The HTTP client that posts batches of spans. It is the commands' blocking client, which is fine as the exporter has its own thread.
 #[derive(Debug)]
 struct Post {
     agent: ureq::Agent,

@@ -53,8 +53,7 @@ fn is_boxable(signature: &Signature) -> bool {
     signature.asyncness.is_some() && !is_generic
 }
 
-/// Expands one async function into three: an outer async function awaits a plain function, which boxes the future of a third that has the
-/// original body.
+/// Expands an async function into three: an outer async one awaits a plain one, which boxes the future of a third with the original body.
 fn split(
     scope: TokenStream,
     attributes: &[Attribute],

@@ -8,8 +8,7 @@ use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::{FnArg, ImplItemFn, Type, parse_quote};
 
-/// Rewrites a method marked `#[near]`, and returns its companion `<name>_served`, which runs it for another node. `None` if the method is
-/// not marked.
+/// Rewrites a method marked `#[near]`, and returns its companion `<name>_served`, which runs it for another node. `None` if unmarked.
 pub(crate) fn expand(method: &mut ImplItemFn) -> Option<TokenStream> {
     let marker = method.attrs.iter().position(|it| it.path().is_ident("near"))?;
     method.attrs.remove(marker);

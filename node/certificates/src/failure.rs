@@ -142,8 +142,7 @@ fn words(problem: &Problem) -> String {
     format!("{} ({})", quote(&parts.join(", ")), quote(kind(problem)))
 }
 
-/// Truncates a certificate authority's error text and turns it into a single line. The text may quote any server that the authority
-/// reached.
+/// Truncates a certificate authority's error text and makes it one line. It may quote any server that the authority reached.
 pub(crate) fn quote(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() { ' ' } else { c })

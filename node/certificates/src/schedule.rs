@@ -24,8 +24,7 @@ const HELD_MS_MAX: u64 = 8 * DAY;
 /// An entry without a valid certificate is removed from the state when no node has started a job for it for this long.
 const UNWANTED_MS: u64 = 14 * DAY;
 
-/// A rate limit: a count, and a window in milliseconds. The last use is reserved for an urgent retry, made when the cause of a failure may
-/// have been fixed.
+/// A rate limit: a count, and a window in ms. The last use is reserved for an urgent retry, made when a failure's cause may be fixed.
 struct Limit(usize, u64);
 
 // Let's Encrypt allows 300 orders and 10 accounts in three hours, 5 failed validations an hour, and 5 equal certificates a week.
@@ -187,8 +186,7 @@ pub(crate) fn adopt(entry: &mut Entry, issued: &Issued, now_ms: u64) {
     }
 }
 
-/// Returns when renewal is due: at the time that the certificate authority suggests, or else when a third of the certificate's lifetime is
-/// left.
+/// Returns when renewal is due: when the certificate authority suggests, or else when a third of the certificate's lifetime is left.
 pub(crate) fn renewal_ms(entry: &Entry) -> u64 {
     entry.certificate.as_ref().map_or(0, |issued| match entry.suggested_ms {
         // The alert fires with a sixth left.

@@ -40,8 +40,7 @@ impl SealingKeys {
         })
     }
 
-    /// Encrypts `plain` once with each current key. The result is one byte with the number of ciphertexts, then each ciphertext preceded by
-    /// its nonce.
+    /// Encrypts `plain` once with each current key. The result is a count byte, then each ciphertext preceded by its nonce.
     pub(crate) fn seal(&self, plain: &[u8]) -> Vec<u8> {
         let mut sealed = vec![self.current.len() as u8];
         for key in &self.current {

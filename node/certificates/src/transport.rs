@@ -1,5 +1,4 @@
-//! Sends the ACME library's HTTP requests to a certificate authority, with timeouts and size limits. It records `Retry-After`, which the
-//! library's errors drop.
+//! Sends the ACME library's HTTP requests, with timeouts and size limits. It records `Retry-After`, which the library's errors drop.
 
 mod trust;
 

@@ -15,8 +15,7 @@ use crate::schedule::DAY;
 use crate::sealing::SealingKeys;
 use crate::state::State;
 
-/// How long an unused state row that is encrypted with another secret is kept. This is longer than its certificates last, in case that
-/// secret is recovered.
+/// How long an unused state row encrypted with another secret is kept. It outlasts its certificates, in case that secret is recovered.
 const FOREIGN_KEPT_MS: u64 = 100 * DAY;
 
 pub(crate) struct Vault {
@@ -80,8 +79,7 @@ impl Vault {
         }
     }
 
-    /// Applies `change` to the stored state, and writes nothing if it returns `None`. If another node wrote first, `change` is called again
-    /// on the new state.
+    /// Applies `change` to the stored state, writing nothing if it returns `None`. If another node wrote first, retries on the new state.
     pub(crate) async fn update<T>(&self, change: impl Fn(&mut State) -> Option<T>) -> Result<Option<T>, StoreError> {
         let _turn = self.turn.lock().await;
         loop {

@@ -142,8 +142,7 @@ impl Worker {
         attempt.run().await
     }
 
-    /// Keeps extending the claim (the lease on the job), and returns when it is lost. If the database is unreachable, the job fails by
-    /// itself at its next write.
+    /// Keeps extending the claim (the job's lease) until it is lost. If the database is unreachable, the job fails at its next write.
     async fn keep(&self, claim: u64) {
         let extend = |state: &mut State| {
             state

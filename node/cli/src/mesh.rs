@@ -193,8 +193,7 @@ fn ends_line(node: &NodeView) -> Option<String> {
     ))
 }
 
-/// Returns the lines of `rookery status` about a node's matches that are not being saved, are saved only as memory snapshots, or have
-/// pending work.
+/// Returns the `rookery status` lines about a node's matches that are not being saved, get only memory snapshots, or have pending work.
 fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
     let unsaved = node.unsaved.iter().map(|matches| (matches, "not being saved"));
     let as_images = node

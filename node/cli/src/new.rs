@@ -325,8 +325,7 @@ fn name_of(path: &Path) -> Result<String, BadArgument> {
     }
 }
 
-/// Names that a new crate may not have. Cargo accepts no keyword as a library's name, and a crate cannot have the name of one of its
-/// dependencies.
+/// Names that a new crate may not have. Cargo accepts no keyword as a library's name, and a crate cannot be named like a dependency.
 const NOT_NAMES: &[&str] = &[
     "abstract",
     "alloc",

@@ -1,5 +1,4 @@
-//! Reports partial results of commands: nodes that did not answer, or work that is left. The messages go to stderr, so that `--json` prints
-//! one document.
+//! Reports commands' partial results: nodes that did not answer, or work left. It writes to stderr, so `--json` prints one document.
 
 use std::fmt::Display;
 

@@ -94,8 +94,7 @@ impl Replay {
         }
     }
 
-    /// Replays the recording's chapters in order. Returns the playback of the last chapter that was started, and its state hash or its
-    /// divergence.
+    /// Replays the recording's chapters in order. Returns the last started chapter's playback, and its state hash or its divergence.
     fn play_chapters(
         &self,
         file: &RecordingFile,

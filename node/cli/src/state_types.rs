@@ -47,8 +47,7 @@ pub(super) enum NoLanguage {
 }
 
 impl StateTypes {
-    /// Whether the command should write only the state types, and not the SDK. That is always so for a component file, which has no SDK
-    /// beside it.
+    /// Whether to write only the state types, and not the SDK. That is always so for a component file, which has no SDK beside it.
     pub(super) fn are_all(&self, given: &Path) -> bool {
         let is_component = given.extension().is_some_and(|extension| extension == "wasm");
         let is_chosen = self.lang.is_some() || self.out.is_some() || self.namespace.is_some() || self.class.is_some();

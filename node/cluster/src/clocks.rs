@@ -22,8 +22,7 @@ use crate::context::NodeContext;
 /// How often other nodes are asked for their time.
 const ASK_EVERY: Duration = Duration::from_secs(15);
 
-/// How many of the nodes whose clocks were in sync are checked again in each round. A node whose own clock has jumped can detect that from
-/// any of them.
+/// How many nodes whose clocks were in sync are rechecked each round. A node whose own clock jumped can detect that from any of them.
 const ASKED_AGAIN_MAX: usize = 4;
 
 /// The timeout for asking a node for its time. A measurement can be off by half of the round trip, so slower answers are ignored.
@@ -82,8 +81,7 @@ fn is_apart(ahead_ms: i64) -> bool {
     ahead_ms.unsigned_abs() >= APART_MS
 }
 
-/// Estimates how far another node's clock is ahead of ours. Its response carried the time `theirs_ms`, had the round trip `took`, and
-/// arrived at `ours_ms`.
+/// Estimates how far another node's clock is ahead. Its response carried `theirs_ms`, had the round trip `took`, and came at `ours_ms`.
 fn ahead_ms(theirs_ms: u64, ours_ms: u64, took: Duration) -> i64 {
     let then_ms = ours_ms.saturating_sub(took.as_millis() as u64 / 2);
     i64::try_from(i128::from(theirs_ms) - i128::from(then_ms)).unwrap_or(i64::MAX)

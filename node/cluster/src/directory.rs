@@ -35,8 +35,7 @@ const KEPT_MAX: usize = 1 << 20;
 /// The timeout for asking a directory replica where a match is. If no replica answers, the database is queried.
 const REPLICA_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Identifies one period of ownership of a match: its epoch in the database, and its incarnation (a count of the restores that lost
-/// outputs).
+/// Identifies one period of a match's ownership: its epoch in the database, and its incarnation (a count of restores that lost outputs).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tenure {
     pub epoch: u64,

@@ -51,8 +51,7 @@ pub const NODE_LEASES: &str = "roll";
 pub(crate) const LEASES_FINE: &str = "fine";
 pub(crate) const LEASES_OVERDUE: &str = "overdue";
 
-/// The gossip key for the outcome of a node's shutdown: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it
-/// loses.
+/// The gossip key for a node's shutdown outcome: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence naming the matches that it loses.
 pub const STOP: &str = "stop";
 pub const STOP_UNDER_WAY: &str = "?";
 pub const STOP_CLEAN: &str = "ok";
@@ -132,8 +131,7 @@ impl Headroom {
     }
 }
 
-/// Formats the headroom for gossip. Each amount is rounded down to its three highest bits, so that gossip does not carry every small
-/// change.
+/// Formats the headroom for gossip. Each amount is rounded down to its three highest bits, so that small changes are not gossiped.
 impl fmt::Display for Headroom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let coarse = |amount: u64| {

@@ -51,8 +51,7 @@ const TELL_GAP: Duration = Duration::from_millis(20);
 const ANSWER_WITHIN: Duration = Duration::from_millis(750);
 const INSPECT_WITHIN: Duration = Duration::from_millis(1_250);
 
-/// How long a node waits for the others to rewrite their lost rows after a failover. One of them may first have to time out a dead
-/// connection.
+/// How long a node waits for the others to rewrite their lost rows after a failover. One may first have to time out a dead connection.
 const MENDED_WITHIN: Duration = Duration::from_secs(6);
 
 /// The most commit counters, one for each connection slot, that a node publishes in gossip.
@@ -67,8 +66,7 @@ type Positions = Vec<(NodeLife, Position)>;
 /// A callback that tells whether this node holds a match, in any form.
 pub type Has = Box<dyn Fn(MatchId) -> bool + Send + Sync>;
 
-/// A callback that tells whether a node process is unverified: it started while this node could not write, and is not known to use the same
-/// database.
+/// Tells whether a node process is unverified: it started while this node could not write, and is not known to use the same database.
 pub type IsUnproven = Box<dyn Fn(&NodeLife) -> bool + Send + Sync>;
 
 pub struct Failover {

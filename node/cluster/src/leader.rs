@@ -43,8 +43,7 @@ pub struct LeaseState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     Wake,
-    /// Sets whether this node may lead. It may while it is ready and is not yielding the lease to a node with lower latency to the
-    /// database.
+    /// Sets whether this node may lead. It may while it is ready and not yielding the lease to a node with lower database latency.
     Eligible(bool),
     /// The node drains or stops, and never leads again.
     Resign,

@@ -51,8 +51,7 @@ const COUNT_EVERY_MS: u64 = 5_000;
 /// The safety margin that a witness (a node that vouches for another) waits beyond the time that it vouched for. Clocks differ, and what
 /// was handed to the transport takes time to leave.
 const MARGIN_MS: u64 = 2_000;
-/// The most witnesses (nodes that can vouch for it) that a node names. While it cannot reach the database, it asks each of them every few
-/// seconds.
+/// The most witnesses (nodes that can vouch for it) that a node names. While it cannot reach the database, it asks each every few seconds.
 const WITNESSES_MAX: usize = 9;
 
 /// This node's cached view of the table of node leases.
@@ -121,8 +120,7 @@ impl LocalMember {
         self.concern() == Concern::Failing
     }
 
-    /// How many reads of the node leases have lacked a node process that the previous read had. Such a node has shut down cleanly,
-    /// restarted, or was forgotten.
+    /// How many reads of the node leases lacked a process that the previous read had. It shut down cleanly, restarted, or was forgotten.
     pub fn departures(&self) -> u64 {
         self.node_leases.0.lock().departures
     }
@@ -150,8 +148,7 @@ impl LocalMember {
         }
     }
 
-    /// Publishes in gossip whether the node leases look healthy. If they do not, or the read failed, the other nodes start reading them
-    /// too.
+    /// Publishes in gossip whether the node leases look healthy. If not, or if the read failed, the other nodes start reading them too.
     fn state_node_leases(&self, is_read: bool) {
         let is_fine = {
             let mut state = self.node_leases.0.lock();

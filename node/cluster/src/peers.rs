@@ -17,8 +17,7 @@ use crate::context::NodeContext;
 /// The usual timeout of a request to another node.
 pub const ASK_WITHIN: Duration = Duration::from_secs(3);
 
-/// The most that is added to a request's timeout for the round trip to the other node. A longer round trip is a stall rather than network
-/// latency.
+/// The most added to a request's timeout for the round trip to the other node. A longer one is a stall rather than network latency.
 const TRIP_MAX: Duration = Duration::from_millis(400);
 
 /// Handles requests from other nodes. The implementation is in the higher layers and is built later. Until then every request is refused

@@ -15,8 +15,7 @@ pub struct Candidate {
     pub node: NodeLife,
     /// Matches owned, as last reported.
     pub load: u64,
-    /// The node's resource utilisation; see [`Headroom::pressure`](crate::facts::Headroom::pressure). It is compared before the number of
-    /// matches.
+    /// The node's resource use; see [`Headroom::pressure`](crate::facts::Headroom::pressure). It is compared before the match count.
     pub pressure: u64,
     /// Whether the node accepts more matches.
     pub has_room: bool,
@@ -52,8 +51,7 @@ pub fn choose(candidates: &[Candidate], draws: (u64, u64)) -> Option<&Candidate>
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fitness {
     pub is_in_other_zone: bool,
-    /// Whether the node has already compiled the match's module. The players of a match that has lost its backup wait while the new backup
-    /// compiles.
+    /// Whether the node has compiled the match's module. The players of a match that lost its backup wait while the new one compiles.
     pub has_module: bool,
     /// Whether the node has the capacity to run the match, and not only to keep its replica.
     pub has_room: bool,

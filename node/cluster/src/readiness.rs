@@ -11,8 +11,7 @@ use rookery_gossip::{Reach, RefusedPeer, SourceStatus};
 use super::member::LocalMember;
 use super::node_leases::Standing;
 
-/// The phrase in a peer's refusal that revokes the provisional admission that it gave this node during an outage. Other releases match on
-/// it, so do not reword it.
+/// The phrase in a peer's refusal that revokes a provisional admission given in an outage. Other releases match on it: do not reword it.
 pub const ADMITTED_IN_DOUBT: &str = "admitted during an outage";
 
 /// How many addresses must refuse a node that was already ready before it considers itself shut out of the cluster. If one were enough, a
@@ -86,8 +85,7 @@ impl LocalMember {
         self.context.store().fault().map(|fault| format!("the store {fault}"))
     }
 
-    /// Describes the current database problem: the [impairment](Self::impairment) with its cause and fix, or that the database refuses only
-    /// some statements.
+    /// Describes the database problem: the [impairment](Self::impairment) with its cause and fix, or that only some statements are refused.
     pub fn store_problem(&self) -> Option<String> {
         match (self.impairment(), self.context.store().diagnosis()) {
             (Some(impairment), Some(diagnosis)) => Some(format!("{impairment}: {diagnosis}")),

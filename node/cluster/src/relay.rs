@@ -32,12 +32,10 @@ use crate::channels::RELAY;
 use crate::context::NodeContext;
 use crate::facts::{RELAYS, store_distance_of};
 
-/// The most database operations of players that a node may have in flight on another node. It is also the most operations that it runs for
-/// other nodes at once.
+/// The most database operations of players that a node may have in flight on another node, and the most it runs for others at once.
 const UNDER_WAY_MAX: usize = 4_096;
 
-/// The largest relayed operation that is sent on the shared channel. A larger one is sent as a separate request, so that it does not block
-/// others.
+/// The largest relayed operation sent on the shared channel. A larger one is a separate request, so that it does not block others.
 const QUEUED_BYTES_MAX: usize = 64 << 10;
 
 /// How long a relayed operation may take to arrive before it is declined. A node that was suspended must not write what its caller gave up
@@ -53,8 +51,7 @@ const CHOOSE_EVERY: Duration = Duration::from_millis(250);
 /// How long a node is not used as a relay after it has declined an operation or failed to answer.
 const AVOID_FOR: Duration = Duration::from_secs(3);
 
-/// A callback that runs the named database operation with these encoded arguments, for another node. It returns `None` if the operation
-/// cannot be decoded.
+/// A callback that runs the named database operation with these encoded arguments for another node. `None` if it cannot be decoded.
 pub type Serve = Box<dyn Fn(String, Bytes) -> BoxFuture<'static, Option<Bytes>> + Send + Sync>;
 
 #[derive(Serialize, Deserialize)]
@@ -174,8 +171,7 @@ impl Relay {
         self.state.lock().waiting.retain(|_, (asked, _)| asked != node);
     }
 
-    /// Returns what two nodes must have in common to relay operations: the build and the database server. `None` while this node has no
-    /// usable database.
+    /// Returns what two nodes must share to relay operations: the build and the database server. `None` without a usable database.
     fn terms(&self) -> Option<String> {
         let store = self.context.store();
         let gate = store

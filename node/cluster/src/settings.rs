@@ -17,8 +17,7 @@ use rookery_gossip::MemberState;
 use crate::context::NodeContext;
 use crate::member::may_answer;
 
-/// The gossip key that shows that a node publishes its settings. Followed by a dot and a section's name, it is the key for that section's
-/// digests.
+/// The gossip key showing that a node publishes its settings. With a dot and a section's name, it is the key for that section's digests.
 const SETTINGS: &str = "settings";
 
 /// The maximum length of one value in gossip.
@@ -66,8 +65,7 @@ pub fn differences(context: &NodeContext) -> Vec<Difference> {
     compare(nodes.collect())
 }
 
-/// Logs each mismatch of settings between nodes when it appears and when it ends, and updates the metric for them. Runs until the node
-/// stops.
+/// Logs each mismatch of settings between nodes when it appears and ends, and updates their metric. Runs until the node stops.
 #[boxed]
 pub async fn watch(context: Arc<NodeContext>) {
     let (mut before, mut members) = (Vec::new(), context.cluster().members());

@@ -56,8 +56,7 @@ fn place(context: &NodeContext) -> (u64, u64) {
     place.map_or((0, 1), |place| (place as u64, ready.len() as u64))
 }
 
-/// Whether no ready node started later than this one. This selects one stable node, seldom the leader, for work that resumes where it left
-/// off.
+/// Whether no ready node started later than this one. This picks a stable node, seldom the leader, for work that resumes where it stopped.
 pub fn is_youngest(context: &NodeContext) -> bool {
     let (members, local) = (context.cluster().members().borrow().clone(), context.local());
     let mut ready = members.ready();

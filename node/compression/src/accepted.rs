@@ -33,8 +33,7 @@ impl Accepted {
         self
     }
 
-    /// Whether the request has an `Accept-Encoding` header. A request without one accepts a file as it is stored, and asks for no
-    /// compression.
+    /// Whether the request has an `Accept-Encoding` header. Without one it accepts a file as stored, and asks for no compression.
     pub fn is_stated(self) -> bool {
         self.is_stated
     }

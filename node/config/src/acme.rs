@@ -1,5 +1,4 @@
-//! The configuration section `[tls.acme]`: its keys, the parsing of domain names, and the public-server defaults that apply once domains
-//! are set.
+//! The configuration section `[tls.acme]`: its keys, domain name parsing, and the public-server defaults used once domains are set.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};

@@ -13,8 +13,7 @@ use self::classes::{CLASSES, Class};
 use super::setting::{Setting, child};
 use super::{Config, Secret};
 
-/// Returns a digest for each key that must be the same on all nodes and is not at its default. The map is keyed by path, such as
-/// `modules.vault.namespace`.
+/// Returns a digest for each non-default key that must be the same on all nodes, by path, such as `modules.vault.namespace`.
 pub fn digests(config: &Config) -> BTreeMap<String, String> {
     let (mut config, mut digests) = (config.clone(), BTreeMap::new());
     for (name, module) in &mut config.modules.by_name {

@@ -1,5 +1,4 @@
-//! Collects the errors (faults) of a configuration, so that all are reported at once. Each has its source and, for an unknown key, the most
-//! similar known one.
+//! Collects a configuration's errors (faults) to report them at once. Each has its source and, for an unknown key, the closest known one.
 
 use std::fmt;
 use std::path::PathBuf;

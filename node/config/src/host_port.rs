@@ -1,5 +1,4 @@
-//! Normalises `host:port` values that deployment templates produce. A template that fills in an IPv4 or IPv6 address may write
-//! `[10.0.0.1]:7701` or `fd00::a:7701`.
+//! Normalises `host:port` values from deployment templates, which may write an IPv4 or IPv6 address as `[10.0.0.1]:7701` or `fd00::a:7701`.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 

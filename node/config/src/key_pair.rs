@@ -1,5 +1,4 @@
-//! Parses the contents of `tls.cert` and `tls.key`, for the configuration check and for the listener. It opens no files and serves no
-//! clients.
+//! Parses the contents of `tls.cert` and `tls.key`, for the configuration check and the listener. It opens no files and serves no clients.
 
 pub use rookery_gossip::crypto_provider;
 use rustls::sign::CertifiedKey;

@@ -25,8 +25,7 @@ const UNQUOTED: [&str; 7] = [
 /// The tables whose keys and values the game defines freely. They are not searched for quotation marks or unexpanded variables.
 const FREE_FORM: [&str; 2] = ["params", "headers"];
 
-/// The sections and keys that hold only names and addresses, and may be quoted in messages. Any other value may be secret, so no part of it
-/// is printed.
+/// The sections and keys that hold only names and addresses, and may be quoted in messages. Others may be secret, so are never printed.
 const NOT_SECRET: [&str; 6] = [
     "node.",
     "listen.",
@@ -46,8 +45,7 @@ pub(super) struct Leftovers {
 }
 
 impl Leftovers {
-    /// Finds the values with quotation marks or unexpanded variables. Also strips quotation marks where that cannot change a working
-    /// setting.
+    /// Finds values with quotation marks or unexpanded variables. Also strips the marks where that cannot change a working setting.
     pub(super) fn find(raw: &mut Raw) -> Self {
         let mut found = Self::default();
         found.search(raw, "");

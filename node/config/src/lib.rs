@@ -144,8 +144,7 @@ impl Config {
         if faults.is_empty() { Ok(config) } else { Err(faults) }
     }
 
-    /// Builds the configuration from the raw keys. If `tls.acme.domains` is set, listeners that are not configured get the defaults of a
-    /// public server.
+    /// Builds the configuration from the raw keys. If `tls.acme.domains` is set, unconfigured listeners get a public server's defaults.
     fn with_defaults(mut raw: Raw, faults: &mut Faults) -> Self {
         let decided = acme::Decided::take(&mut raw);
         let open_modules = OpenModules::stated_in(&mut raw);
@@ -224,8 +223,7 @@ impl Config {
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
-    /// Whether the configuration selects this match to be recorded in full, as in [`Config::records`]. `None` if the operator leaves the
-    /// decision to the module.
+    /// Whether the configuration selects this match for full recording, as in [`Config::records`]. `None` if the module is left to decide.
     pub fn selects_for_recording(&self, module: &str, match_id: MatchId) -> Option<bool> {
         let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
         Some(own.or(self.matches.record)?.includes(match_id))

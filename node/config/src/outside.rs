@@ -84,8 +84,7 @@ section! {
         answer_max: Size = Size::kib(64),
         /// Whether the host may have an address that is not public, such as one on loopback or in your own network.
         private: bool = false,
-        /// The modules that may use the endpoint, and whose matches are reported to it. When it is empty, all of the game's modules and no
-        /// mod.
+        /// The modules that may use the endpoint, and whose matches are reported to it. If empty, all of the game's modules and no mod.
         modules: Vec<String> = Vec::new(),
         /// Webhooks that need no code: `match.ended`, for every match that has ended, failed or was lost, `player.erased`, and
         /// `player.password_changed`.

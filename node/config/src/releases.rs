@@ -9,8 +9,7 @@ use super::setting::{KeyDoc, Setting, section, unknown_leaves};
 use super::tables::Create;
 use super::units::Size;
 
-/// The largest value of `releases.keep`: half of the game releases that can be retained. The other half is left for those kept by
-/// `keep_for`.
+/// The largest value of `releases.keep`: half of the game releases that can be retained. The other half is left for `keep_for`.
 const KEEP_MAX: u32 = 50;
 
 section! {
@@ -37,8 +36,7 @@ section! {
 pub struct OpenModules(pub(super) BTreeSet<String>);
 
 impl OpenModules {
-    /// Finds the modules with an explicit `create = "clients"` in an unparsed configuration. Errors are reported later, when the modules'
-    /// sections are read.
+    /// Finds the modules with an explicit `create = "clients"` in a raw configuration. Errors are reported when their sections are read.
     pub(super) fn stated_in(raw: &mut Raw) -> Self {
         let modules = raw.keys().and_then(|sections| sections.get_mut("modules")?.keys());
         let open = modules.into_iter().flatten().filter_map(|(name, rules)| {
@@ -48,8 +46,7 @@ impl OpenModules {
         Self(open.collect())
     }
 
-    /// Removes from a printed configuration each `create = "clients"` that is only the default. If it were read back, it would override
-    /// game releases.
+    /// Removes each merely default `create = "clients"` from a printed configuration. If read back, it would override game releases.
     pub(super) fn hide_defaults(&self, printed: &mut toml::Table) {
         let modules = printed.get_mut("modules").and_then(toml::Value::as_table_mut);
         for (name, rules) in modules.into_iter().flatten() {

@@ -19,8 +19,7 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::text::pem;
 
-/// The domain-separation prefix for module signatures. Game releases use another, so that a signature made for one purpose is not valid for
-/// the other.
+/// The domain-separation prefix for module signatures. Game releases use another, so a signature for one is not valid for the other.
 const DOMAIN: &[u8] = b"rookery module signature 1\0";
 const RELEASE_DOMAIN: &[u8] = b"rookery release signature 1\0";
 

@@ -48,8 +48,7 @@ impl Timing {
         3 * self.node.lasts_ms
     }
 
-    /// How long a node must go without renewing its lease before the database confirms that it has stopped. By then it has missed two
-    /// renewals.
+    /// How long a node must go without renewing its lease before the database confirms that it has stopped. That is two missed renewals.
     pub const fn stopped_after_ms(&self) -> u64 {
         self.node.lasts_ms * 3 / 5
     }

@@ -37,13 +37,11 @@ const GROUP_LEN_MIN: usize = 64;
 /// How often a batch of writes is retried after a conflict with another node's transaction.
 const COLLISIONS_MAX: u32 = 2;
 
-/// A function that applies writes `W` of one kind in a transaction, and returns a result `A` for each. `N` collects the changes to announce
-/// after the commit.
+/// A function that applies writes `W` of one kind in a transaction, with a result `A` each. `N` collects changes to announce after commit.
 pub type Apply<W, A, N> =
     for<'a> fn(&'a mut Transaction, &'a [W], &'a mut N) -> BoxFuture<'a, Result<Vec<A>, StoreError>>;
 
-/// The sending side of the group-commit queue. `K` is the type of the writes' keys, and `N` collects the changes to announce after each
-/// commit.
+/// The sending side of the group-commit queue. `K` is the writes' key type, and `N` collects the changes to announce after each commit.
 pub struct Queue<K, N> {
     writes: mpsc::Sender<Write<K, N>>,
 }

@@ -14,8 +14,7 @@ pub struct DatabaseClock {
 }
 
 impl DatabaseClock {
-    /// Records a reading of the database's clock from the column `now_ms` of a row that has just arrived. The row was requested at
-    /// `asked_ms`.
+    /// Records a reading of the database's clock from the column `now_ms` of a row that was requested at `asked_ms` and just arrived.
     pub fn read(&self, asked_ms: u64, row: &Row) -> Result<(), StoreError> {
         let reading = Reading {
             asked_ms,

@@ -78,8 +78,7 @@ pub struct CopiedTable {
     pub bytes: u64,
     /// A checksum of all values, independent of the order of the rows. It is the same in both databases.
     pub checksum: u128,
-    /// The number of texts in which U+0000 was replaced by its visible symbol. Only early versions stored that character, and PostgreSQL
-    /// cannot.
+    /// The number of texts in which U+0000 was replaced by its visible symbol. Only early versions stored it, and PostgreSQL cannot.
     pub replaced: u64,
 }
 
@@ -255,8 +254,7 @@ async fn wait_for_silence(
     Ok(first)
 }
 
-/// Creates the target's tables by running the same migrations that the source has. Nodes run the later ones, as they would have on the
-/// source.
+/// Creates the target's tables with the migrations that the source has. Nodes run the later ones, as they would have on the source.
 async fn create_tables(writing: &mut Transaction, version: usize) -> Result<Vec<Table>, StoreError> {
     migrate::migrate(writing, &MIGRATIONS[..version], BUILD).await?;
     writing.script(&NO_TIMEOUTS).await?;

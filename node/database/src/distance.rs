@@ -1,12 +1,10 @@
-//! Estimates the round trip to the database as the shortest of the recent response times. A busy server or node delays many responses, but
-//! hardly all of them.
+//! Estimates the database round trip as the shortest recent response time. A busy server or node delays many responses, but hardly all.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
-/// The minimum length of a measuring window. A window also needs `WINDOW_ANSWERS` responses to end, so an outage with its few late
-/// responses ends none.
+/// The minimum length of a measuring window. It also needs `WINDOW_ANSWERS` responses, so an outage's few late ones do not end it.
 const WINDOW_MS: u64 = 2_000;
 const WINDOW_ANSWERS: u32 = 8;
 

@@ -20,8 +20,7 @@ use super::sql::{Database, Sql, args, urgently};
 use super::timing::CONNECTING_TRIPS;
 use super::{Observe, StoreError, timed};
 
-/// The database is pinged after this long without any answer from it. So this is the greatest age of the last answer while the database
-/// counts as up.
+/// The database is pinged after this long without any answer. So while it counts as up, its last answer is at most this old.
 const PING_EVERY: Duration = Duration::from_secs(1);
 
 /// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.

@@ -43,8 +43,7 @@ pub struct Server {
     pub jobs: Arc<JobHub>,
 }
 
-/// Runs database requests on which the node's lease depends, with top priority. A flood of other requests must not make them wait for a
-/// connection.
+/// Runs the database requests that the node's lease needs, with top priority. A flood of others must not make them wait for a connection.
 pub async fn urgently<T>(work: impl Future<Output = T>) -> T {
     in_lane(Lane::Lease, work).await
 }

@@ -202,8 +202,7 @@ impl Executor {
         self.ask(match_id, |reply| ControlCommand::Holds { reply }).await
     }
 
-    /// Returns a match's epoch and status after all commands queued so far. `None` if it is not on this node, or its thread cannot be
-    /// asked.
+    /// Returns a match's epoch and status after all commands queued so far. `None` if it is not here, or its thread cannot be asked.
     pub async fn footing(&self, match_id: MatchId) -> Option<Footing> {
         self.ask(match_id, |reply| ControlCommand::Footing { reply }).await?
     }
@@ -351,16 +350,14 @@ impl Executor {
         self.control(match_id, ControlCommand::Stay { why });
     }
 
-    /// Sends a match the signal `operator` with this JSON text, and returns after its logic has handled it. `None` if the match is not on
-    /// this node.
+    /// Sends a match the signal `operator` with this JSON text, and waits until its logic has handled it. `None` if it is not on this node.
     pub async fn signal(&self, match_id: MatchId, data: String) -> Option<Result<(), Refusal>> {
         let (reply, answer) = oneshot::channel();
         self.send(match_id, RoomCommand::Signal { data, reply });
         answer.await.ok()
     }
 
-    /// Tells the players of the matches that depend on this node's lapsed lease why those matches are paused. They are told again when the
-    /// lease is restored.
+    /// Tells players why their matches, which depend on this node's lapsed lease, are paused. They are told again when it is restored.
     pub fn notify_paused(&self, why: &'static str) {
         self.send_all(EachMatch::NotifyPaused { why });
     }
@@ -381,8 +378,7 @@ impl Executor {
         self.send_all(EachMatch::Node(NodeEvent::Gone { node, generation }));
     }
 
-    /// Tells one match that this generation of a gateway node has ended. It is for a match that came to this node after `gateway_gone` was
-    /// broadcast.
+    /// Tells a match that this generation of a gateway node has ended. It is for a match that arrived after `gateway_gone` was broadcast.
     pub fn gateway_gone_for(&self, match_id: MatchId, gateway: NodeLife) {
         let NodeLife { name: node, generation } = gateway;
         self.send_always(match_id, RoomCommand::Node(NodeEvent::Gone { node, generation }));
@@ -410,8 +406,7 @@ impl Executor {
         }
     }
 
-    /// Gives a match the result of an effect (such as a database write) that was performed under this epoch. `answer` is `None` for effects
-    /// that have no result.
+    /// Gives a match the result of an effect (such as a database write) performed under this epoch. `answer` is `None` if it has no result.
     pub fn answer(
         &self,
         match_id: MatchId,

@@ -42,8 +42,7 @@ pub struct Fence {
     until_ms: Arc<AtomicU64>,
     /// How much longer the lease holds for matches with a backup.
     pairs_longer_ms: u64,
-    /// Until when the longer lease for matches with a backup is backed by the database, or by a majority of the nodes that vouch for this
-    /// one (its witnesses).
+    /// Until when the database, or a majority of the nodes vouching for this one, backs the longer lease for matches with a backup.
     supported_until_ms: Arc<AtomicU64>,
 }
 
@@ -98,8 +97,7 @@ impl Fence {
         }
     }
 
-    /// Whether the database, or a majority of the nodes that vouch for this one (its witnesses), has responded recently enough to back the
-    /// lease.
+    /// Whether the database, or a majority of the nodes that vouch for this one, has responded recently enough to back the lease.
     pub fn is_supported(&self) -> bool {
         boot_ms() < self.supported_until_ms.load(Ordering::Acquire)
     }

@@ -13,8 +13,7 @@ use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, PlayerId, Seat};
 use rookery_runtime::matches::part::HostPart;
 
-/// The shortest time for which an ended match is cached. A client needs up to 12.5 s to detect a dead connection, and some more to
-/// reconnect.
+/// The shortest time that an ended match is cached. A client needs up to 12.5 s to detect a dead connection, and more to reconnect.
 const KEPT_MS_MIN: u64 = 30_000;
 
 /// How long a draining node stays up after a match ends, for players who are just switching nodes. `AWAY_AWAITED_MS` applies instead if a
@@ -101,8 +100,7 @@ impl EndedMatch {
         self.part.len() + size_of_val(&*self.failed) + OVERHEAD
     }
 
-    /// Builds a player's final view of the match, with the outputs that they missed after sequence number `since`. `None` if they had no
-    /// seat at the end.
+    /// Builds a player's final view of the match, with the outputs missed after sequence number `since`. `None` if unseated at the end.
     pub fn view_of(self, player: PlayerId, since: u64) -> Option<LastView> {
         let part = HostPart::decode(&self.part).ok()?;
         let seat = part.seat_of(player).filter(|seat| !part.is_kicked(*seat))?;

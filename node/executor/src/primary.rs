@@ -66,8 +66,7 @@ pub enum BackupChoice {
     Unknown,
 }
 
-/// The network, database and membership operations that a match's replication needs from its node. No method may block, and any message or
-/// request may be lost.
+/// The network, database and membership operations that a match's replication needs. None may block; any message or request may be lost.
 pub trait PrimaryIo {
     fn send(&self, to: &NodeLife, message: Replication);
 
@@ -210,8 +209,7 @@ impl Primary {
         self.inputs.push(input);
     }
 
-    /// Starts moving the match to the node `to`. If [`Primary::is_moving`] later returns false, the move was abandoned and the match stays
-    /// here.
+    /// Starts moving the match to the node `to`. If [`Primary::is_moving`] turns false, the move was abandoned and the match stays here.
     pub(crate) fn begin_move(&mut self, now_ms: u64, room: &mut Room, to: NodeLife, cause: MoveCause) {
         room.mark_changed();
         self.inputs.push(Input::Move(to.clone()));
@@ -300,8 +298,7 @@ impl Primary {
         self.busy += took;
     }
 
-    /// Removes from `effects` those that are visible outside the match, and holds them until the backup has their event. The rest may be
-    /// performed at once.
+    /// Takes from `effects` those visible outside the match, and holds them until the backup has their event. The rest may run at once.
     pub(crate) fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
         self.caused.extend(effects.extract_if(.., |effect| match effect {
             RoomEffect::Perform { .. }
@@ -484,8 +481,7 @@ impl Primary {
         }
     }
 
-    /// Passes the frames that are cleared for sending to `send`, and the cleared effects to `out`. `send` returns whether the transport
-    /// accepted the frame.
+    /// Passes frames cleared for sending to `send`, and cleared effects to `out`. `send` returns whether the transport took the frame.
     pub fn send_cleared(
         &mut self,
         pass: Pass,

@@ -58,8 +58,7 @@ pub struct RollbackPlan {
 }
 
 impl SinceUpgrade {
-    /// Starts recording events after an upgrade. `before` is the state saved for the upgrade, and `part` is the host-side state just after
-    /// it.
+    /// Starts recording events after an upgrade. `before` is the state saved for it, and `part` is the host-side state just after it.
     pub(crate) fn new(before: Portable, part: &HostPart) -> Self {
         Self {
             before,
@@ -237,8 +236,7 @@ fn nothing() -> Event {
     Event::Unreserve { player }
 }
 
-/// Rewords an upgrade's load error for a rollback. The original text calls the loading version "the new version", which here is the old
-/// one.
+/// Rewords an upgrade's load error for a rollback. Its text calls the loading version "the new version", which here is the old one.
 fn not_loaded(why: String) -> String {
     why.replacen("the new version", "it", 1)
         .replacen("this one saved", "was saved", 1)

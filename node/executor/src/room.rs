@@ -275,8 +275,7 @@ impl Room {
         self.game.capture()
     }
 
-    /// Records how long the last events took. Returns whether the match needs a new base snapshot for undoing failed calls; see
-    /// [`Room::renew_base`].
+    /// Records how long the last events took. Returns whether undoing failed calls needs a new base snapshot; see [`Room::renew_base`].
     pub(crate) fn took(&mut self, took: Duration) -> bool {
         self.game.note_event_time(took)
     }
@@ -503,8 +502,7 @@ impl Room {
         })
     }
 
-    /// How many seats the matchmaker may reserve now for backfill. `None` if the match is neither asking for players nor waiting for any
-    /// that it asked for.
+    /// How many seats the matchmaker may reserve now for backfill. `None` unless the match asks for players or awaits some it asked for.
     pub(crate) fn backfill_seats(&self) -> Option<u32> {
         reservations::open_seats(self.game.part()).filter(|_| self.life.is_running())
     }

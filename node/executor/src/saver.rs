@@ -42,8 +42,7 @@ struct Progress {
     settled: Notify,
     /// Set when the node is stopping, so that memory snapshots are written without the rate limit.
     is_hurried: watch::Sender<bool>,
-    /// The latest Unix time at which a timer of a saved match is due. Until then, the node keeps recording in the database that it is
-    /// running.
+    /// The latest Unix time at which a saved match's timer is due. Until then, the node keeps recording in the database that it runs.
     last_timer_unix_ms: AtomicU64,
 }
 
@@ -233,8 +232,7 @@ impl<F: Fn(MatchId)> Writer<F> {
         all
     }
 
-    /// Reports a batch's result to its matches. `written` has the matches whose saves were refused, or the error for which nothing was
-    /// written.
+    /// Reports a batch's result to its matches. `written` has those whose saves were refused, or the error if nothing was written.
     fn report(
         &self,
         group: impl IntoIterator<Item = (MatchId, u64)>,

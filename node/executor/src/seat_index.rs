@@ -13,8 +13,7 @@ use rookery_protocol::{MatchId, PlayerId};
 /// The time within which a match that changes its owner runs again. For this long after such a change, the seat index counts as incomplete.
 const SETTLED_AFTER_MS: u64 = 10_000;
 
-/// The rotation period of the index's record of recent seats. An entry is kept for at least one period, enough for a backup to take over,
-/// and at most two.
+/// The rotation period of the index's recent seats. An entry is kept for one to two periods, enough for a backup to take over.
 const PERIOD_MS: u64 = 15_000;
 
 /// The most recent seats that are remembered per period, which takes 4 MB.
@@ -35,8 +34,7 @@ pub(crate) struct SeatIndex {
 }
 
 impl SeatIndex {
-    /// Replaces the list of players who have a seat in a match or may return to one. If a player is listed more than once, the first entry
-    /// counts.
+    /// Replaces the list of players who have a seat in a match or may return to one. Only a player's first entry counts.
     pub(crate) fn set(&mut self, match_id: MatchId, mut holds: Vec<(PlayerId, Hold)>) {
         holds.sort_by_key(|(player, _)| *player);
         holds.dedup_by_key(|(player, _)| *player);

@@ -19,8 +19,7 @@ use rookery_runtime::matches::machine::Step;
 use rookery_state::Replica;
 use rookery_state::inputs::InputSchema;
 
-/// The most bytes of synced-state steps in one frame. Beyond that a snapshot is sent instead, so that the frame fits into a message between
-/// nodes.
+/// The most bytes of synced-state steps in a frame. Beyond that a snapshot is sent, so that the frame fits into a message between nodes.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// A seat in a stream.
@@ -531,8 +530,7 @@ impl Stream {
         Some(frame)
     }
 
-    /// Lists the stream's seats for [`DownFrame::served`]. A seat that was attached again on the gateway's report is recognized by having
-    /// no join request.
+    /// Lists the stream's seats for [`DownFrame::served`]. A seat reattached on the gateway's report is one without a join request.
     fn served(&self) -> Box<[(Seat, u64)]> {
         let seats = self.seats.iter();
         seats

@@ -23,9 +23,8 @@ use rookery_protocol::Digest;
 /// The longest time for which a match is throttled, or a new one waits to start.
 pub(crate) const REST_MAX: Duration = Duration::from_secs(5);
 
-/// The most CPU time that one failed call counts against its module. The excess ran at a low priority, as well-behaved logic may do too. If
-/// it counted, one looping match would keep all new matches of its module waiting, and would never have enough failures within a minute to
-/// end.
+/// The most CPU time that one failed call counts against its module. The excess ran at a low priority, as well-behaved logic may too. If it
+/// counted, one looping match would keep its module's new matches waiting, and would never fail often enough in a minute to end.
 const COUNTED_MAX: Duration = Duration::from_millis(25);
 
 /// A module's failing calls may use 1/`PARTS` of a processor. The value lets a match continue within 100 ms after such a call.
@@ -35,12 +34,10 @@ const PARTS: u32 = 4;
 /// enough for twenty aborted calls.
 const AHEAD_MAX: Duration = Duration::from_millis(500 * PARTS as u64);
 
-/// A module's long calls may use 1/`ORDINARY_PARTS` of a processor on ordinary threads, so that 99 of 100 ticks of other matches are on
-/// time.
+/// A module's long calls may use 1/`ORDINARY_PARTS` of a processor on ordinary threads, so that 99% of other matches' ticks are on time.
 const ORDINARY_PARTS: u32 = 100;
 
-/// The burst allowance for a module's long calls on ordinary threads, as the time that its budget takes to refill. An aborted call uses it
-/// up at once.
+/// The burst allowance for a module's long calls on ordinary threads, as its budget's refill time. An aborted call uses it up at once.
 const ORDINARY_AHEAD_MAX: Duration = Duration::from_millis(50 * ORDINARY_PARTS as u64);
 
 /// The longest time for which new matches of a module begin on the slow thread.

@@ -91,8 +91,7 @@ pub fn stays(reason: String) -> Refusal {
     .with("reason", reason)
 }
 
-/// Returns an error message if `cpu` exceeds the limit for all calls that follow from one event, such as a `leave` for each kick. Only mods
-/// have this limit.
+/// Returns an error message if `cpu` exceeds a mod's limit for all calls that follow from one event, such as a `leave` for each kick.
 pub(crate) fn overrun(part: &HostPart, cpu: Duration) -> Option<String> {
     let start = part.start();
     let most = Duration::from_micros(CHAIN_CALLS * start.limits.call_cpu_us);

@@ -76,8 +76,7 @@ impl ClientAddresses {
     }
 }
 
-/// Whether an address is private or loopback, as an operator's own proxies are. A public address that sends `X-Forwarded-For` is just a
-/// client.
+/// Whether an address is private or loopback, as an operator's proxies are. A public one that sends `X-Forwarded-For` is just a client.
 fn is_private_address(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => ip.is_private() || ip.is_loopback(),

@@ -99,8 +99,7 @@ async fn close_socket(mut socket: WebSocketStream<LibrarySocket>, ending: Ending
 }
 
 struct Connection<H: SessionHost> {
-    /// The WebSocket library's stream, used for reading and for control frames. Messages bypass it, and are written by this task or a
-    /// shared writer task.
+    /// The WebSocket library's stream, for reading and control frames. Messages bypass it: this task or a shared writer task writes them.
     socket: WebSocketStream<LibrarySocket>,
     intake: Arc<SharedIntake<H>>,
     settings: Arc<Settings>,

@@ -16,8 +16,7 @@ pub(super) struct Encryption(Mutex<State>);
 #[derive(Debug)]
 struct State {
     connection: ServerConnection,
-    /// The TLS error after which nothing more can be read. It is stored because the poller may hit it, and the socket's task must see it
-    /// too.
+    /// The TLS error that ended reading. It is stored because the poller may hit it, and the socket's task must see it too.
     failure: Option<rustls::Error>,
 }
 

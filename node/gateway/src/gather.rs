@@ -50,8 +50,7 @@ const MARGIN: u32 = 5;
 /// How long an attempt to shorten the polling pause is remembered.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30);
 
-/// The share of the last window's events, in percent, that must be paced inputs for those to be read at intervals. The rest allows for
-/// pings and chat.
+/// The percentage of the last window's events that must be paced inputs for those to be read at intervals. The rest is for pings and chat.
 const STEPS_MIN: u64 = 95;
 
 /// The number of the measurement window in which a socket last had an event.

@@ -48,8 +48,7 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// The milliseconds until it may take one.
     fn draw(&self, class: Class) -> Result<u32, u64>;
 
-    /// Reports that a frame was refused by a rate limit. If the player keeps ignoring such refusals, returns how long to stop reading the
-    /// socket.
+    /// Reports that a rate limit refused a frame. If the player keeps ignoring such refusals, returns how long to stop reading the socket.
     fn frame_refused(&self) -> Option<Duration>;
 
     /// Whether the client has asked for synced state, and so may send its frames.

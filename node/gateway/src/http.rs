@@ -48,8 +48,7 @@ use super::writers::Writers;
 const HEADER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for a request with its body and answer. Does not apply to sockets.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// The time limit for the routes for game releases and for modders, which upload and compile. They refuse an unauthorized caller before
-/// they read a body.
+/// The time limit of the game release and modder routes, which upload and compile. They refuse unauthorized callers before reading a body.
 const UPLOADS_WITHIN: Duration = Duration::from_secs(300);
 /// The retry delay after accepting a connection has failed, as it does when file descriptors run out. It prevents a busy loop.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);

@@ -12,8 +12,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// The time limit for the head of the first request. Also the limit for idle connections while the node is nearly full.
 const FIRST_WITHIN: Duration = Duration::from_secs(10);
-/// How long an idle HTTP connection is kept open for its next request. It is longer than load balancers keep one: nginx and AWS 60 s,
-/// Google 600 s.
+/// How long an idle HTTP connection is kept open. It is longer than load balancers keep one: nginx and AWS 60 s, Google 600 s.
 const NEXT_WITHIN: Duration = Duration::from_secs(620);
 
 /// Whether a connection is idle, and since when. The connection's service sets it, and its task waits for the timeout.

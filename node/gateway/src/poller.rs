@@ -39,8 +39,7 @@ pub(super) enum Found {
 
 /// Reads a socket in the poller's task.
 pub(super) trait DirectReader: Send + Sync {
-    /// Handles a readable event by reading the socket. Anything that it leaves unread it passes to the socket's task with
-    /// [`Registration::wake_reader`].
+    /// Reads the socket on a readable event. Anything left unread is passed to the socket's task with [`Registration::wake_reader`].
     fn read(&self, now: Instant, buffer: &mut [u8]) -> Found;
 
     /// Prefetches the memory that the next read needs into the CPU cache.
@@ -138,8 +137,7 @@ impl Pollers {
         self.sets.is_empty()
     }
 
-    /// Registers a socket with one of the pollers. It needs no deregistration, since the OS removes a socket from the poll set when it is
-    /// closed.
+    /// Registers a socket with a poller. It needs no deregistration, since the OS removes a closed socket from the poll set.
     pub(super) fn register(&self, socket: &mut mio::net::TcpStream) -> io::Result<Registration> {
         let set = Arc::clone(&self.sets[self.next.fetch_add(1, Ordering::Relaxed) % self.sets.len()]);
         let readiness = Arc::default();

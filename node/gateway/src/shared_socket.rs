@@ -19,8 +19,7 @@ use super::stream::{ClientStream, Received};
 
 /// A stream on which HTTP is served.
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
-    /// Converts the stream into the socket for a WebSocket. `read` has the bytes already read from it, which the WebSocket library gets
-    /// separately.
+    /// Converts the stream into a WebSocket's socket. `read` has the bytes already read, which the WebSocket library gets separately.
     fn into_socket(self, read: &[u8]) -> LibrarySocket;
 }
 

@@ -1,5 +1,4 @@
-//! Parses, checks and counts matches' commits on their way from an effect to the database: those of a running match, and those written with
-//! its end.
+//! Parses, checks and counts matches' commits on their way from an effect to the database, both while a match runs and at its end.
 
 use rookery_base::metrics::{CommitOutcome, Metrics};
 use rookery_boxed::boxed;

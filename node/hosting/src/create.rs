@@ -193,8 +193,7 @@ impl Matches {
         }
     }
 
-    /// Adapts a new match's row for a mod: applies the mod's limits, and prefers this node as the owner, since another may have to compile
-    /// the mod.
+    /// Adapts a new match's row for a mod: applies its limits, and prefers this node as owner, since another may have to compile the mod.
     fn row_of_mod(&self, of: &Mod, row: NewRow) -> NewRow {
         of.note_written(mods::RECORD_BYTES + row.params.len() as u64);
         let (local, mut candidates) = (self.context.local(), self.candidates());
@@ -221,8 +220,7 @@ impl Matches {
         }
     }
 
-    /// Records the first owner's region in a new match's row, as its home region. Rebalancing later moves the match back there if it had to
-    /// leave.
+    /// Records the first owner's region in a new match's row as its home. Rebalancing moves the match back there if it had to leave.
     pub fn with_home(&self, mut row: NewRow) -> NewRow {
         if let Some(region) = self.member.region_of(&row.owner.name) {
             row.limits = start_record::homed_limits_text(&row.limits, &region);

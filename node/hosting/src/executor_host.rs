@@ -437,8 +437,7 @@ async fn write_ends(
     }
 }
 
-/// Writes a match's end to the database, with its final state, its players and its last commits. Returns why players cannot rely on those
-/// commits, if they cannot.
+/// Writes a match's end to the database, with its final state, players and last commits. Returns any reason not to rely on those commits.
 async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: End) -> Option<LastCommits> {
     let End {
         match_id,

@@ -32,15 +32,13 @@ use crate::modules::unavailable;
 const WRITE_AFTER: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The size limit for the buffered log lines of all matches. Beyond it, as in a long database outage, a match's new lines displace its
-/// oldest ones.
+/// The size limit for all matches' buffered log lines. Beyond it, as in a long database outage, a match's new lines displace its oldest.
 const WAITING_BYTES_MAX: usize = 32 << 20;
 
 /// About how many bytes of log lines one database statement writes.
 const WRITTEN_BYTES_MAX: usize = 512 << 10;
 
-/// How long a log reader waits for another node's buffered lines. If a node does not answer, its lines appear once they are in the
-/// database.
+/// How long a log reader waits for another node's buffered lines. Without an answer, they appear once they are in the database.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// The log lines that are not written to the database yet.
@@ -92,8 +90,7 @@ impl Waiting {
         self.drop_oldest(match_id, |_, own, all| own > bytes_max || all > WAITING_BYTES_MAX);
     }
 
-    /// Drops a match's oldest buffered lines while `is_dropped` returns true. It is passed the oldest line, the size of this match's lines,
-    /// and the size of all lines.
+    /// Drops a match's oldest buffered lines while `is_dropped` is true, given the oldest line and the sizes of this match's and all lines.
     fn drop_oldest(&mut self, match_id: MatchId, is_dropped: impl Fn(&LogLine, usize, usize) -> bool) {
         let Some(own) = self.by_match.get_mut(&match_id) else {
             return;

@@ -106,8 +106,7 @@ impl Tally {
         self.notes.lock().is_finished = true;
     }
 
-    /// Ends the node's lease permanently, and returns what is lost if the node exits now. The database has `within` to answer. Later calls
-    /// return the same result.
+    /// Ends the node's lease for good, and returns what is lost if it exits now. The database has `within` to answer. The result is cached.
     pub async fn losses(&self, within: Duration) -> Option<&Losses> {
         self.found.get_or_init(|| self.find(within)).await.as_ref()
     }
@@ -148,8 +147,7 @@ impl Tally {
         (!lost.is_empty()).then_some(Losses { matches: lost, cause })
     }
 
-    /// Collects the state of each match on this node. The states are read in the order in which a match passes through them, so that none
-    /// is missed.
+    /// Collects the state of each match on this node. States are read in the order that a match passes through them, so none is missed.
     async fn held(&self, notes: &Notes) -> BTreeMap<MatchId, Held> {
         let (matches, executor) = (&*self.matches, &self.matches.executor);
         let unsaved = timeout(THREADS_WITHIN, executor.unsaved()).await.ok();

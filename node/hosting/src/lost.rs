@@ -131,8 +131,7 @@ impl Matches {
         }
     }
 
-    /// Checks in the background whether this node still owns a match, and drops it if not. Called for example when the database has refused
-    /// a save.
+    /// Checks in the background whether this node still owns a match, and drops it if not, as after the database has refused a save.
     pub fn check_ownership(self: &Arc<Self>, match_id: MatchId) {
         let matches = Arc::clone(self);
         self.context.spawn(async move {
@@ -192,8 +191,7 @@ fn is_ours(row: &MatchRow, local: &NodeLife, epoch: u64) -> bool {
     row.status.is_live() && row.configuration.epoch >= epoch && row.configuration.owner == *local
 }
 
-/// Decides why a match's row does not name this node. `epoch` is the match's epoch here before the row was read, and `footing` is its state
-/// here afterwards.
+/// Decides why a match's row does not name this node. `epoch` is its epoch here before the row was read, and `footing` its state after.
 fn judge(row: Option<&MatchRow>, local: &NodeLife, epoch: u64, footing: Option<Footing>) -> Verdict {
     let Some(footing) = footing.filter(|footing| footing.epoch == epoch) else {
         return Verdict::OwnChange;

@@ -61,8 +61,7 @@ pub struct MailRouter {
     mods_of_targets: Mutex<HashMap<MatchId, String>>,
     /// Look-ups in progress, and which matches wait for them.
     searches: Mutex<Searches>,
-    /// The look-ups in progress for lossy mail, which does not wake a sleeping target. They are separate so that their backoff does not
-    /// delay other mail.
+    /// The running look-ups for lossy mail, which does not wake a sleeping target. They are separate so their backoff delays no other mail.
     lossy_searches: Mutex<Searches>,
     /// A handle for spawning tasks. It is needed because matches call from executor threads, which are outside the async runtime.
     runtime: tokio::runtime::Handle,

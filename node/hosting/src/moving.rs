@@ -50,8 +50,7 @@ const MOVE_WITHIN: Duration = Duration::from_secs(40);
 
 #[boxed]
 impl Matches {
-    /// Opens a match that has moved here from another node, and announces its new owner. `gateways` are the nodes whose streams came with
-    /// it.
+    /// Opens a match that moved here from another node, and announces its new owner. `gateways` are the nodes whose streams came with it.
     pub(super) async fn open_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
         self.context.store().hold(row);
         self.executor.open(row.id);

@@ -297,8 +297,7 @@ impl Matches {
         Ok(modules)
     }
 
-    /// Handles a match whose backup copy is unusable. A match with saves continues from its last save, as a new incarnation. Any other is
-    /// marked as lost.
+    /// Handles a match whose backup copy is unusable. It continues from its last save as a new incarnation, or without one is marked lost.
     pub(super) async fn give_up_copy(self: &Arc<Self>, row: &MatchRow) {
         let (store, id, epoch) = (self.context.store(), row.id, row.configuration.epoch);
         let written = if row.is_saved() {

@@ -95,8 +95,7 @@ impl Recordings {
         Ok(ticket)
     }
 
-    /// Returns one piece of the recording held under `ticket`, or `None` if there is no such piece. Fetching the last piece drops the
-    /// recording.
+    /// Returns a piece of the recording held under `ticket`, or `None` if there is none. Fetching the last piece drops the recording.
     pub fn piece(&self, ticket: u64, piece: u32) -> Option<Bytes> {
         let mut waiting = self.waiting.lock();
         let (file, since) = waiting.by_ticket.get_mut(&ticket)?;

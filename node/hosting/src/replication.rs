@@ -56,19 +56,16 @@ use super::modules::{Modules, Purpose};
 /// The fact in gossip by which a node offers itself as a backup. Its value is not read.
 const TAKES_COPIES: &str = "copy";
 
-/// A replication message above this size is sent in pieces on a separate channel, so that it does not hold up the acknowledgements of other
-/// matches.
+/// A replication message above this size is sent in pieces on a separate channel, so it does not delay other matches' acknowledgements.
 const SMALL_BYTES_MAX: usize = 2 << 20;
 
 /// How often the state machines of backup copies are woken to run their timers.
 const WAKE_EVERY: Duration = Duration::from_millis(100);
 
-/// The capacity of the input queue of a copy that is being passed to another node. Its state machine repeats a request whose answer is
-/// dropped.
+/// The input queue capacity of a copy being passed to another node. Its state machine repeats a request whose answer is dropped.
 const ANSWERS_MAX: usize = 64;
 
-/// How often backup copies are compared with their matches' rows in the database. A node is not notified when it stops being a match's
-/// backup.
+/// How often backup copies are compared with their matches' database rows. A node is not told when it stops being a match's backup.
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 
 /// The dependencies of a [`Replicator`].
@@ -114,8 +111,7 @@ impl Replicator {
         })
     }
 
-    /// Starts the replication tasks, and offers this node as a backup. `promote` gets the matches that this node has come to own, the
-    /// busiest first.
+    /// Starts the replication tasks, and offers this node as a backup. `promote` gets the matches that it comes to own, busiest first.
     pub fn start(self: &Arc<Self>, promote: impl Fn(Vec<Promotion>) + Send + Sync + 'static) {
         if !self.is_on() {
             return;
@@ -149,8 +145,7 @@ impl Replicator {
         self.unstarted.lock().len()
     }
 
-    /// The matches that this node is taking over from its backup copies: those that it is claiming in the database, and those that wait for
-    /// room.
+    /// The matches that this node is taking over from its backup copies: those being claimed in the database, and those waiting for room.
     pub(crate) fn claiming(&self) -> Vec<MatchId> {
         let mut ids = self.rows.claims();
         ids.extend(self.unstarted.lock().keys());

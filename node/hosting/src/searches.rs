@@ -47,8 +47,7 @@ impl Searches {
     }
 
     /// Registers that `asker` needs the location of the match `to`. The asker is another match, or `to` itself for a gateway's link.
-    /// Returns the delay in milliseconds after which the caller must do the look-up. `None` if one is already in progress, or there are too
-    /// many.
+    /// Returns the delay in ms after which the caller must do the look-up. `None` if one is already in progress, or there are too many.
     pub fn seek(&mut self, now_ms: u64, asker: MatchId, to: MatchId, chance: f64) -> Option<u64> {
         if let Some(search) = self.by_target.get_mut(&to) {
             search.askers.insert(asker);

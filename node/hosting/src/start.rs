@@ -187,8 +187,7 @@ impl Matches {
         }
     }
 
-    /// Waits until the creator may be told about a match that was just opened: it must be listed, or, if it is replicated, have its first
-    /// backup.
+    /// Waits until a newly opened match may be reported to its creator: it must be listed or, if replicated, have its first backup.
     pub(super) async fn await_beginning(self: &Arc<Self>, row: &MatchRow) -> Result<(), Refusal> {
         if row.is_replicated() {
             self.await_first_backup(row.id).await?;

@@ -228,8 +228,7 @@ impl Run {
         }
     }
 
-    /// Sends and receives until `end`. Every message that is due by then is sent, so that a stall does not move warm-up messages into the
-    /// measurement.
+    /// Sends and receives until `end`. All messages due by then are sent, so a stall moves no warm-up messages into the measurement.
     fn run_until(&mut self, swarm: &mut Swarm, end: Instant) -> anyhow::Result<()> {
         loop {
             let now = Instant::now();

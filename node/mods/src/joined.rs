@@ -9,8 +9,7 @@ use rookery_protocol::PlayerId;
 use rookery_store::{Store, StoreError};
 use tokio::sync::Notify;
 
-/// The cache of joined players is cleared when it has this many entries. The same limit applies to the entries that wait to be written to
-/// the database.
+/// The cache of joined players is cleared at this many entries. The same limit applies to entries awaiting a database write.
 const KNOWN_MAX: usize = 100_000;
 
 const WRITTEN_AT_ONCE: usize = 500;

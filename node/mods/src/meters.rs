@@ -57,8 +57,7 @@ impl Meter {
     }
 }
 
-/// The most that one modder gets of `total` under max-min fairness: those who want less get their full demand, and the others share the
-/// rest equally.
+/// The most that one modder gets of `total` under max-min fairness: smaller demands are met, and the others split the rest equally.
 pub(crate) fn fair_level(total: u64, mut demands: Vec<u64>) -> u64 {
     demands.sort_unstable();
     let mut left = total;

@@ -24,8 +24,7 @@ pub(crate) const SHARED: [Quota; 3] = [Quota::Cpu, Quota::Traffic, Quota::Operat
 /// The minimum time between two log lines about reaching the same quota.
 const TOLD_EVERY_MS: u64 = 10_000;
 
-/// How many function calls of one modder may run at once on a node, each with its own instance. `CALLS_MAX` bounds the running and the
-/// waiting calls together.
+/// How many function calls of a modder may run at once on a node, each in its own instance. `CALLS_MAX` also counts waiting calls.
 const RUNS_MAX: usize = 4;
 const CALLS_MAX: usize = 256;
 
@@ -84,12 +83,10 @@ pub(crate) struct State {
     recent: [u64; 3],
     pub(crate) matches: u64,
     pub(crate) memory: u64,
-    /// The bytes that this node has let each mod write since its storage was last measured. This may overestimate, since writes can replace
-    /// other data.
+    /// The bytes this node has let each mod write since its storage was last measured. Overwrites can make this an overestimate.
     pub(crate) written: BTreeMap<String, u64>,
     pub(crate) measured_ms: u64,
-    /// Whether the modder's storage should be measured again soon, because a write was refused or something was deleted since the last
-    /// measurement.
+    /// Whether to remeasure the modder's storage soon, because a write was refused or data was deleted since the last measurement.
     pub(crate) wants_measure: bool,
     /// The number of the modder's queued jobs at the last count, plus those that this node has admitted since.
     pub(crate) jobs: u64,
@@ -182,8 +179,7 @@ impl Modder {
         state.meters.entry(quota).or_default().charge(boot_ms(), rate, amount);
     }
 
-    /// How long this modder's mods must wait until none of these quotas is overdrawn, and which quota takes longest. `None` if they need
-    /// not wait.
+    /// How long the modder's mods must wait until none of `quotas` is overdrawn, and which takes longest. `None` if there is no wait.
     pub fn rest(&self, quotas: &[Quota]) -> Option<(Duration, Reached)> {
         let mut state = self.state();
         let waits = quotas.iter().map(|quota| (self.wait_ms(&mut state, *quota, 0), *quota));

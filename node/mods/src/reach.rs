@@ -14,8 +14,7 @@ use self::Reach::{Endpoint, Free, Granted, Never, Own, OwnUnless};
 pub enum Reach {
     /// Unrestricted, as for any module. The operation stays within the match, or within the mod's namespace, which no other module shares.
     Free,
-    /// Restricted to the mod's own things: players that it names must have joined the mod, names get the mod's prefix, and matches must be
-    /// its own.
+    /// Restricted to the mod's own things: named players must have joined it, names get its prefix, and matches must be its own.
     Own,
     /// Restricted like `Own`, but with the grant the mod may also address other matches whose manifest says `accepts: "any"`.
     OwnUnless(Grant),
@@ -26,8 +25,7 @@ pub enum Reach {
     Never,
 }
 
-/// The permissions of mods, for each import and operation. Imports that change nothing outside the match are `Free`, and the node does not
-/// look them up.
+/// Mods' permissions for each import and operation. Imports with no effect outside the match are `Free`, and are not looked up.
 pub(crate) const TABLE: &[(&str, Reach)] = &[
     ("room.send", Free),
     ("room.publish", Free),

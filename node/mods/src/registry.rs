@@ -34,8 +34,7 @@ pub struct Mods {
     pub(crate) common: Arc<Common>,
     pub(crate) store: Store,
     known: RwLock<Known>,
-    /// Held while changes are read from the database. It holds the change number up to which the cache is current, and when the last read
-    /// began.
+    /// Held while reading changes from the database. It has the change number that the cache has reached, and the last read's start.
     reading: tokio::sync::Mutex<(u64, Option<Instant>)>,
     /// Notified after each read from the database that has changed the cache.
     changed: watch::Sender<()>,

@@ -19,8 +19,7 @@ use crate::registry::Mods;
 /// could let them exceed the quota by its own size.
 const UNMEASURED_PARTS: u64 = 16;
 
-/// The minimum time between two measurements of a modder's stored data when one is urgently needed. After ordinary writes,
-/// `MEASURE_EVERY_MS` applies.
+/// The minimum time between urgent measurements of a modder's stored data. After ordinary writes, `MEASURE_EVERY_MS` applies.
 const MEASURE_GAP_MS: u64 = 5_000;
 const MEASURE_EVERY_MS: u64 = 60_000;
 

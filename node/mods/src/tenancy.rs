@@ -22,8 +22,7 @@ pub(crate) struct Tenants {
 
 struct Tenant {
     of: Mod,
-    /// The number of `Tenancy` guards for this match. There can be several, since a later epoch of the match may start before the previous
-    /// one is dropped.
+    /// The number of `Tenancy` guards for this match. There can be several, as a new epoch may start before the old one is dropped.
     tenancies: usize,
     players: u32,
 }

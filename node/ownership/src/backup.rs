@@ -94,8 +94,7 @@ pub struct Backup<N, R, I> {
     /// The number of the last event that this backup has. `None` before it has a snapshot.
     has: Option<u64>,
     is_ready: bool,
-    /// When this node began to read the match's row, to check that the sender may choose it as the backup. `None` once the row has
-    /// confirmed that.
+    /// When this node began reading the match's row to check that the sender may choose it as the backup. `None` once confirmed.
     asks_since_ms: Option<u64>,
     is_owner_gone: bool,
     /// The number of the owner's last event, if the owner has stopped and asked this backup to take over.

@@ -22,8 +22,7 @@ use crate::lease::Moment;
 use crate::message::{Answer, Batch, ToOwner};
 use crate::row::{Configuration, Row, Swap};
 
-/// How many executed events may wait to be cleared for sending before the match stops executing. `AHEAD_BYTES_MAX` bounds the size of their
-/// records.
+/// How many executed events may await clearance for sending before the match pauses. `AHEAD_BYTES_MAX` bounds their records' size.
 pub const AHEAD_EVENTS_MAX: u64 = 256;
 pub const AHEAD_BYTES_MAX: u64 = 1 << 20;
 
@@ -37,8 +36,7 @@ const READ_AGAIN_MS: u64 = 500;
 /// An input of the owner's state machine. `N` identifies one run of a node process, and `R` is a batch of records that is cheap to clone.
 #[derive(Debug, Clone)]
 pub enum Input<N, R> {
-    /// The match has executed `events` events, whose records take `bytes`. Send it once for all events of one iteration of the worker's
-    /// loop.
+    /// The match has executed `events` events, whose records take `bytes`. Send it once for a whole iteration of the worker's loop.
     Executed { events: u32, bytes: usize, records: R },
     /// An answer of a backup.
     Answer { from: N, answer: ToOwner },

@@ -83,8 +83,7 @@ impl<N: Clone + Ord> Support<N> {
         renewal
     }
 
-    /// Records that the last attempted renewal was written. If the lease had expired, the rows of the node's matches must have been reread
-    /// since.
+    /// Records that the last attempted renewal was written. If the lease had expired, the node's match rows must be reread first.
     pub fn confirm(&mut self) {
         if let Some(attempted) = self.attempted.take() {
             self.confirmed = attempted;
@@ -149,8 +148,7 @@ struct Watched {
     vouches_from: u64,
 }
 
-/// The state of one node as a witness, which vouches for other nodes' leases or votes to end them. `L` identifies one run of a node
-/// process.
+/// A node's state as a witness, which vouches for other nodes' leases or votes to end them. `L` identifies one run of a node.
 #[derive(Debug, Clone)]
 pub struct Witness<L> {
     /// How long a node must be silent before this witness gives it up: the term, plus a margin for clock drift.
@@ -208,8 +206,7 @@ impl<L: Clone + Ord> Witness<L> {
         }
     }
 
-    /// Votes to end the lease of a node process if it has been silent for a term. Returns the number of the renewal to which the vote
-    /// applies.
+    /// Votes to end a node process's lease if it has been silent for a term. Returns the renewal number that the vote applies to.
     pub fn give_up(&mut self, now_ms: u64, life: &L) -> Option<u64> {
         let watched = self.watched.as_mut()?.get_mut(life)?;
         if now_ms < watched.heard_ms + self.wait_ms {

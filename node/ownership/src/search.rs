@@ -16,8 +16,7 @@ use self::steps::Steps;
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
-/// The bounds of the default search: two events and two faults of any kind, which gives 725,263 states. `of_kind` is in the order of
-/// [`state::Fault`].
+/// The default search's bounds: two events and two faults of any kind (725,263 states). `of_kind` is in [`state::Fault`] order.
 const SHALLOW: Bounds = Bounds {
     events: 2,
     faults: 2,

@@ -17,8 +17,7 @@ use crate::breaks::{Break, is_broken};
 use crate::lease::LeaseTimes;
 use crate::row::{Claim, Configuration, Row};
 
-/// The most that one gap between two reads of the node leases adds to a node's silence. It also bounds the effect of a jump of this node's
-/// clock.
+/// The most that a gap between two reads of the node leases adds to a node's silence. It also bounds the effect of a local clock jump.
 const GAP_MS: u64 = 1_500;
 
 /// A silence so short that a healthy node can have it. Only the planted fault `TakeOverOnSuspicion` uses it, in place of the lease.

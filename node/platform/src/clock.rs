@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::{is_like_windows, system};
 
-/// The granularity of thread CPU time on Windows. Each scheduler tick charges this much to the running thread, whatever the resolution of
-/// timers.
+/// The granularity of thread CPU time on Windows. Each scheduler tick charges it to the running thread, at any timer resolution.
 const COARSE_STEP: Duration = Duration::from_micros(15_625);
 
 /// A monotonic time that continues while the process or the whole machine is suspended. On Linux and macOS an `Instant` does not advance

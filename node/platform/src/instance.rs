@@ -19,8 +19,7 @@ pub fn of_file(file: &File, path: &Path) -> Option<String> {
     Some(format!("{} {place:?}", boot()?))
 }
 
-/// Returns an identifier of the current boot. Linux generates one; elsewhere it is the boot time in steps of 4 s, which setting the clock
-/// can change.
+/// Identifies the current boot. Linux generates an id; elsewhere it is the boot time in 4 s steps, which setting the clock can change.
 fn boot() -> Option<String> {
     if let Ok(id) = crate::linux::read("/proc/sys/kernel/random/boot_id") {
         return Some(id.trim().to_owned());

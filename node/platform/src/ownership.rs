@@ -27,8 +27,7 @@ impl Directory {
         Ok(Self { handle, path })
     }
 
-    /// Opens a directory, first creating it without write access for other users if it is missing. Fails if another user owns it or may
-    /// write to it.
+    /// Opens a directory, creating it without write access for others if missing. Fails if another user owns it or may write to it.
     pub fn create(path: &Path) -> io::Result<Self> {
         if let Some(parent) = path.parent() {
             std::fs::create_dir_all(parent)?;

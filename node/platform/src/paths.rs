@@ -8,8 +8,7 @@ use std::path::{Component, Path, PathBuf};
 
 use crate::{is_like_windows, system};
 
-/// Names that Windows treats as devices in every directory, even with an extension. `COM` and `LPT`, which take a digit, are in
-/// `NUMBERED_DEVICES`.
+/// Names that Windows treats as devices in any directory, even with an extension. `NUMBERED_DEVICES` has `COM` and `LPT` with digits.
 const DEVICES: [&str; 6] = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
 const NUMBERED_DEVICES: [&str; 2] = ["COM", "LPT"];
 

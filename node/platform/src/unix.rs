@@ -91,8 +91,7 @@ pub(crate) fn lower_thread_priority(nice: i32) -> io::Result<()> {
     Ok(setpriority_process(thread, getpriority_process(thread)? + nice)?)
 }
 
-/// Does nothing on macOS. There `nice` applies to the whole process, and a background thread also has its disk and network throttled; see
-/// setpriority(2).
+/// Does nothing on macOS, where `nice` affects the whole process and background threads get throttled disk and network (setpriority(2)).
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn lower_thread_priority(_: i32) -> io::Result<()> {
     Ok(())

@@ -55,8 +55,7 @@ fn wide(text: impl AsRef<OsStr>) -> Vec<u16> {
     text.as_ref().encode_wide().chain([0]).collect()
 }
 
-/// The time since boot, from the performance counter, which includes standby and hibernation. `GetTickCount64` does too, but moves in steps
-/// of 16 ms.
+/// The time since boot, including standby and hibernation, from the performance counter. `GetTickCount64` would move in 16 ms steps.
 pub(crate) fn since_boot() -> Duration {
     let (mut count, mut per_s) = (0, 0);
     // SAFETY: each writes one number. Neither fails.
@@ -158,8 +157,7 @@ pub(crate) fn start_again() -> io::Error {
     io::Error::new(io::ErrorKind::Unsupported, "on Windows a process cannot replace itself")
 }
 
-/// Opens a URL with `ShellExecuteW`. Unlike `cmd /c start`, this interprets no shell syntax in the URL, and passes none of our pipes on to
-/// the browser.
+/// Opens a URL with `ShellExecuteW`. Unlike `cmd /c start`, it interprets no shell syntax and passes none of our pipes to the browser.
 pub(crate) fn open_in_browser(url: &str) {
     let (verb, url) = (wide("open"), wide(url));
     // SAFETY: both texts end in a zero, and the other pointers may be null. The thread is this call's own.

@@ -222,8 +222,7 @@ impl Deployer {
         Ok(warnings)
     }
 
-    /// Checks that all chunks of a game release are uploaded, and stores its manifest. Returns the digests of the content's and the
-    /// manifest's chunks.
+    /// Stores a game release's manifest after checking that all chunks are uploaded. Returns the content and manifest chunks' digests.
     async fn complete(&self, candidate: &Candidate) -> Result<BTreeSet<Digest>, Refusal> {
         let wanted = BTreeMap::from_iter(candidate.manifest.chunks());
         let encoded = BTreeMap::from_iter(candidate.encoded.clone());

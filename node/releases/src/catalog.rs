@@ -146,8 +146,7 @@ pub(crate) fn signatures_of(row: &ReleaseRow) -> Option<Signatures> {
     serde_json::from_str(row.signatures.as_ref()?).ok()
 }
 
-/// Parses a manifest. File entries that `similar` also has share their memory with it, since most files are the same across a hundred
-/// releases.
+/// Parses a manifest. File entries that `similar` also has share its memory, since most files are the same across a hundred releases.
 fn decode(text: &[u8], similar: &Manifest) -> Result<Arc<Manifest>, Refusal> {
     let mut manifest: Manifest = serde_json::from_slice(text).map_err(|error| {
         let message = format!("the release's manifest cannot be read by this version: {error}");

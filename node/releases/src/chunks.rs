@@ -1,5 +1,4 @@
-//! Reads and writes the chunks of game releases in the database. Invariant: a chunk that is returned has the requested hash, whatever the
-//! database holds.
+//! Reads and writes game releases' chunks in the database. A returned chunk always has the requested hash, whatever is stored.
 
 use std::collections::BTreeMap;
 

@@ -114,8 +114,7 @@ impl Deployer {
         self.write(blocking(move || batch::read(body)).await?).await
     }
 
-    /// Removes a release that is not active, and waits until the nodes no longer serve its files. Returns the nodes that have not confirmed
-    /// that.
+    /// Removes an inactive release, and waits until the nodes stop serving its files. Returns the nodes that have not confirmed that.
     pub async fn remove(&self, number: u64) -> Result<Vec<String>, Refusal> {
         loop {
             let catalog = self.releases.read().await?;

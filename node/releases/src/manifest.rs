@@ -54,8 +54,7 @@ pub struct Blob {
 }
 
 impl Manifest {
-    /// Serializes the manifest in the form that is stored and signed. A field that is added later must be omitted when it has its default
-    /// value.
+    /// Serializes the manifest in the form that is stored and signed. A field added later must be omitted when it has its default.
     pub(crate) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a manifest is plain values")
     }

@@ -44,8 +44,7 @@ pub(crate) async fn run(context: Arc<NodeContext>, releases: Releases, due: Arc<
     }
 }
 
-/// Removes expired game releases, and unused chunks and module versions. An unused chunk is kept if a deploy has asked for it within
-/// `grace`.
+/// Removes expired game releases, and unused chunks and module versions. A chunk is kept if a deploy asked for it within `grace`.
 pub(crate) async fn sweep(context: &NodeContext, releases: &Releases, grace: Duration) -> Result<(), Refusal> {
     loop {
         let catalog = releases.read().await?;

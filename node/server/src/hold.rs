@@ -12,8 +12,7 @@ const FILE: &str = "players-wait";
 
 const CHECK_EVERY: Duration = Duration::from_millis(10);
 
-/// A guard that keeps players waiting. Until it is dropped, a node that starts in this data directory with the playground enabled accepts
-/// no clients.
+/// A guard: until it is dropped, a node that starts in this data directory with the playground enabled accepts no clients.
 #[derive(Debug)]
 pub struct PlayerHold(PathBuf);
 

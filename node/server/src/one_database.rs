@@ -19,8 +19,7 @@ pub(super) use self::task::Admission;
 /// The advice for an operator whose nodes use different databases.
 pub(super) const REMEDY: &str = "set store.url of all nodes to the same database, and to no copy of it";
 
-/// How long a peer gets to rewrite its node row after a database failover has lost it. It does so within one lease, or its matches are
-/// taken over.
+/// How long a peer gets to rewrite its node row after a database failover lost it. It does so within one lease, or loses its matches.
 const MENDED_WITHIN_MS: u64 = 30_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,5 +1,4 @@
-//! Reports the outcome of a node's shutdown to `rookery drain`. The outcome is published through gossip, so the command can read it from
-//! any node.
+//! Reports the outcome of a node's shutdown to `rookery drain`. It is gossiped, so the command can read it from any node.
 
 use std::time::Duration;
 
@@ -16,8 +15,7 @@ const READ_WITHIN: Duration = Duration::from_secs(5);
 /// once, which replaces its gossiped state there.
 const SHOWN_FOR: Duration = Duration::from_millis(600);
 
-/// Publishes the shutdown's outcome through gossip. If a command ordered the shutdown, returns only after that command has had time to read
-/// it.
+/// Gossips the shutdown's outcome. If a command ordered the shutdown, returns only after that command has had time to read it.
 pub(super) async fn tell(context: &NodeContext, member: &LocalMember, losses: Option<&Losses>, is_by_command: bool) {
     let outcome = losses.map_or_else(|| STOP_CLEAN.to_owned(), Losses::to_string);
     if let Err(error) = context.cluster().set_fact(STOP, &outcome) {

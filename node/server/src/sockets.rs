@@ -19,8 +19,7 @@ pub(super) struct Optional {
 }
 
 impl Optional {
-    /// Binds the optional sockets that are configured: datagrams and plain HTTP. `client` is the address to which the client listener is
-    /// bound.
+    /// Binds the optional sockets that are configured: datagrams and plain HTTP. `client` is the client listener's bound address.
     pub(super) async fn bind(config: &Config, client: SocketAddr) -> anyhow::Result<Self> {
         let datagrams = config.listen.datagrams.map(|address| {
             // The two differ only if the system has chosen the client listener's port.

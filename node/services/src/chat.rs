@@ -311,8 +311,7 @@ impl Chat {
             .step(|channels, _, out| channels.receive_state(&from.name, message, out));
     }
 
-    /// Resends all chat state to a node and checks for missed lines. Called when there is a new connection to it, or messages on the old
-    /// one may have been lost.
+    /// Resends all chat state to a node and checks for missed lines. Called on a new connection to it, or after possible message loss.
     pub(crate) fn link_broken(&self, node: &NodeName) {
         self.channels.step(|channels, _, out| channels.resync(node, out));
         self.compare_soon();

@@ -1,5 +1,4 @@
-//! Serves the `player.*` requests to change one's name and to find players by name. A new name must pass the same rules and gate function
-//! as at sign-up.
+//! Serves the `player.*` requests to rename oneself and find players by name. A new name must pass the sign-up rules and gate function.
 
 use std::sync::Arc;
 

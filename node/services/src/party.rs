@@ -69,8 +69,7 @@ pub struct Parties {
     matchmaker: Arc<Matchmaker>,
     players: Mutex<BTreeMap<PlayerId, Known>>,
     changes: Changes,
-    /// This node's membership in the broadcast group for party changes. `None` if the mesh refused it: changes are then found by reading
-    /// the rows periodically.
+    /// This node's membership in the party change broadcast group. `None` if the mesh refused it: periodic reads then find changes.
     _group: Option<Membership>,
 }
 

@@ -450,8 +450,7 @@ impl PresenceTracker {
         }
     }
 
-    /// Merges all nodes' directory entries for a player who has sessions here. A newer status from another node is copied into this node's
-    /// entry.
+    /// Merges all nodes' directory entries for a player with sessions here. Another node's newer status is copied into this node's entry.
     pub(crate) fn adopt(&mut self, player: PlayerId, sightings: &[Sighting], out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;

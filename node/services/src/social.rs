@@ -54,8 +54,7 @@ pub struct Social {
     deliveries: Mutex<Deliveries>,
     /// Players whose inboxes are to be read.
     changes: Changes,
-    /// This node's membership in the broadcast group for inbox changes. `None` if the mesh refused it: changes are then found by the
-    /// periodic reads.
+    /// This node's membership in the inbox change broadcast group. `None` if the mesh refused it: periodic reads then find changes.
     _group: Option<Membership>,
 }
 
@@ -74,8 +73,7 @@ impl Social {
         social
     }
 
-    /// Registers a newly opened session, which is then sent its unread notifications. The presence service must already know of the
-    /// session.
+    /// Registers a new session, which is then sent its unread notifications. The presence service must already know the session.
     pub(crate) fn session_opened(&self, session: &Session) {
         let now_ms = self.parts.context.now_ms();
         self.deliveries.lock().opened(now_ms, session.player(), session.id());

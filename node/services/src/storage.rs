@@ -26,8 +26,7 @@ use crate::keys;
 const LIST_LEN: u32 = 100;
 const LIST_LEN_MAX: u32 = 1_000;
 
-/// The most bytes of values in one answer to `storage.list`, though it always has at least one value. A session's outbox holds a few such
-/// answers.
+/// The most bytes of values in a `storage.list` answer, though it always has at least one value. An outbox holds a few such answers.
 const LIST_BYTES_MAX: usize = 256 << 10;
 
 /// Players' storage.
@@ -259,8 +258,7 @@ fn only_own(module: Option<&str>) -> Result<(), Refusal> {
     }
 }
 
-/// Converts a client's `version` into a write's precondition. `None` accepts any version, and an empty string requires that there is no
-/// value.
+/// Converts a client's `version` into a write's precondition. `None` accepts any version, and an empty string only a missing value.
 fn expected(version: Option<String>) -> Expect {
     match version {
         None => Expect::Anything,

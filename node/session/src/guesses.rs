@@ -11,8 +11,7 @@ use rookery_protocol::{MatchId, PlayerId};
 
 const MINUTE_MS: u64 = 60_000;
 
-/// How many wrong room passwords a player may try in a burst, and then per minute. It is below the limit per address, so that one player
-/// cannot use that up.
+/// How many wrong room passwords a player may try in a burst, and then per minute. One player cannot use up the higher address limit.
 const OF_PLAYER: u64 = 10;
 const OF_ADDRESS: u64 = 30;
 
@@ -30,8 +29,7 @@ pub(crate) enum Key {
     Address(IpAddr, MatchId),
 }
 
-/// The rate limiter for wrong room passwords. Each entry stems from a password hash computed within the last two minutes, which bounds
-/// their number.
+/// The rate limiter for wrong room passwords. Each entry stems from a password hash of the last two minutes, which bounds their number.
 pub(crate) type Guesses = rookery_auth::guesses::Guesses<Key>;
 
 impl Guesser {

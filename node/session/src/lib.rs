@@ -72,8 +72,7 @@ pub struct Session {
     /// When the player has to show a valid access token again, in Unix seconds.
     signed_in_until_s: u64,
     attachment: Attachment,
-    /// The highest attachment number that an owner has assigned to this session, or its initial one. The connection with the highest number
-    /// holds a seat.
+    /// The highest attachment number an owner gave this session, or its initial one. The connection with the highest holds a seat.
     number: AtomicU64,
     encoding: Encoding,
     /// The next free channel number for synced state. `None` if the client has not asked for synced state.
@@ -87,8 +86,7 @@ pub struct Session {
     departed: Mutex<VecDeque<MatchId>>,
     /// The request ids of the joins that the client most recently aborted.
     aborted: Mutex<Vec<i64>>,
-    /// The matches' chat channels to rejoin once the seat in that match is restored. Each has the last line that the client has, and the
-    /// time of the resume.
+    /// The match chat channels to rejoin once their seats are restored. Each has the client's last line, and the time of the resume.
     deferred_channels: Mutex<Vec<(String, u64, std::time::Instant)>>,
     /// The accounts service that hashes and checks this session's room passwords, and the client's IP address.
     origin: Option<(Arc<Accounts>, IpAddr)>,

@@ -53,8 +53,7 @@ pub(crate) const HOLD_MS: u64 = 15_000;
 /// next output.
 const ACK_WITHIN_MS: u64 = 80;
 
-/// How long `match.ack` is held back for a client that gets frames of synced state. It is sent only if no frame has acknowledged the input
-/// by then.
+/// How long `match.ack` is held back for a client that gets synced-state frames. It is sent only if no frame acknowledged the input.
 const ACK_WITHOUT_FRAME_MS: u64 = 500;
 
 /// Requests without an answer are resent after this time: the frame with the answer may have been dropped because a
@@ -100,8 +99,7 @@ pub(crate) struct MatchLink<L> {
     /// The highest output sequence number (`seq`) received from the owner.
     last: u64,
     confirmation: Confirmation,
-    /// When the missing outputs after `last` were last requested, if there is a gap. Until they arrive, frames that do not follow `last`
-    /// are dropped.
+    /// When the outputs missing after `last` were last requested, if any. Until they arrive, frames not following `last` are dropped.
     resuming_since_ms: Option<u64>,
     seats: BTreeMap<Seat, LocalSeat<L>>,
     /// How many players the match had at the last join through this gateway.
@@ -114,8 +112,7 @@ pub(crate) struct MatchLink<L> {
     paused_for: Option<String>,
     /// Whether the owner was presumed dead or could not be found, and has sent nothing since.
     is_in_doubt: bool,
-    /// Since when this link has been waiting for a message from the owner, or when it last resent its list of seats. `None` if it expects
-    /// nothing.
+    /// When this link began waiting for a message from the owner, or last resent its list of seats. `None` if it expects nothing.
     silent_since_ms: Option<u64>,
     /// How the match ended, once it has. From then on only connections that follow a transferred player still wait for
     /// an answer.

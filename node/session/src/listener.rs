@@ -74,8 +74,7 @@ pub trait Listener: Send + Sync + 'static {
     fn name(&self) -> &str;
     /// The display name that the player has now.
     fn current_name(&self) -> String;
-    /// The attachment with which the session was opened: its id, its node, and the number that decides between connections that claim the
-    /// same seat.
+    /// The attachment that opened the session: its id, its node, and the number that decides between connections claiming one seat.
     fn attachment(&self) -> &Attachment;
     /// The highest attachment number that the session has had in any match. It proposes this number when it asks for a seat, and the
     /// highest number holds the seat.
@@ -104,8 +103,7 @@ pub trait Listener: Send + Sync + 'static {
 
     /// Notes that the session has this seat in a match.
     fn seated(&self, match_id: MatchId, seat: Seat);
-    /// Notes that a match in which the session has a seat is public, so that strangers may be shown it. A match counts as private until
-    /// then.
+    /// Notes that a match in which the session has a seat is public, so strangers may be shown it. Until then it counts as private.
     fn seated_in_public(&self, match_id: MatchId);
     /// Notes that the session has lost its seat in a match and has asked for it again.
     fn lose_seat(&self, match_id: MatchId);
@@ -168,8 +166,7 @@ pub(crate) fn no_passwords() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "this node checks no passwords")
 }
 
-/// Builds the refusal of a join because of the room's password. `how` is a code for programs, such as `needed` or `wrong`, and `reason` is
-/// text for players.
+/// Builds a join's refusal over the room's password. `how` is a code for programs, such as `needed` or `wrong`; `reason` is for players.
 pub(crate) fn password_refusal(how: &str, reason: &str) -> Refusal {
     Refusal::new(ErrorCode::MatchRefused, reason)
         .with("reason", reason)

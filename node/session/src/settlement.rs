@@ -19,8 +19,7 @@ use rookery_store::{MatchRow, MatchStatus};
 const HASH_BITS: u32 = 32;
 const INCARNATION_MAX: u64 = (1 << 20) - 1;
 
-/// The most polling rounds between two reads of a match's row, if only clients have asked about its result and this node did not announce
-/// it.
+/// The most polling rounds between reads of a match's row, if only clients asked about its result and this node did not announce it.
 const ROUNDS_APART_MAX: u32 = 8;
 
 /// The receipt of an unconfirmed match result that a session is waiting on, and where the receipt came from.
@@ -53,8 +52,7 @@ impl Awaited {
     }
 }
 
-/// Computes the receipt that identifies a match's result, from its incarnation and a hash of the result. All versions of Rookery must
-/// compute the same value.
+/// Computes the receipt that identifies a match's result, from its incarnation and the result's hash. All Rookery versions must agree.
 pub(crate) fn receipt_of(incarnation: u64, result: &[u8]) -> u64 {
     let hash = digest::digest(&digest::SHA256, result);
     let hash = u32::from_be_bytes(*hash.as_ref().first_chunk().expect("SHA-256 is 32 bytes"));

@@ -42,8 +42,7 @@ impl Shortcut {
         }
     }
 
-    /// Returns whether to invite the client to reconnect to `owner` now. `owner` is the node that owns all its matches and could take it,
-    /// if there is one.
+    /// Whether to invite the client to reconnect to `owner` now. That is the node, if any, that owns all its matches and could take it.
     pub(crate) fn step(&mut self, now_ms: u64, owner: Option<&NodeLife>, habit: Habit) -> bool {
         self.owner.take_if(|(known, _)| Some(&*known) != owner);
         let Some(owner) = owner else { return false };

@@ -1,5 +1,4 @@
-//! Keeps leases and rows from expiring early when the database's clock jumps. [`rookery_database::clock`] decides when that clock can be
-//! trusted.
+//! Keeps leases and rows from expiring early when the database's clock jumps. [`rookery_database::clock`] decides when to trust it.
 
 use std::time::Duration;
 
@@ -8,8 +7,7 @@ use rookery_base::clock::boot_ms;
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// A lease length so long that the lease never expires by the clock alone. It is small enough that adding it to a timestamp cannot
-/// overflow.
+/// A lease length so long that the clock alone never expires it, yet small enough that adding it to a timestamp cannot overflow.
 pub(super) const ENDLESS_MS: u64 = 1 << 61;
 
 /// How long expiry is paused after the database's clock has jumped, so that live holders can renew first. Party members and tickets are

@@ -65,8 +65,7 @@ pub struct ChatSweep {
     pub after: Option<String>,
 }
 
-/// Reserves line numbers in chat channels. Each input row is `[channel, lines]`. The rows are sorted by channel name, so that two nodes
-/// never deadlock.
+/// Reserves line numbers in chat channels. Each input row is `[channel, lines]`, sorted by channel so that two nodes never deadlock.
 const DRAW: Sql = Sql {
     sqlite: "insert into channels (name, last) select r.value ->> 0, r.value ->> 1 from json_each($1) as r where true
              on conflict (name) do update set last = channels.last + excluded.last

@@ -31,8 +31,7 @@ pub(super) const PASSWORDS_OF: Sql = Sql::both("select key from credentials wher
 pub(super) struct Deadlocks(u32);
 
 impl Deadlocks {
-    /// Counts a failed attempt, and returns whether to retry the write. Only deadlocks (`StoreError::Collision`) are retried, at most
-    /// twice.
+    /// Counts a failed attempt, and returns whether to retry. Only deadlocks (`StoreError::Collision`) are retried, at most twice.
     pub(super) fn allow_repeat(&mut self, error: &StoreError) -> bool {
         self.0 += 1;
         matches!(error, StoreError::Collision { .. }) && self.0 <= 2

@@ -55,8 +55,7 @@ pub(super) struct CommitWrite {
     pub(super) unread: Option<String>,
 }
 
-/// The result of a [`CommitWrite`]. The list of commit outcomes is empty if the match had already ended, or if the writer no longer owns
-/// it.
+/// The result of a [`CommitWrite`]. The list of outcomes is empty if the match had already ended, or the writer no longer owns it.
 pub(super) type CommitAnswer = (Option<Cas>, Vec<Committed>);
 
 /// Locks the given matches, and returns those that have not ended and still have the given epoch. Each input row is `[match, epoch]`.

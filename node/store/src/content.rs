@@ -94,8 +94,7 @@ const WRITE: Sql = Sql::both(
 
 const ADVANCE: Sql = Sql::both("update content_state set last = $1, bytes = $2");
 
-/// Reads a page of content changes after a version, together with the state of all content. One statement reads both, so that they are from
-/// the same moment.
+/// Reads a page of content changes after a version, and the state of all content. One statement reads both at the same moment.
 const READ_AFTER: Sql = Sql::both(
     "select s.last, s.swept, s.bytes, c.collection, c.key, c.content_type, c.value, c.version, c.updated_at
      from content_state s left join (

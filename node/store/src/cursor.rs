@@ -21,8 +21,7 @@ pub(super) fn write(key: &[Value]) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(serde_json::to_vec(key).expect("plain values"))
 }
 
-/// Decodes a cursor into the key after which the page begins. Returns `first` if there is no cursor. `first` also determines the types of
-/// the key's columns.
+/// Decodes a cursor into the key after which the page begins, or returns `first` if there is none. `first` also sets the column types.
 pub(super) fn read(cursor: Option<&str>, first: Vec<Arg>) -> Result<Vec<Arg>, BadCursor> {
     let Some(cursor) = cursor.filter(|cursor| !cursor.is_empty()) else {
         return Ok(first);

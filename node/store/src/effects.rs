@@ -83,8 +83,7 @@ const ANSWER: Sql = Sql {
 const KNOWN: Sql =
     Sql::both("select idx from applied_effects where match_id = $1 and incarnation = $2 and event = $3 and idx = $4");
 
-/// Deletes at most $2 records of applied effects that precede a given effect of the same match. Each input row is `[match, incarnation,
-/// event, index]`.
+/// Deletes at most $2 records of a match's applied effects before a given one. Each input row is `[match, incarnation, event, index]`.
 const FORGET: Sql = Sql {
     sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
                  select e.match_id, e.incarnation, e.event, e.idx

@@ -17,8 +17,7 @@ pub(crate) struct Kind<W, A> {
     pub(crate) apply: Apply<W, A, News>,
 }
 
-/// The order in which a batch applies the different kinds of writes. Nodes of different Rookery releases must agree on it, or their batches
-/// can deadlock.
+/// The order in which a batch applies the kinds of writes. All Rookery releases must agree on it, or their batches can deadlock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rank {
     Create,
@@ -32,8 +31,7 @@ pub(crate) enum Rank {
     Commits,
 }
 
-/// Identifies what a batched write changes. Two writes with the same key are never in one batch, and writes of the same kind are applied in
-/// key order.
+/// Identifies what a batched write changes. No batch has two writes with one key, and writes of one kind are applied in key order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Key {
     Match(MatchId),

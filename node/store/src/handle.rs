@@ -39,8 +39,7 @@ pub struct Store {
 pub(crate) struct Inner {
     pub(crate) database: Arc<Database>,
     batch: Queue<Key, News>,
-    /// The write queue for commits. It is separate because commits may wait for rows that other nodes have locked, and must not delay other
-    /// writes meanwhile.
+    /// The write queue for commits. It is separate so that commits waiting for rows locked by other nodes do not delay other writes.
     commits: Queue<Key, News>,
     pub(crate) news: broadcast::Sender<Arc<News>>,
     pub(crate) observe: Option<Observe>,

@@ -127,8 +127,7 @@ const FIRST_KEPT: Sql = Sql {
                from jsonb_array_elements_text($1::jsonb) as p (v)",
 };
 
-/// Reads a page of a player's notifications together with the inbox's counters. One statement reads both, so that they are from the same
-/// moment.
+/// Reads a page of a player's notifications and the inbox's counters. One statement reads both, so they are from the same moment.
 const PAGE: Sql = Sql::both(
     "select i.last, i.read, n.number, n.kind, n.data, n.module, n.at from inboxes i
      left join (select * from notifications

@@ -1,5 +1,4 @@
-//! Exposes internal functions to the test suite in `tests/store`, which calls them directly to overlap transactions or to compare them with
-//! a model.
+//! Exposes internal functions to `tests/store`, which calls them directly to overlap transactions or to compare them with a model.
 
 pub use crate::commits::apply as apply_commits;
 pub use crate::jobs::{Entry, insert};

@@ -121,8 +121,7 @@ const INSERT: Sql = Sql {
                on conflict do nothing",
 };
 
-/// Lists the lanes (job queues) that have jobs. It skips through the index from lane to lane, so its cost does not depend on the number of
-/// jobs in a lane.
+/// Lists the lanes (job queues) that have jobs. It skips through the index from lane to lane, so a lane's length adds no cost.
 const LANES: Sql = Sql::both(
     "with recursive lanes (lane) as (
          select (select lane from jobs where failed_at is null order by lane limit 1)
@@ -165,8 +164,7 @@ const DELETE_DONE: Sql = Sql {
     postgres: "delete from jobs where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// Records reports on job attempts. Each input row is `[id, claim, delay, error, has failed]`. A row without an error renews the job's
-/// lease.
+/// Records reports on job attempts. Each input row is `[id, claim, delay, error, has failed]`. One without an error renews the lease.
 const REPORT: Sql = Sql {
     sqlite: "update jobs set run_at = (select now_ms from clock) + (r.value ->> 2), error = coalesce(r.value ->> 3, jobs.error),
                  claim = case when r.value ->> 3 is null then jobs.claim end,
@@ -257,8 +255,7 @@ pub struct Entry<'a> {
     pub player: Option<rookery_protocol::PlayerId>,
 }
 
-/// Returns the first 128 bits of the SHA-256 of a value's JSON, for use in job ids. Webhook receivers remember these ids, so the algorithm
-/// must never change.
+/// The first 128 bits of the SHA-256 of a value's JSON, for job ids. Webhook receivers remember these ids, so this must never change.
 pub(crate) fn digest(value: &impl serde::Serialize) -> u128 {
     let json = serde_json::to_vec(value).expect("plain values");
     let digest = ring::digest::digest(&ring::digest::SHA256, &json);

@@ -46,8 +46,7 @@ const ACQUIRE: Sql = Sql {
                returning name",
 };
 
-/// Builds the statement that renews leases that the caller still holds. It takes no lease from another node, so a clock jump does not
-/// matter.
+/// Builds the statement that renews leases the caller still holds. It takes none from another node, so a clock jump does not matter.
 macro_rules! renew {
     ($names:literal) => {
         concat!(

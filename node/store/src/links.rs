@@ -177,8 +177,7 @@ impl Store {
     }
 }
 
-/// Locks a player and returns their credentials. `None` if there is no such player, or if `basis`, the sign-in that makes the request, is
-/// no longer valid.
+/// Locks a player and returns their credentials. `None` if there is no such player, or the requesting sign-in `basis` is now invalid.
 pub(super) async fn lock_credentials(
     transaction: &mut Transaction,
     player: PlayerId,

@@ -12,16 +12,14 @@ use super::sql::{Arg, Sql, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
-/// Log lines of a match, with the visitor (a spectator or a refused player) whose calls logged them, if any. Erasing that player deletes
-/// the lines.
+/// A match's log lines, with the visitor (spectator or refused player) whose calls logged them, if any. Erasing the visitor deletes them.
 pub type LogRow = (MatchId, Option<PlayerId>, Vec<LogLine>);
 
 /// The maximum number of log rows of one match. Rows logged by visitors (spectators and refused players) have a separate limit of the same
 /// size, so they cannot evict the match's own. The rows' sizes are summed on each append.
 const ROWS_MAX: u64 = 500;
 
-/// Appends log rows, and skips matches that have already been deleted. Each input row is `[match, last_us, bytes, lines, failure,
-/// visitor]`.
+/// Appends log rows, skipping matches that are already deleted. Each input row is `[match, last_us, bytes, lines, failure, visitor]`.
 const APPEND: Sql = Sql {
     sqlite: "insert into match_logs (match_id, last_us, bytes, lines, failure, visitor)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5

@@ -26,8 +26,7 @@ use self::held::Held;
 use crate::sql::{Arg, Row, Sql, args, urgently};
 use crate::{Registration, Store, StoreError};
 
-/// When checking for lost writes, a node's commit counters are ignored if it has not written for this long, because they may have been
-/// deleted.
+/// The check for lost writes ignores a node's commit counters if it has not written for this long, as they may have been deleted.
 const COMPARED_FOR_MS: u64 = 86_400_000;
 
 /// The result of inspecting a primary: which server it is, and which acknowledged writes it lacks.
@@ -275,8 +274,7 @@ impl Store {
         Ok(sight.is_some_and(|sight| sight.lacks.is_none() && !sight.is_foreign))
     }
 
-    /// Asks for this node's commit counters to be sent to the other nodes at once, so that they notice if its last write is lost together
-    /// with this node.
+    /// Has this node's commit counters sent to the other nodes at once, so that they notice if its last write is lost along with it.
     pub fn note_notable_write(&self) {
         if let Some(enrolled) = self.inner.enrolled.get() {
             enrolled.notable.notify_one();

@@ -65,11 +65,9 @@ pub struct NewMatch {
     pub private: bool,
     pub owner: NodeLife,
     pub backup: Option<NodeLife>,
-    /// The key that keeps concurrent `match.quick` calls from creating the same match twice: such calls use the same key, and it is unique
-    /// among live matches.
+    /// The key that keeps concurrent `match.quick` calls from creating a match twice: they share it, and it is unique among live matches.
     pub quick_key: Option<String>,
-    /// Creation is refused if the creator already has this many live matches. Matches of mods and matches of the game are counted
-    /// separately.
+    /// Creation is refused if the creator already has this many live matches. Mods' matches and the game's are counted separately.
     pub creator_alive_max: Option<u32>,
     /// Whether the row is created with the status `running` instead of `starting`. If so, only the caller starts the match.
     pub is_running: bool,
@@ -121,8 +119,7 @@ pub struct Finish {
 pub enum Cas {
     /// The row has the requested state, by this call or by an earlier one whose answer was lost.
     Done,
-    /// The compare-and-swap failed, and nothing was written. Holds the current row, which the caller must adopt, or `None` if the row is
-    /// gone.
+    /// The compare-and-swap failed and wrote nothing. Holds the current row, which the caller must adopt, or `None` if it is gone.
     Superseded(Option<Box<MatchRow>>),
 }
 

@@ -106,8 +106,7 @@ pub struct StoredModule {
     pub component: Bytes,
 }
 
-/// A node's local copy of a module version, used to restore the version if the database loses it. Later Rookery releases read this format
-/// from the node's disk.
+/// A node's copy of a module version, to restore it if the database loses it. Later Rookery releases read this format from disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ModuleCopy {
     pub module: NewModule,
@@ -204,8 +203,7 @@ const USES: Sql = Sql::both(
             (select count(*) from module_heads where name = $1 and digest = $2) as heads",
 );
 
-/// Counts the matches with a pending upgrade to a version: sleeping matches that get it when they wake, and woken matches that have not got
-/// it yet.
+/// Counts the matches with a pending upgrade to a version: sleeping ones that get it on waking, and woken ones that still lack it.
 const AWAITING: Sql = Sql::both(
     "select cast(coalesce(sum(case when u.module like '@%' then 1 else (
          select count(*) from matches m where m.owner = '_asleep_' and m.ended_at is null and m.module = u.module and m.digest <> u.digest
@@ -227,8 +225,7 @@ const COUNT_AWAKE: Sql = Sql::both(
      ) as used where (select name from modules m where m.digest = used.digest) not like '%.%' group by digest",
 );
 
-/// Detaches a module version from the game release that shipped it. Once it is published by hand, the version is not deleted together with
-/// that game release.
+/// Detaches a module version from the game release that shipped it. Once published by hand, it is not deleted with that release.
 const KEEP: Sql = Sql::both("delete from release_modules where digest = $1");
 
 const STORED: Sql = Sql {
@@ -244,8 +241,7 @@ const REWRITE: Sql = Sql::both(
      on conflict do nothing returning digest",
 );
 
-/// Marks a rewritten module version as shipped by a game release. It then counts against no limit, and is swept like a version whose game
-/// release is gone.
+/// Marks a rewritten module version as shipped by a game release. It counts against no limit, and is swept as if the release were gone.
 const LEND: Sql = Sql::both("insert into release_modules (digest) values ($1) on conflict do nothing");
 
 const DELETE_HEAD: Sql = Sql::both("delete from module_heads where name = $1 and digest = $2");
@@ -361,8 +357,7 @@ impl Store {
             > 0)
     }
 
-    /// Restores a module version that the database has lost, and returns whether it was missing. It does not change which version the
-    /// module's name refers to.
+    /// Restores a module version that the database lost, and returns whether it was missing. The name's current version is unchanged.
     pub async fn rewrite_module(&self, copy: &ModuleCopy) -> Result<bool, StoreError> {
         let (module, digest) = (&copy.module, copy.module.digest.to_string());
         let work = transact(&self.inner.database, async |transaction| {
@@ -468,8 +463,7 @@ impl Store {
             .collect()
     }
 
-    /// Returns the number of the game's module names, and the time of the last publication. At least one of the two changes with each
-    /// publication or removal.
+    /// Returns the number of the game's module names and the last publication's time. Each publication or removal changes at least one.
     pub async fn newest_publication(&self) -> Result<(u64, u64), StoreError> {
         let rows = self.read("read_module", &NEWEST, args![]).await?;
         let row = rows.first().ok_or(StoreError::Damaged { column: "names" })?;

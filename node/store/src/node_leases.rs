@@ -18,14 +18,12 @@ use super::{Store, StoreError};
 /// What a node writes into its row when it renews its lease.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// The generation of the node process that wrote this report. An earlier Rookery release may have left another generation's report in
-    /// the row.
+    /// The generation of the node process that wrote this report. An earlier Rookery release may have left another's report in the row.
     generation: u64,
     /// Whether the node is in contact with any other node.
     pub hears: bool,
     pub witnesses: Vec<NodeName>,
-    /// The node's region. It is stored here because gossip forgets the region of an unresponsive node, and never tells it to nodes that
-    /// start later.
+    /// The node's region. It is stored because gossip forgets an unresponsive node's region, and never tells nodes that start later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
 }
@@ -75,8 +73,7 @@ pub struct PairCount {
     pub matches: u64,
 }
 
-/// Builds the statement that renews a node's lease. It never lowers the renewal number, because an abandoned attempt may arrive after a
-/// later one.
+/// Builds the statement that renews a node's lease. It never lowers the renewal number, as an abandoned attempt may arrive late.
 macro_rules! renew {
     ($further:literal) => {
         concat!(
@@ -88,9 +85,8 @@ macro_rules! renew {
     };
 }
 
-/// Renews a node's lease. PostgreSQL would scan the small `nodes` table instead of using its index, so each node would read every node's
-/// row. The extra condition prevents that: it is always true and free to run, but the planner estimates it as expensive per row and chooses
-/// the index.
+/// Renews a node's lease. PostgreSQL would scan the small `nodes` table instead of its index, so each node would read every row. The extra
+/// condition prevents that: it is always true and free to run, but the planner rates it expensive per row and chooses the index.
 const RENEW: Sql = Sql {
     sqlite: renew!(""),
     postgres: renew!("and (select count(*) from generate_series(1, 1000) where nodes.renewal < 0) = 0"),

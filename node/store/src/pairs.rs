@@ -65,8 +65,7 @@ const BACKED_UP_BY: Sql = Sql::both(
 );
 
 /// Builds the SQL for `alive`, the node processes that may still act: all registered ones, except those whose lease has expired or whose
-/// witnesses have stopped vouching for them. The excluded rows are locked, so that a renewal is ordered either before or after the
-/// statement.
+/// witnesses no longer vouch for them. The excluded rows are locked, so a renewal is ordered before or after the statement.
 macro_rules! alive {
     ($lock:literal) => {
         concat!(

@@ -100,8 +100,7 @@ const READ: Sql = Sql {
     ),
 };
 
-/// Deletes snapshots of parked matches. Each input row is `[id, epoch]`. The epoch is checked because the match may have been parked again
-/// meanwhile.
+/// Deletes snapshots of parked matches. Each input row is `[id, epoch]`. The epoch is checked as a match may have been parked again.
 const DISCARD: Sql = Sql {
     sqlite: "delete from parked where rowid in (
                  select p.rowid from json_each($1) as r cross join parked p on p.match_id = r.value ->> 0 where p.epoch = r.value ->> 1)",
@@ -112,8 +111,7 @@ const DISCARD: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Parks the given matches in one transaction, each only if its owner, backup and epoch still equal `from`. Returns those that were
-    /// parked. Safe to retry.
+    /// Parks matches in one transaction, each only if its owner, backup and epoch equal `from`. Returns those parked. Safe to retry.
     #[near]
     pub async fn park_matches(
         &self,

@@ -345,8 +345,7 @@ pub(super) async fn leave_own(
     }
 }
 
-/// Fails with `StoreError::Busy` if the player is erased. The exact error does not matter, because an erased player's session is closed and
-/// never sees it.
+/// Fails with `StoreError::Busy` if the player is erased. Any error would do, because their session is closed and never sees it.
 async fn refuse_erased(transaction: &mut Transaction, player: PlayerId) -> Result<(), StoreError> {
     match Excluded::erased(transaction, vec![player.to_string()])
         .await?

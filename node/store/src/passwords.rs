@@ -121,8 +121,7 @@ impl Store {
         rows.first().map(held).transpose()
     }
 
-    /// Applies a password change if its proof (the current password or a reset code) is still valid, and enqueues a webhook for each of the
-    /// `endpoints`.
+    /// Applies a password change if its proof (the current password or a reset code) is still valid, and queues a webhook per endpoint.
     #[near]
     pub async fn write_password(
         &self,

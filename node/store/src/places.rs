@@ -93,8 +93,7 @@ const LIVE: Sql = Sql {
                where m.ended_at is null",
 };
 
-/// Sets which zone holds each player. Each input row is `[player, zone, version]`. The rows already exist, but an upsert is sure to find
-/// them by the index.
+/// Sets which zone holds each player. Each input row is `[player, zone, version]`. The rows exist, but an upsert is sure to use the index.
 const SET: Sql = Sql {
     sqlite: "insert into places (player, world, match_id, version)
              select r.value ->> 0, $2, r.value ->> 1, r.value ->> 2 from json_each($1) as r where true
@@ -108,8 +107,7 @@ const HELD: Sql = Sql::both("select player from places where match_id = $1");
 
 #[boxed]
 impl Store {
-    /// Returns the row that says which zone of a world holds a player. `None` if they have never had one, which counts as a free place with
-    /// version 0.
+    /// Returns the row that says which zone of a world holds a player. `None` if they never had one, which counts as free at version 0.
     pub async fn place_of(&self, player: PlayerId, world: &str) -> Result<Option<Place>, StoreError> {
         let rows = self.read("read_place", &READ, args![player.to_string(), world]).await?;
         rows.first().map(place).transpose()

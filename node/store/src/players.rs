@@ -124,8 +124,7 @@ pub struct CredentialRow {
 pub enum Rotation {
     /// The token was replaced by its successor.
     Done(Player),
-    /// The token was replaced a moment ago by `other_successor`, which a node with the other secret issued. That successor is the valid
-    /// one.
+    /// The token was just replaced by `other_successor`, which a node with the other secret issued. That successor is the valid one.
     DoneByOther(Player),
     /// The token was replaced before, so somebody has a copy of it. The whole family is revoked now.
     Reused,

@@ -37,8 +37,7 @@ const KEEP: Sql = Sql::both(
      set token = excluded.token, player = excluded.player, revoke_at = excluded.revoke_at, attempts = 0",
 );
 
-/// Claims a token that is due for revocation by postponing its due time. No other node takes it meanwhile, and any node retries it if the
-/// attempt fails.
+/// Claims a token due for revocation by postponing its due time. No other node takes it meanwhile, and any node retries on failure.
 const CLAIM: Sql = Sql {
     sqlite: "update provider_tokens
              set attempts = attempts + 1, revoke_at = (select now_ms from clock) + min($2 * (attempts + 1) * (attempts + 1), $3)
@@ -58,8 +57,7 @@ const DELETE: Sql = Sql::both("delete from provider_tokens where id = $1 and tok
 
 #[boxed]
 impl Store {
-    /// Stores a provider's token for the player who has the credential `key`. If they no longer have that credential, the token is due for
-    /// revocation at once.
+    /// Stores a provider's token for the player with the credential `key`. If they no longer have it, the token is due for revocation now.
     #[near]
     pub async fn keep_provider_token(
         &self,

@@ -56,8 +56,7 @@ pub struct StoredPiece {
     pub piece: Bytes,
 }
 
-/// Reads the metadata of matches' recordings. A match that is marked for an erased player counts as unrecorded, even if its recording still
-/// exists.
+/// Reads recordings' metadata. A match marked for an erased player counts as unrecorded, even if its recording still exists.
 const READ: Sql = in_list!(
     "select match_id, epoch, pieces, bytes, stopped from recorded_matches r where match_id",
     "and written_at <> 0 and (select 1 from erased_matches e where e.match_id = r.match_id) is null"

@@ -1,5 +1,4 @@
-//! Stores the recordings of matches that failed or were lost. Each is kept for as long as its match's row, even if the match's node is
-//! gone.
+//! Stores the recordings of failed or lost matches. Each is kept as long as its match's row, even if the match's node is gone.
 
 use bytes::Bytes;
 use rookery_boxed::boxed;

@@ -16,8 +16,7 @@ use super::sql::{Arg, Row, Sql, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
-/// The maximum number of players that are returned with one match record. Players beyond this limit still find the match in their own list
-/// of records.
+/// The most players that are returned with one match record. Further players still find the match in their own list of records.
 pub(crate) const RECORD_PLAYERS_MAX: u32 = 256;
 
 /// An ended match and its players.

@@ -134,8 +134,7 @@ impl Store {
         self.write_by_age("sweep", expire).await
     }
 
-    /// Deletes a batch of rows of ended invitations that no longer count towards the limit on invitation attempts. Returns whether more may
-    /// be left.
+    /// Deletes a batch of ended invitations that no longer count towards the limit on attempts. Returns whether more may be left.
     #[near]
     pub async fn sweep_relations(&self) -> Result<bool, StoreError> {
         let args = args![rules::TRIES_COUNT_MS, FORGOTTEN_AT_ONCE];

@@ -108,8 +108,7 @@ impl Store {
 
 type Served = for<'a> fn(&'a Store, &'a [u8]) -> Serving<'a>;
 
-/// Builds the table of methods that other nodes may relay to this one. The compiler reports a `#[near]` method that is missing from it as
-/// unused.
+/// Builds the table of methods that other nodes may relay to this one. The compiler reports an unlisted `#[near]` method as unused.
 macro_rules! served {
     ($($method:ident)*) => {
         const SERVED: &[(&str, Served)] = &[$((stringify!($method), Store::$method)),*];

@@ -173,8 +173,7 @@ async fn plan(transaction: &mut Transaction, rename: &Rename) -> Result<Result<P
     Ok(Ok(Plan { renames_until, keys }))
 }
 
-/// Moves a password credential from `keys` to the key of the new name. Returns false, having written nothing, if another player took that
-/// key first.
+/// Moves a password credential from `keys` to the new name's key. Returns false and writes nothing if another player took that key.
 async fn move_password(transaction: &mut Transaction, rename: &Rename, keys: &[String]) -> Result<bool, StoreError> {
     let Some(old) = keys.first() else { return Ok(true) };
     let key = rename.key.as_str();

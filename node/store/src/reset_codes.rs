@@ -1,5 +1,4 @@
-//! Stores password reset codes. Only their hashes are stored, each in the password event that records its issue. `passwords.rs` redeems
-//! them.
+//! Stores password reset codes, only as hashes, each in the password event that records its issue. `passwords.rs` redeems them.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;

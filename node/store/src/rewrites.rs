@@ -107,15 +107,13 @@ const CHANNELS: Sql = over_rows!(
 
 #[boxed]
 impl Store {
-    /// Whether the database may currently be missing sign-ins that nodes are about to rewrite, because it is failing over or has just lost
-    /// writes.
+    /// Whether the database may lack sign-ins that nodes are about to rewrite, because it is failing over or has just lost writes.
     pub fn may_lack_sign_ins(&self) -> bool {
         let is_changing = |gate: &super::Gate| gate.passage() != Passage::Open || !*self.inner.up.borrow();
         self.gate().is_some_and(is_changing) || self.rewritten_by().is_some()
     }
 
-    /// Waits until nodes have had time to rewrite the sign-ins that the database has lost. Returns false at once if there was no recent
-    /// loss.
+    /// Waits until nodes have had time to rewrite the sign-ins that the database lost. Returns false at once without a recent loss.
     pub async fn await_lost_sign_ins(&self) -> bool {
         let Some(by) = self.rewritten_by() else { return false };
         sleep_until(by).await;

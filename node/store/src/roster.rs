@@ -39,8 +39,7 @@ pub enum Roster<'a> {
     Under(SanctionKind),
 }
 
-/// Builds a statement that selects a page of players together with their sanctions. The inner query returns its sort key as the column
-/// `place`.
+/// Builds a statement that selects a page of players with their sanctions. The inner query returns its sort key as the column `place`.
 macro_rules! page {
     ($order:literal, $($select:expr),+) => {
         Sql {
@@ -114,8 +113,7 @@ const UNDER: Sql = page!(
     " order by s.changed_at desc, s.player desc limit $3"
 );
 
-/// Selects players with a non-ASCII name whose search key is missing or outdated. The condition must match that of the partial index
-/// `players_unkeyed`.
+/// Selects players with a non-ASCII name and a missing or outdated search key. It must match the partial index `players_unkeyed`.
 const UNKEYED: Sql = Sql {
     sqlite: "select id, name from players where name glob '*[^ -~]*' and keyed_name is not name order by id limit $1",
     postgres: "select id, name from players where name !~ '^[ -~]*$' and keyed_name is distinct from name order by id limit $1",

@@ -20,8 +20,7 @@ const READ: Sql = Sql::both(
      )",
 );
 
-/// Deletes all but the newest 1,000 rows of `run_times`. It goes by count and not by age, because a cluster may be stopped for any length
-/// of time.
+/// Deletes all but the newest 1,000 rows of `run_times`. It goes by count, not age, since a cluster may be stopped for any time.
 const SWEEP: Sql = Sql::both(
     "delete from run_times where ran_until < (select ran_until from run_times order by ran_until desc limit 1 offset 999)",
 );

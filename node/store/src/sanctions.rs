@@ -13,8 +13,7 @@ use super::players::CredentialKind;
 use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
-/// The time that stands for the end of a permanent ban when the player's refresh tokens are extended. It is so far in the future that they
-/// never expire.
+/// The stand-in for a permanent ban's end when the player's refresh tokens are extended. It is so far off that they never expire.
 pub(super) const NEVER_MS: u64 = 253_370_764_800_000;
 
 /// The two kinds of sanctions.
@@ -107,8 +106,7 @@ pub(super) const KEEP_TOKENS: Sql = Sql::both(
      where player = $1 and expires_at > (select now_ms from clock)",
 );
 
-/// Selects the ban changes and erasures since $1. Guests erased by expiry are left out, because they had no valid token and nodes need not
-/// know of them.
+/// Selects ban changes and erasures since $1. Guests erased by expiry are omitted: they had no valid token, so nodes need not know.
 const CHANGED_SINCE: Sql = Sql::both(
     "select player, changed_at, reason, until from sanctions where kind = 'ban' and changed_at >= $1
      union all select player, erased_at, null, null from erased_players where cause <> 'expiry' and erased_at >= $1",

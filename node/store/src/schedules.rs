@@ -45,8 +45,7 @@ const LIST_OF: Sql = Sql::both(
     "select module, name, rule, done_until, (select now_ms from clock) as now_ms from schedules where module = $1",
 );
 
-/// Locks a module's current version, if that is still $2. The lock makes a publication, and other nodes' changes to the module's schedules,
-/// wait.
+/// Locks a module's current version, if that is still $2. Publications, and other nodes' changes to its schedules, then wait.
 const LOCK_HEAD: Sql = Sql {
     sqlite: "select published_at from module_heads where name = $1 and digest = $2",
     postgres: "select published_at from module_heads where name = $1 and digest = $2 for no key update",

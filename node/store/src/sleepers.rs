@@ -18,8 +18,7 @@ use super::personal::marks::in_list;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::{Store, StoreError, pairs, transact};
 
-/// After this many failures to wake a match, its timers stop trying to wake it. Each pause between attempts is a minute longer than the
-/// last.
+/// After this many failures to wake a match, its timers stop trying. Each pause between attempts is a minute longer than the last.
 pub const WAKE_TRIES_MAX: u64 = 5;
 
 /// A match that is to sleep.
@@ -39,8 +38,7 @@ pub struct Sleep {
 /// The saved state of a sleeping match.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum SleepState {
-    /// The match's state packed into one byte string, which is never empty. The node that wakes the match first stores it as an ordinary
-    /// save.
+    /// The match's state packed into one non-empty byte string. The node that wakes the match first stores it as an ordinary save.
     Packed(Bytes),
     /// A snapshot of the match's memory. Its epoch is the one after that of [`Sleep::from`].
     Image(ImageSave),
@@ -226,8 +224,7 @@ const AWAITING: Sql = Sql::both(concat!(
 
 #[boxed]
 impl Store {
-    /// Puts the given matches to sleep in one transaction, each only if its owner, backup and epoch still equal `from`. Returns those that
-    /// were put to sleep.
+    /// Puts matches to sleep in one transaction, each only if its owner, backup and epoch still equal `from`. Returns those that were.
     #[near]
     pub async fn sleep_matches(
         &self,
@@ -348,8 +345,7 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// Orders all currently sleeping matches of a module to be upgraded to version `to` when they wake. Returns how many of them have a
-    /// different version.
+    /// Orders all of a module's sleeping matches to upgrade to version `to` when they wake. Returns how many have another version.
     pub async fn order_sleeper_upgrade(&self, module: &str, to: Digest, is_forced: bool) -> Result<u64, StoreError> {
         self.write_sleeper_upgrade(module.to_owned(), to, is_forced).await?;
         let counting = self
@@ -367,8 +363,7 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
-    /// Returns the newest live matches of a module in which a player has had a seat. A sleeping match is included only if it lists the
-    /// player as awaited.
+    /// Returns a module's newest live matches in which a player has had a seat. A sleeping one counts only if it lists them as awaited.
     #[near]
     pub async fn matches_awaiting(
         &self,

@@ -37,8 +37,7 @@ pub struct Swap {
     pub new_incarnation: bool,
 }
 
-/// Compare-and-swaps one match's owner, backup and epoch. `|| ''` keeps PostgreSQL from searching for the row among all matches of its
-/// owner.
+/// Compare-and-swaps a match's owner, backup and epoch. `|| ''` keeps PostgreSQL from searching all matches of the row's owner.
 const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = $7, owner = $8, owner_generation = $9, backup = $10, backup_generation = $11,
                  incarnation = incarnation + $12
@@ -52,8 +51,7 @@ const SWAP: Sql = Sql {
                returning id",
 };
 
-/// Expands to the SQL condition that a match is held under its node's lease. No other node may change such a match before the lease
-/// expires.
+/// Expands to the SQL condition that a match is held under its node's lease. No other node may change it before the lease expires.
 macro_rules! leased {
     () => {
         "ended_at is null and (kind = 'zone' or name is not null or durability = 'stored')"
@@ -338,9 +336,8 @@ impl Store {
         .await
     }
 
-    /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a node process that the caller suspects is dead.
-    /// Returns `None` if the database does not confirm that: the node has renewed its row within `silent_ms`, or the database has not been
-    /// up for that long.
+    /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a node process suspected to be dead. Returns `None` if
+    /// the database does not confirm that: the node renewed its row within `silent_ms`, or the database has not been up that long.
     #[near]
     pub async fn write_off(
         &self,

@@ -208,8 +208,7 @@ const LEAVING_OF_PARTY: Sql = Sql {
     postgres: "select id, player, state from tickets where party = $1 and state = 'waiting' order by id for update",
 };
 
-/// Marks tickets as expired. When a party member leaves a queue, that player gets the response, and the other members are notified that
-/// their tickets expired.
+/// Marks tickets as expired. A party member who leaves a queue gets the response, and the others are told that their tickets expired.
 const EXPIRE: Sql = Sql {
     sqlite: "update tickets set state = 'expired', match_id = null, team = null
              where id in (select value from json_each($1)) and state <> 'expired' returning id",

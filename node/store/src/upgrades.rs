@@ -102,8 +102,7 @@ const OWED: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Returns the matches that an upgrade of sleeping matches to version `to` does not cover, with up to `limit` rows. Matches that have
-    /// an owner come first.
+    /// Returns the matches that an upgrade of sleeping matches to `to` misses, with up to `limit` rows. Those with an owner come first.
     pub async fn left_behind(&self, module: &str, to: Digest, limit: u32) -> Result<LeftBehind, StoreError> {
         let reading = (self.inner.database).large_rows(&LEFT, args![module, to.to_string(), limit]);
         let rows = self.large("count_matches", Box::pin(reading)).await?;

@@ -205,8 +205,7 @@ pub struct Scan<'a> {
     pub limit: u32,
 }
 
-/// Whether this database can contain a value under the key. Keys with a NUL character cannot be stored, but SQLite may have some from
-/// earlier Rookery releases.
+/// Whether this database can have a value under the key. Keys with NUL cannot be stored, but SQLite may have some from older releases.
 pub(super) fn may_be_in(database: &Database, key: &ValueKey) -> bool {
     matches!(database, Database::Sqlite { .. }) || is_storable(&key.collection) && is_storable(&key.key)
 }

@@ -17,8 +17,7 @@ use serde::Deserialize;
 
 use self::schemas::Schemas;
 
-/// The default state schema, for a mod without a base game. A mod whose base has no synced state also gets this state, which then stays on
-/// the server.
+/// The default state schema, for a mod without a base game. A mod whose base has no synced state also gets it, on the server only.
 const OWN_STATE: &str = r#"{"tables":[{"key":"none"},
     {"parent":0,"path":["players"],"key":"seat","fields":[{"path":["name"],"type":"text"},{"path":["score"],"type":"int"}]}]}"#;
 const OWN_INPUTS: &str = r#"[{"type":"score","fields":[{"name":"points","kind":"int","min":1,"max":3}]}]"#;

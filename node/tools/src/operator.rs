@@ -185,8 +185,7 @@ impl OpsClient {
         })
     }
 
-    /// Orders the sleeping matches of a module to be upgraded when they wake. Returns how many there are, and which other matches still
-    /// need an upgrade.
+    /// Orders a module's sleeping matches to upgrade when they wake. Returns their number, and which other matches still need an upgrade.
     pub fn upgrade_sleeping(
         &self,
         route: &str,

@@ -54,8 +54,7 @@ pub struct Script {
 }
 
 impl Script {
-    /// Returns the script at `path`, which is the script's file or its directory. `None` for a Rust crate, even if a script lies beside its
-    /// sources.
+    /// Returns the script at `path`, its file or its directory. `None` for a Rust crate, even if a script lies beside its sources.
     pub fn at(path: &Path) -> Option<Self> {
         let (root, file) = if path.is_dir() {
             let file = ENTRIES.into_iter().find(|file| path.join(file).is_file());
@@ -73,8 +72,7 @@ impl Script {
         })
     }
 
-    /// Whether this is the directory's main script: true unless another script there has the standard name of the match logic (`match.ts`
-    /// or `match.js`).
+    /// Whether this is the directory's main script. It is, unless another script there has the standard name `match.ts` or `match.js`.
     pub fn is_main(&self) -> bool {
         Self::at(&self.root).is_none_or(|main| main.file == self.file)
     }
@@ -154,8 +152,7 @@ pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lists the files below `root` as sorted relative paths, without hidden files and installed packages. Links to directories are not
-/// followed.
+/// Lists the files below `root` as sorted relative paths, without hidden files and installed packages. It follows no directory links.
 fn files_below(root: &Path) -> anyhow::Result<Vec<String>> {
     let (mut files, mut waiting) = (Vec::new(), vec![String::new()]);
     while let Some(dir) = waiting.pop() {

@@ -220,8 +220,7 @@ mod tests {
 
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_types/odd");
 
-    /// Includes the generated Rust types of a schema with odd names, so that the compiler checks them. `tsc -p script` checks the
-    /// TypeScript ones.
+    /// Includes the generated Rust types of a schema with odd names, for the compiler to check. `tsc -p script` checks the TypeScript.
     #[expect(unreachable_pub, reason = "the file is written for a module of an application")]
     mod odd {
         include!("../tests/state_types/odd.rs");
@@ -245,8 +244,7 @@ mod tests {
         }
     }
 
-    /// Compares the generated C# types with the golden files, which the C# client's tests compile. `Clashes` has the names that are a
-    /// problem only in C#.
+    /// Compares the generated C# types with the golden files that the C# client's tests compile. `Clashes` has C#-only name problems.
     #[test]
     fn the_csharp_types_of_schemas_with_odd_names_are_the_golden_ones() {
         let root = env!("CARGO_MANIFEST_DIR");

@@ -40,8 +40,7 @@ const PASS: Duration = Duration::from_millis(EVERY_MS_MIN);
 pub(crate) struct Audiences(Background<Command>);
 
 enum Command {
-    /// Subscribes to a match for a session, and replies with its roster. The `u64` is the watching delay of the module's newest version, in
-    /// milliseconds.
+    /// Subscribes a session to a match, and replies with its roster. The `u64` is the newest module version's watching delay in ms.
     Open(Arc<Session>, Box<MatchRow>, u64, Reply<Arc<Roster>>),
     Admit(MatchId, Entrant, Reply<()>),
     /// Stops a session's watching. Holds the match's watch link (its public alias), the session and the id of the client's request.
@@ -74,8 +73,7 @@ impl Audiences {
         self.ask(session.hub(), leave).await
     }
 
-    /// Passes a message from a match's owner to the audience thread. If the message is dropped, the match's feed notices the gap and asks
-    /// again.
+    /// Passes a message from a match's owner to the audience thread. If it is dropped, the match's feed notices the gap and asks again.
     pub(crate) fn down(&self, from: &NodeLife, message: Down) {
         self.0.send(Command::Down(Instant::now(), from.clone(), message));
     }

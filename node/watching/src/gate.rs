@@ -32,8 +32,7 @@ struct Asked<'a> {
     data: Option<JsonText>,
 }
 
-/// Returns the watching delay of the module's newest version. Refuses the request if that version does not define the gate function named
-/// `gate`.
+/// Returns the watching delay of the module's newest version. Refuses the request if that version lacks the gate function `gate`.
 pub(crate) async fn newest_delay_ms(hub: &Hub, row: &MatchRow, gate: &str) -> Result<u64, Refusal> {
     let manifest = hub.matches().modules().resolve_newest(&row.module).await?.manifest;
     if !manifest.has_gate(gate) {

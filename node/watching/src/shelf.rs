@@ -45,8 +45,7 @@ pub(crate) struct Recorded {
     /// A match time, and an instant at which the match had reached at least that time if it never paused. The current match time is
     /// estimated from this pair.
     clock: (u64, Instant),
-    /// The latest match time that viewers could be shown before the newest events were read. The replayable range never ends earlier than
-    /// this.
+    /// The latest match time that viewers could be shown before the newest events were read. The replayable range never ends earlier.
     shown_ms: Option<u64>,
 }
 
@@ -146,8 +145,7 @@ impl Shelf {
         }
     }
 
-    /// Returns a match's recording, from the cache if that is fresh. If `row` is given, the result is at least as new as that row of the
-    /// match.
+    /// Returns a match's recording, from the cache if that is fresh. If the match's `row` is given, the result is at least as new.
     pub(crate) async fn get(
         self: &Arc<Self>,
         hub: &Hub,
@@ -194,8 +192,7 @@ impl Shelf {
         Arc::clone(&slot.recorded)
     }
 
-    /// Records the size and delay of a match's cached recording, and evicts other recordings, least recently used first, while the cache is
-    /// over its limit.
+    /// Records the size and delay of a match's cached recording, and evicts the least recently used others while the cache is too big.
     fn make_room(&self, match_id: MatchId, bytes: usize, delay: Duration) {
         let mut slots = self.slots.lock();
         slots

@@ -1,5 +1,4 @@
-//! Holds the state of a watched or replayed match, as of the last event applied: everything that any viewer could see. Pure logic, without
-//! IO.
+//! Holds a watched or replayed match's state as of the last event applied: everything that any viewer could see. It does no IO.
 
 #![deny(clippy::disallowed_methods)]
 

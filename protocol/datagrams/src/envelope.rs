@@ -13,8 +13,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// The maximum size of a datagram, even after its omitted spans are filled in. Every path that carries QUIC has room for this size, and
-/// every browser can send it.
+/// A datagram's maximum size, even with its omitted spans filled in. Every QUIC path has room for it, and every browser can send it.
 pub const DATAGRAM_MAX: usize = 1_024;
 
 /// The bytes of a datagram that are available for frames and their length prefixes, after the longest possible header.

@@ -18,8 +18,7 @@ use self::outgoing::{Outgoing, Repeats};
 use self::path::Path;
 use crate::envelope::{self, Damaged, Envelope};
 
-/// On a lossy path, unacknowledged frames are resent after this long without a new frame. A game at 15 Hz or more never waits for this
-/// timer.
+/// On a lossy path, unacknowledged frames are resent after this long without a new frame. A game at 15 Hz or more never waits for it.
 const REPEAT_MS: u64 = 70;
 
 /// Shortly after a loss, new frames are sent a second time after this delay. A lost datagram then costs this delay instead of a whole tick,

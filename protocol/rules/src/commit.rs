@@ -1,5 +1,4 @@
-//! Defines a commit and its outcome as data, and builds a commit from a match's request or from the end of a function call. `subjects`
-//! applies it.
+//! Defines a commit and its outcome as data, and builds one from a match's request or a function call's end. `subjects` applies it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -43,8 +42,7 @@ pub struct Commit {
     pub module: String,
     /// Who made the commit, as recorded in the counters' ledger: `match:ID`, `function:MODULE.NAME` or `operator`.
     pub source: String,
-    /// The player whose call made the commit. Erasing that player removes the commit's answer, its jobs, and the texts that it left for
-    /// other players.
+    /// The player whose call made the commit. Erasing them removes its answer, its jobs, and the texts that it left for other players.
     pub player: Option<PlayerId>,
     /// The Unix time, in milliseconds, of the event or call that made the commit.
     pub at_ms: u64,
@@ -176,8 +174,7 @@ impl Committed {
         }
     }
 
-    /// Returns a warning for the match's log if the commit's operations were dropped because its key was reused, which the answer does not
-    /// show.
+    /// Returns a warning for the match's log if a reused key caused the commit's operations to be dropped, which the answer hides.
     pub fn warning(&self) -> Option<String> {
         match self {
             Self::Reused { key, .. } => Some(format!(
@@ -394,8 +391,7 @@ impl Commit {
         commit
     }
 
-    /// For a match's commit, returns its own idempotency key with the namespace, and the check that detects reuse of that key with other
-    /// operations.
+    /// Returns a match commit's own idempotency key with its namespace, and the check that detects its reuse with other operations.
     pub(crate) fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
         let check = self.ops_check?;
         Some((self.key_names().next()?, check))

@@ -15,8 +15,7 @@ const PATH_BYTES_MAX: usize = 2_048;
 /// The longest wait between two attempts, unless `jobs.retry_after` is longer.
 const WAIT_MAX_MS: u64 = 3_600_000;
 
-/// How many attempts a job gets when this node does not know its target. It is retried because another node may have a newer module or
-/// configuration.
+/// How many attempts a job gets when this node does not know its target. Another node may have a newer module or configuration.
 pub const DOUBTED_ATTEMPTS: u32 = 4;
 
 /// What a job does when it runs: call a function, send a webhook or signal a match.

@@ -96,8 +96,7 @@ impl Memory {
         Ok(answer.to_string())
     }
 
-    /// Builds a function call's idempotency key, scoped to `caller` and `scope`. `caller` is the kind of caller as the function sees it,
-    /// such as `player`.
+    /// Builds a function call's idempotency key, scoped to `scope` and the kind of `caller` that the function sees, such as `player`.
     pub fn call_key(caller: &str, scope: &str, key: Option<&str>) -> Result<Option<CallKey>, Rejection> {
         let asker = match caller {
             // A mock's player has one connection.

@@ -60,8 +60,7 @@ pub fn is_joiner(c: char) -> bool {
     matches!(c, '\u{200c}' | '\u{200d}')
 }
 
-/// Whether `c` is a variation selector. It picks the shape of the preceding character, such as a coloured emoji or a variant of a Han
-/// character.
+/// Whether `c` is a variation selector, which picks the preceding character's shape, such as a coloured emoji or a Han variant.
 pub fn is_selector(c: char) -> bool {
     matches!(c, '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}' | '\u{180b}'..='\u{180d}' | '\u{180f}')
 }

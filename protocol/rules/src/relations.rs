@@ -30,8 +30,7 @@ pub struct Social {
 }
 
 impl Social {
-    /// Returns the players of the locked groups whom `changes` may affect without naming them: the owner and admins, or for some changes
-    /// everyone.
+    /// Returns the locked groups' players whom `changes` may affect without naming: the owner and admins, or for some changes everyone.
     pub fn reached_in_groups(&self, changes: &[&Relate]) -> BTreeSet<PlayerId> {
         let mut reach_all: BTreeMap<GroupId, bool> = BTreeMap::new();
         for change in changes {

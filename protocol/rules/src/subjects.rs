@@ -23,8 +23,7 @@ pub type Receipts = BTreeMap<(String, String), Receipt>;
 /// For each idempotency key of a match, the hash of the operations first committed with it. Keys written by 0.4.0 have no hash.
 pub type Digests = BTreeMap<(String, String), i64>;
 
-/// The in-memory rows that commits are applied to. Jobs are not included: they never cause a rejection, so the caller takes them from the
-/// applied commits.
+/// The in-memory rows that commits are applied to. Jobs never cause a rejection, so the caller takes them from the applied commits instead.
 #[derive(Debug, Default)]
 pub struct Subjects {
     pub receipts: Receipts,

@@ -142,8 +142,7 @@ fn read(namespace: &str, json: &str, players: ReadPlayer) -> Result<ValueChange,
 }
 
 impl Expect {
-    /// Builds a write's precondition from its expected version. `None` accepts anything, and an empty string requires that the value does
-    /// not exist.
+    /// Builds a write's precondition from its expected version. `None` accepts anything, and an empty string only a missing value.
     pub fn of(version: Option<String>) -> Self {
         match version {
             None => Self::Anything,

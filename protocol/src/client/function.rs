@@ -24,8 +24,7 @@ pub enum FunctionRequest {
         /// The call's idempotency key, at most 256 bytes. It holds for this player and function, for 7 days. Default: none, and every
         /// request is a separate call.
         key: Option<String>,
-        /// Whether this `key` was never sent before. If so, the node does not store the answer of a call that writes nothing. Default:
-        /// `false`.
+        /// Whether this `key` was never sent before. If so, the node stores no answer for a call that writes nothing. Default: `false`.
         fresh: bool,
     },
 }

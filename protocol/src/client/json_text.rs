@@ -1,5 +1,4 @@
-//! Holds JSON that a game's author supplies within a message, such as a notification's `data`. It is passed on verbatim, and never parsed
-//! into a tree.
+//! Holds a game author's JSON within a message, such as a notification's `data`. It is passed on verbatim, never parsed into a tree.
 
 use std::sync::Arc;
 

@@ -2,8 +2,7 @@
 
 use super::payload::{Payload, PayloadOut};
 
-/// `storage.*`: a client's requests for the player's stored values. With `module`, they access what that module stores for the player,
-/// which is read-only.
+/// `storage.*`: a client's requests for the player's stored values. With `module`, they can only read what that module stores for them.
 #[derive(Debug, Clone, PartialEq)]
 pub enum StorageRequest {
     /// Reads one of the player's values.

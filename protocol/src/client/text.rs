@@ -36,8 +36,7 @@ fn escaped(bytes: &[u8], at: usize) -> Option<u16> {
     digits.iter().try_fold(0, value)
 }
 
-/// Converts bytes to text, replacing invalid UTF-8 with U+FFFD. A surrogate that a library has encoded as three bytes becomes a single
-/// U+FFFD.
+/// Converts bytes to text, replacing invalid UTF-8 with U+FFFD. A surrogate encoded as three bytes becomes a single U+FFFD.
 pub(super) fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return Cow::Borrowed(text);

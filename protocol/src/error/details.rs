@@ -23,8 +23,7 @@ struct Bounded<'a> {
 }
 
 impl Bounded<'_> {
-    /// Whether the limit allows another value. Only values that are actually read count, so truncated details survive another round trip
-    /// unchanged.
+    /// Whether the limit allows another value. Only values actually read count, so truncated details survive a round trip unchanged.
     fn has_room(self) -> bool {
         self.left.get() > 0
     }

@@ -34,8 +34,7 @@ pub enum PlaceTicket {
     Unread,
     /// No zone held the player when the gateway checked, before the gates ran. `version` is the version of the database row that it read.
     Free { version: u64 },
-    /// The join needs no look-up of which zone holds the player, or the look-up is not possible now. A consistent zone grants no new seat
-    /// to such a join.
+    /// The join needs no look-up of the player's zone, or none is possible now. A consistent zone grants no new seat to such a join.
     Waived,
 }
 

@@ -11,8 +11,7 @@ use crate::client::PlayerInfo;
 use crate::output::{Body, Output, PublishedValue};
 use crate::{PlayerId, Seat};
 
-/// The stream number of the watchers' stream, which no stream for seats uses. In its frames, `prev` and `last` are [event
-/// positions](Beat::place).
+/// The number of the watchers' stream, which no stream for seats uses. In its frames, `prev` and `last` are [event positions](Beat::place).
 pub const STREAM: u64 = 0;
 
 /// A gateway repeats its [`Subscription`] this often.

@@ -28,8 +28,7 @@ pub struct Replication {
 pub enum ReplicationBody {
     /// A snapshot of the match at the log position `at`.
     Snapshot { at: u64, snapshot: Box<Snapshot> },
-    /// An incremental snapshot. Its own memory image is empty: the backup rebuilds it from the parts in `image` and the previous snapshot's
-    /// image.
+    /// An incremental snapshot. Its own memory image is empty: the backup rebuilds it from `image` and the previous snapshot's image.
     NextSnapshot {
         at: u64,
         snapshot: Box<Snapshot>,
@@ -123,8 +122,7 @@ pub struct RoomState {
     pub over: Option<Over>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Box<LastUpgrade>>,
-    /// The players who were seated most recently. If the owner dies before their seats reach the database, they find their match through
-    /// its backup.
+    /// The most recently seated players. If the owner dies before their seats reach the database, they find the match via its backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newest: Vec<crate::PlayerId>,
     /// Seats' grace periods do not expire before this match time, because the match was parked.
@@ -132,8 +130,7 @@ pub struct RoomState {
     pub seats_held_until_ms: Option<u64>,
 }
 
-/// A fragment of an encoded [`Replication`] that is too large to send in one piece among small messages. A sender sends its pieces
-/// consecutively.
+/// A fragment of an encoded [`Replication`] too large to send whole among small messages. A sender sends its pieces consecutively.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Piece {
     /// The sender's number for the message that this piece belongs to.

@@ -25,8 +25,7 @@ use crate::wire::MARK;
 /// The key in a manifest's `extra` that holds the module's input schema. Setting it also asks for inputs to be passed as binary `Record`s.
 pub const MANIFEST_KEY: &str = "packed-inputs";
 
-/// The maximum size of the JSON that a packed input expands to. Every node accepts a frame with this much JSON, whatever its
-/// `limits.frame`.
+/// The maximum size of the JSON that a packed input expands to. Every node accepts a frame with this much, whatever its `limits.frame`.
 pub const JSON_BYTES_MAX: usize = 990;
 
 /// The maximum number of fields in an input type, counting `type` and nested fields.
@@ -35,8 +34,7 @@ const FIELDS_MAX: usize = 36;
 /// Numbers of this magnitude or more are not packed. They stay JSON, whose parser warns about integers that lose precision.
 const NUMBER_LIMIT: f64 = 1e15;
 
-/// An input's field values, indexed by slot. Each is a number, 0 or 1 for a boolean, an enum's index, or 0 for a struct. NaN marks a
-/// missing field.
+/// An input's field values by slot. Each is a number, 0 or 1 for a boolean, an enum's index, or 0 for a struct. NaN means missing.
 type Values = [f64; FIELDS_MAX];
 
 /// The schema of a module's input types that can be packed. docs/reference/protocol.md describes its JSON.
@@ -132,8 +130,7 @@ impl Record {
 }
 
 impl Number {
-    /// Range-checks a number and rounds it to the value that the match gets. Returns `None` if it is out of range. The rounding is
-    /// idempotent.
+    /// Range-checks a number and rounds it to the value that the match gets. `None` if it is out of range. The rounding is idempotent.
     fn checked(&self, value: f64) -> Option<f64> {
         if value < self.min || value > self.max || self.is_whole && f64::from(value as i32) != value {
             return None;

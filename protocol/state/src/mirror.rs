@@ -239,8 +239,7 @@ struct Recorder<'a> {
     schema: &'a Schema,
     names: &'a [Arc<str>],
     changes: Vec<Change>,
-    /// The keys of removed rows, by table and row id. They are saved because a removed parent's slot is free or reused by the time its
-    /// children are decoded.
+    /// The keys of removed rows, by table and row id. A removed parent's slot is free or reused by the time its children are decoded.
     removed: BTreeMap<(usize, u64), Vec<Key>>,
 }
 

@@ -13,8 +13,7 @@ const OVERDUE_MS: u64 = 1_000;
 
 const UNCONFIRMED_BYTES_MAX: usize = 256 << 10;
 
-/// The number of unacknowledged bytes at which an acknowledgement is due. It has a margin for clients that do not count the frames'
-/// headers.
+/// How many unacknowledged bytes make an acknowledgement due. It has a margin for clients that do not count the frames' headers.
 const DUE_BYTES: usize = CONFIRM_BYTES + (1 << 10);
 
 /// Tracks the frames of one channel that the client has not acknowledged yet.

@@ -167,8 +167,7 @@ impl Replica {
         Some(out.into_bytes())
     }
 
-    /// Encodes the seats whose last input has changed: the input's number plus one, or 0 for a seat that is gone. Returns whether there
-    /// were any.
+    /// Encodes the seats whose last input changed: the input's number plus one, or 0 if the seat is gone. Returns whether there were any.
     fn write_inputs(&mut self, out: &mut Writer, inputs: impl Iterator<Item = (Seat, u64)>) -> bool {
         let (mut changes, mut known) = (Vec::new(), self.inputs.iter().peekable());
         for (seat, n) in inputs {

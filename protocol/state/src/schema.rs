@@ -94,8 +94,7 @@ pub struct TableSchema {
 }
 
 impl TableSchema {
-    /// Returns the index of the parent table, or `None` if this table is the root or directly under it. Only rows of nested tables refer to
-    /// a parent row.
+    /// The parent table's index, or `None` for the root and the tables directly under it. Only nested tables' rows have a parent row.
     pub fn nested_in(&self) -> Option<usize> {
         self.parent.filter(|parent| *parent > 0)
     }

@@ -74,8 +74,7 @@ impl Key {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct RowRef {
     pub(crate) slot: Slot,
-    /// The row's id, which increases in insertion order and is never reused. The parent reference of the root row and of top-level rows has
-    /// the id 0.
+    /// The row's id, which rises in insertion order and is never reused. The root row and top-level rows refer to the parent id 0.
     pub(crate) id: u64,
 }
 
@@ -87,8 +86,7 @@ pub(crate) struct Row {
     pub(crate) parent: RowRef,
     /// The number of the last update that changed the row, or 0 if none has.
     pub(crate) changed: u64,
-    /// The bit offsets of the row's last change in the encoded update: the start of the smooth columns, the start of the other columns, and
-    /// the end.
+    /// The bit offsets of the row's last change in the encoded update: where the smooth columns start, where the others do, and the end.
     pub(crate) bits: [u32; 3],
 }
 
@@ -102,8 +100,7 @@ pub(crate) struct Table {
     pub(crate) reshaped: u64,
     /// On the owner: how many rows the table's last change added. They are at the end of `order`.
     pub(crate) added: usize,
-    /// The slots whose rows were added, removed or changed in the update `touched_in.1`. No other update after `touched_in.0` touched the
-    /// table.
+    /// The slots whose rows the update `touched_in.1` added, removed or changed. No other update after `touched_in.0` touched the table.
     touched: Vec<Slot>,
     touched_in: (u64, u64),
     /// For each slot, its row's position in `order`. These are stored contiguously because one removal changes many of them.

@@ -70,8 +70,7 @@ impl Viewer {
         self.sent.2
     }
 
-    /// Prepares for skipping frames, so that the client can later get a catch-up frame instead of a full view. Call it before the replica's
-    /// next update.
+    /// Prepares to skip frames, so the client can later get a catch-up frame, not a full view. Call it before the replica's next update.
     pub fn pause(&mut self, replica: &Replica) {
         if self.step != replica.step || std::mem::replace(&mut self.has_public, true) {
             return;

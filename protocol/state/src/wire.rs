@@ -14,8 +14,7 @@ pub const CONFIRM_BYTES: usize = 64 << 10;
 /// The length of a match's id as text.
 const MATCH_ID_BYTES: usize = 26;
 
-/// The kind of the frame that tells a client how fast to produce paced inputs. It has no rows, and does not count towards the frames that a
-/// client acknowledges.
+/// The kind of frame that tells a client how fast to produce paced inputs. It has no rows, and is not counted in acknowledgements.
 const PACE: u64 = 5;
 
 /// How long a pace (the input speed that a node asks of a client) stays in effect, in milliseconds of the frames' match time.
@@ -26,11 +25,9 @@ pub(crate) const OFFER: u64 = 6;
 
 const HAS_INPUT: u64 = 1;
 const HAS_SEEN: u64 = 2;
-/// The header flag of a client frame with a packed input. It is never set with [`HAS_SEEN`], because all three flags together mark a
-/// datagram.
+/// The header flag of a client frame with a packed input. It is never set with [`HAS_SEEN`], since all three flags mark a datagram.
 pub(crate) const IS_PACKED: u64 = 4;
-/// The header flag, used with [`IS_PACKED`], of the first packed frame. That frame names the offered schema, and does not depend on an
-/// earlier frame.
+/// The header flag, used with [`IS_PACKED`], of the first packed frame, which names the offered schema and depends on no earlier frame.
 pub(crate) const IS_FIRST: u64 = 1;
 
 /// The kinds of frames from a node.

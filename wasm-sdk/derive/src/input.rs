@@ -1,5 +1,4 @@
-//! Implements `#[derive(Input)]` and its `#[input(..)]` attributes. Numeric arguments are kept as expressions, so that they can be
-//! constants.
+//! Implements `#[derive(Input)]` and its `#[input(..)]` attributes. Numeric arguments stay expressions, so they can be constants.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};

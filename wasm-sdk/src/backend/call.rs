@@ -47,8 +47,7 @@ pub enum Caller {
     Hook,
     /// The node, before it admits a sign-in, a name, a chat line, a ticket or a join.
     Gate,
-    /// An anonymous caller, through a public read. Committing fails the call, and `http`, `create_match` and `reset_code` fail with
-    /// `read_only`.
+    /// An anonymous caller, via a public read. Committing fails the call; `http`, `create_match` and `reset_code` fail with `read_only`.
     Read,
     /// A caller that this version of the SDK does not know.
     #[serde(other)]
@@ -305,8 +304,7 @@ impl Values {
         Ok(Some(Stored { value, version }))
     }
 
-    /// Reads up to `limit` values whose keys begin with `prefix`, and 1,000 at most. The function reruns if a returned value changes before
-    /// its commit.
+    /// Reads up to `limit` values (1,000 at most) whose keys begin with `prefix`. The function reruns if one changes before its commit.
     pub fn list<T: DeserializeOwned>(&self, prefix: &str, limit: u32) -> Pending<ValuePage<T>> {
         self.ask(self.scan(prefix, limit))
     }

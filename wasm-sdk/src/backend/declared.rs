@@ -13,8 +13,7 @@ use super::json::{self, Object};
 use crate::context::Context;
 use crate::types::{Refusal, Role};
 
-/// A backend function: an `async fn(ctx: &mut Call, input: I) -> Result<O, E>`. `I` is deserialized by serde, and `E` is an [`Error`] or a
-/// [`Refusal`].
+/// A backend function: an `async fn(ctx: &mut Call, input: I) -> Result<O, E>`. Serde decodes `I`; `E` is an [`Error`] or a [`Refusal`].
 #[diagnostic::on_unimplemented(
     message = "this is not a function of a backend",
     note = "write `async fn name(ctx: &mut Call, input: Input) -> Result<Output, Error>`, with types that serde handles"
@@ -71,8 +70,7 @@ impl Backend {
         self.handler("function", name, f, answer)
     }
 
-    /// Declares a job, which [`Commit::job`](super::Commit::job), schedules and operators call. Its commit is applied once, even if the job
-    /// is retried.
+    /// Declares a job, which [`Commit::job`](super::Commit::job), schedules and operators call. Its commit applies once despite retries.
     pub fn job<I: DeserializeOwned, O: Serialize + 'static, E: Into<Error>>(
         self,
         name: &str,

@@ -63,8 +63,7 @@ impl Backend {
         self.handler("gate", "watch", f, answer)
     }
 
-    /// Declares the gate that decides who may watch replays. Declaring it turns on recording for the module's matches, unless the operator
-    /// has set `record`.
+    /// Declares the gate for who may watch replays. This turns on recording of the module's matches, unless the operator set `record`.
     pub fn replay_gate<E: Into<Error>>(self, f: impl Handler<Viewing, Views, E>) -> Self {
         self.handler("gate", "replay", f, answer)
     }
@@ -81,8 +80,7 @@ fn answer(views: Views) -> Object {
 
 /// Calls about the match's watchers and its recording.
 impl Context {
-    /// Returns the number of clients who watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a
-    /// restore.
+    /// How many clients watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a restore.
     pub fn watchers(&self) -> u32 {
         self.host.watchers()
     }

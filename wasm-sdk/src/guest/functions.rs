@@ -1,5 +1,4 @@
-//! Runs a backend function inside a component. `export!` calls it when it is given a `backend`. One instance runs either one function or
-//! one match.
+//! Runs a backend function inside a component. `export!` calls it when given a `backend`. An instance runs one function or one match.
 
 use std::cell::RefCell;
 

@@ -17,8 +17,7 @@ const KEY_MAX: f64 = 256.0;
 
 /// A problem found in an input, to be logged.
 pub(super) struct Finding {
-    /// Where in the input the problem is. It uses only names from the schema, so a player cannot make the match remember arbitrarily many
-    /// locations.
+    /// Where in the input the problem is. It uses only the schema's names, so a player cannot make the match remember endless locations.
     pub(super) place: String,
     pub(super) text: String,
 }

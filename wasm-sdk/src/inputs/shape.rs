@@ -67,8 +67,7 @@ impl Variant {
         Variant { name, fields }
     }
 
-    /// Returns the variant's name as an integer, if it is one. Clients may then send that number as the `type`, as with TypeScript's
-    /// numeric enums.
+    /// The variant's name as an integer, if it is one. Clients may then send that number as `type`, as with TypeScript's numeric enums.
     pub(super) fn number(&self) -> Option<i32> {
         self.name
             .parse()

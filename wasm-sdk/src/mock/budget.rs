@@ -41,8 +41,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// Charges one host call and `bytes` to the current call's budget, and fails the call if that exceeds a limit. Every import calls this
-    /// first.
+    /// Charges one host call and `bytes` to the current call's budget, failing the call if over a limit. Every import calls this first.
     pub(crate) fn charge(&self, bytes: usize) {
         self.host_calls.update(|calls| calls + 1);
         if self.host_calls.get() > HOST_CALLS_MAX {

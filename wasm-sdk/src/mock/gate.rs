@@ -10,8 +10,7 @@ use crate::payload::Payload;
 use crate::types::Role;
 
 impl<M: Match> Host<M> {
-    /// Runs the `join` gate, and returns the data to pass to `join`. As on a node, the gate is called only if the player would get a new
-    /// seat.
+    /// Runs the `join` gate, and returns the data for `join`. As on a node, the gate runs only if the player would get a new seat.
     pub(super) fn pass_gate(&mut self, name: &str, role: Role, data: Payload) -> Result<Payload, JoinError> {
         let node = &self.ctx.host;
         let is_seated = node.seats.values().any(|occupant| occupant.player_id == name);

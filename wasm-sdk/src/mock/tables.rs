@@ -14,8 +14,7 @@ use crate::synced::syncer::{Packed, Syncer};
 use crate::synced::{Packer, Root, RowKey, Seen, Shape};
 use crate::types::Seat;
 
-/// Registers the [`Root`] of a match type that `export!` has given a synced state. The generic mock host has no other way to find out
-/// whether a type has one.
+/// Registers the [`Root`] of a match type that `export!` gave a synced state. The generic mock host cannot otherwise tell that it has one.
 pub struct SyncedMatch(pub &'static (dyn Any + Sync));
 
 inventory::collect!(SyncedMatch);

@@ -35,8 +35,7 @@ impl Travellers {
         self.by_old_seat.insert(seat, traveller);
     }
 
-    /// Keeps a message for the transferred players that it is addressed to, if `answer` is currently handling the failure of their
-    /// transfer.
+    /// Keeps a message for the transferred players it is addressed to, if `answer` is now handling the failure of their transfer.
     pub(super) fn keep(&mut self, to: &To, data: &Payload) {
         let Some(failed) = self.failed else { return };
         let seats = match to {

@@ -5,8 +5,7 @@ use super::layout::{Layout, Table};
 use super::packer::Packer;
 use super::shape::See;
 
-/// The packed `x`, `y` and `radius` that put a viewer out of range of every row. If they were left unset, the viewer would use its own
-/// row's position.
+/// The packed `x`, `y` and `radius` that put a viewer out of range of every row. If unset, the viewer would use its own row's position.
 const BLIND: [u32; 6] = [1, f32::MAX.to_bits(), 1, f32::MAX.to_bits(), 1, 0];
 
 /// A field that determines which seats can see certain rows.

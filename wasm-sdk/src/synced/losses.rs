@@ -47,8 +47,7 @@ pub(super) struct Losses {
     steps: u64,
     /// The current runs of rounding losses. Each field has at most two: within steps, and between steps.
     runs: Vec<Run>,
-    /// A small cache of hashes of a field and the exact value that recently moved it. It recognizes repeated assignments of one value,
-    /// which lose nothing.
+    /// A small cache of hashes of a field and the exact value that recently moved it. It spots repeats of a value, which lose nothing.
     arrivals: Vec<u64>,
     untold: Vec<String>,
 }
@@ -143,8 +142,7 @@ impl Losses {
     }
 }
 
-/// Returns the two cache positions and the hash for a field's value. There are two positions because another field in the same step may
-/// overwrite one.
+/// Returns the hash and two cache positions for a field's value. There are two since another field in the step may overwrite one.
 fn arrival(spot: &Spot<'_>, value: f64) -> ([usize; 2], u64) {
     let hash = mixed(spot.field, value.to_bits());
     ([56, 48].map(|shift| (hash >> shift) as usize % ARRIVALS), hash)

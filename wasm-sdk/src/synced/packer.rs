@@ -6,8 +6,7 @@ use std::mem;
 use super::hiding::Deciding;
 use super::shape::{Form, Size};
 
-/// The node's limits on the rows and bytes of all tables together. Packing a table stops just past them, so that the node notices and logs
-/// the overflow.
+/// The node's limits on all tables' rows and bytes together. Packing stops just past them, so the node notices and logs the overflow.
 const ROWS_MAX: u32 = 65_536;
 const BYTES_MAX: usize = 1 << 20;
 
@@ -74,8 +73,7 @@ pub(super) struct Fault {
     pub(super) why: Why,
 }
 
-/// The two parts of the warning about an invalid value: what is wrong, and the consequence to report if the value does not affect
-/// visibility.
+/// The two parts of a warning about an invalid value: what is wrong, and the consequence to report if it does not affect visibility.
 pub(super) type Why = (&'static str, &'static str);
 
 /// A row in which a field that determines visibility had an invalid value and was replaced.

@@ -66,8 +66,7 @@ struct Held {
 #[derive(Debug)]
 pub struct Rounder<'a> {
     held: Vec<Held>,
-    /// The index in `held` of the next number to visit. `None` once a collection has changed, after which `held` is sorted and searched by
-    /// id.
+    /// The index in `held` of the next number to visit. `None` once a collection has changed; `held` is then sorted and searched by id.
     next: Option<usize>,
     /// The tracker of rounding losses. It is `None` in the pass before the input is applied.
     losses: Option<&'a mut Losses>,

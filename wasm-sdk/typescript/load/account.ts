@@ -1,5 +1,4 @@
-// Makes a bot's HTTP calls for its account. They wait out the node's rate limit instead of failing, and a new bot reuses the guest account
-// of a stopped one.
+// Makes a bot's account HTTP calls. They wait out the node's rate limit rather than fail. A new bot reuses a stopped one's guest account.
 
 import http from "node:http";
 import https from "node:https";

@@ -118,9 +118,7 @@ export class Bot implements Owner {
     }
   }
 
-  /**
-   * Runs `play` again after a delay, unless the bot has a seat or is asking for one by then. Otherwise the load would drop as matches end.
-   */
+  /** Runs `play` again after a delay, unless the bot has or is asking for a seat by then. Otherwise load would drop as matches end. */
   #playAgainSoon(): void {
     setTimeout(() => {
       const { isSeated, calls } = this.seats;

@@ -9,9 +9,7 @@ import { count, fail, tally } from "./tally.ts";
 const ORDINARY = ["match.closed", "match.not_joined", "queue.expired", "offline", "aborted"];
 /** The error codes of non-retryable refusals that depend on the number of players. */
 const CROWDED = ["match.full", "match.too_many"];
-/**
- * The error codes of refusals that are explained by the game's rules or by what other players do. Every other error counts as a failure.
- */
+/** The error codes of refusals explained by the game's rules or by what other players do. Every other error counts as a failure. */
 const REFUSALS = (
   "function.refused match.refused match.not_found name.taken queue.unknown queue.already_waiting party.not_found party.full " +
   "storage.conflict storage.not_found player.not_found group.not_found relation.full"
@@ -39,10 +37,7 @@ export function countAnswer(error: unknown): "failure" | "refusal" | undefined {
   return isFailure ? "failure" : "refusal";
 }
 
-/**
- * Counts an error that a bot has thrown, or ends the run if it shows a bug in the bot. `from` is `play` if the error ended the bot's
- * `play` function.
- */
+/** Counts an error that a bot threw, or ends the run if it shows a bug in the bot. `from` is `play` if it ended the `play` function. */
 export function sort(error: unknown, from: "play" | "elsewhere"): void {
   if (!(error instanceof RookeryError)) fail(`the bot threw ${describe(error)}`);
   else if (isOrdinary(error)) return;

@@ -39,9 +39,7 @@ export function enterFolder(file: string): void {
   enter(importing.get(new URL(".", file).href));
 }
 
-/**
- * Replaces the global timer functions with ones that track their owner, and adds browser globals that a bot written for a page may expect.
- */
+/** Replaces the global timer functions with ones that track their owner, and adds browser globals that a page's bot may expect. */
 export function ownTimers(): void {
   const owned =
     (start: (callback: () => void, ms?: number) => NodeJS.Timeout, isOnce: boolean) =>

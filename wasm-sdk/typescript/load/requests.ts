@@ -14,10 +14,7 @@ const PING = "session.ping";
 /** At the end of a measurement, a request of this age counts as unanswered. */
 const PATIENCE_MS = Math.min(Math.max(SLOW_MS, 5000), 60_000);
 
-/**
- * The client's methods that send a request to the server, each with a function that names the request's kind. All other methods call
- * these.
- */
+/** The client's methods that send a request, each with a function that names the request's kind. All other methods call these. */
 const METHODS: Partial<Record<keyof Rookery, (...values: unknown[]) => string>> = {
   request: (type) => `${type}`,
   call: (module, name) => `function.call ${module}.${name}`,

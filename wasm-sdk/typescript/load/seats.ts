@@ -62,10 +62,7 @@ export class Seats {
     this.#askedAt ??= performance.now();
   }
 
-  /**
-   * Records that the bot has a seat in `match`. Returns whether the match is new: `queue` and the `join` that it calls both return the
-   * same match.
-   */
+  /** Records the bot's seat in `match`. Returns whether the match is new: `queue` and the `join` it calls both return the same one. */
   #sit(match: Match): boolean {
     [this.#wasSeated, this.#askedAt] = [true, undefined];
     if (this.matches.has(match)) return false;

@@ -1,6 +1,5 @@
-// Defines the adapters through which objects of packages with WebAssembly are saved. Such a package's memory is not carried to a new
-// version, so a pointer into it is saved only if the package has an adapter, as Rapier has in rapier.ts. The package's other objects are
-// saved like any object.
+// Defines the adapters that save objects of packages with WebAssembly. Such a package's memory is not carried to a new version, so a
+// pointer into it is saved only if the package has an adapter, like Rapier's in rapier.ts. Its other objects are saved as usual.
 
 import { WASM } from "./facts.ts";
 

@@ -1,5 +1,4 @@
-// Validates the arguments that authors pass to awaited requests and commits. The checks throw synchronously, so the error points to the
-// author's line.
+// Validates authors' arguments to awaited requests and commits. The checks throw synchronously, so errors point to the author's line.
 
 import { inspect } from "./inspect.ts";
 

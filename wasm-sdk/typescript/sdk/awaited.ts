@@ -25,10 +25,7 @@ export class Awaited {
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   /** Requests that are held back until the current call and its promise jobs end, since a commit among them can still be changed. */
   #held: (() => void)[] | undefined;
-  /**
-   * How many request numbers have been issued. It is saved with the match's fields, and is undefined after loading what the author's own
-   * `save` wrote.
-   */
+  /** How many request numbers were issued. It is saved with the match's fields, and undefined after loading the author's own `save`. */
   count: number | undefined = 0;
 
   constructor(private readonly draw: () => number) {}

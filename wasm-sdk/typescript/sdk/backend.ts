@@ -1,5 +1,4 @@
-// Connects one instance of a script to the backend. This module, and those that only it imports, are evaluated only if the script uses the
-// backend.
+// Connects a script's instance to the backend. This module, and those only it imports, are evaluated only if the script uses the backend.
 
 import { text } from "./arguments.ts";
 import { type Answer, type Awaited, RECORDING_REQUEST } from "./awaited.ts";

@@ -183,20 +183,14 @@ export class ClassReader {
     this.listed = { ...adaptedClasses(), ...listed };
   }
 
-  /**
-   * Finds the class for a saved object, or returns a message that says why there is none. `base` is the prototype that the object has so
-   * far.
-   */
+  /** Finds the class for a saved object, or returns a message that says why there is none. `base` is the object's prototype so far. */
   find(name: string, index: number | undefined, base: object): Found | string {
     const found = this.#found.get(index ?? name) ?? this.#search(name, index, base);
     if (typeof found !== "string") this.#found.set(index ?? name, found);
     return found;
   }
 
-  /**
-   * Finds the prototype of a saved class, without checking that the class is still compatible. Returns a message instead if this version
-   * lacks it.
-   */
+  /** Finds a saved class's prototype, without checking that it is still compatible. Returns a message if this version lacks it. */
   prototypeOf(name: string, index: number | undefined): object | string {
     const listed = Object.hasOwn(this.listed, name) ? this.listed[name] : undefined;
     const kind = index === undefined ? (listed ?? onlyClassNamed(name)) : (this.#atTopLevel(index) ?? listed);
@@ -246,10 +240,7 @@ export function ofAnotherBuild(what: string): string {
   return `${what}, and this version has ${ours}. Only the same version of the package can load it`;
 }
 
-/**
- * Returns the top-level class of this name, if there is exactly one. This is the fallback for a version that no longer lists it in `static
- * classes`.
- */
+/** Returns the top-level class of this name, if there is exactly one. It is the fallback when `static classes` no longer lists it. */
 function onlyClassNamed(name: string): unknown {
   const candidates = variablesNamed(name).filter((one) => typeof one === "function");
   return candidates.length === 1 ? candidates[0] : undefined;

@@ -56,10 +56,7 @@ export function capturedBy(one: { name: string }, key: string, game: object): Ca
   return captured;
 }
 
-/**
- * Whether the match assigns the field `key` again after a load: in `load` or `signal`, in a method that these call, or lazily when the
- * field is unset.
- */
+/** Whether the match reassigns the field `key` after a load: in `load` or `signal`, in a method they call, or lazily when unset. */
 export function isMadeAnew(key: string, game: object): boolean {
   const field = `this\\.${key.replace(/[^\w]/g, "\\$&")}`;
   // The build has moved these out of their classes.

@@ -128,10 +128,7 @@ export class CommitOfMatch extends Operations implements MatchCommit {
   readonly #outcome: Promise<Committed>;
   #isAwaited = false;
 
-  /**
-   * `given` are the arguments of `ctx.commit`. An explicit `undefined` key is refused, because the author relies on that key to make the
-   * commit idempotent.
-   */
+  /** `given` are the arguments of `ctx.commit`. An explicit `undefined` key is refused, as the author relies on it for idempotency. */
   constructor(requests: Requests, host: Host, given: unknown[]) {
     super(requests);
     const key = given.length > 0 && stringify(text("the key of a commit", given[0]).toWellFormed());

@@ -6,9 +6,7 @@ interface Module {
   loaded?: boolean;
 }
 
-/**
- * Runs a CommonJS module's code unless it has already started, and returns its exports. A module that threw runs again at the next call.
- */
+/** Runs a CommonJS module's code unless it has already started, and returns its exports. A module that threw runs again next time. */
 export function load(module: Module, code: (exports: unknown, module: Module) => void): unknown {
   if (module.isBegun) return module.exports;
   module.isBegun = true;
@@ -29,10 +27,7 @@ export function unknown(name: unknown): never {
   return missing(`${String(name)} is not in the build: \`require\` finds only what a string literal names`);
 }
 
-/**
- * Returns the default export of a CommonJS module: `exports.default` if it is marked as compiled from an ES module, and otherwise
- * `exports` itself.
- */
+/** Returns a CommonJS module's default export: `exports.default` if it is marked as compiled from an ES module, or else `exports`. */
 export function defaultOf(exports: { __esModule?: unknown; default?: unknown } | undefined): unknown {
   return exports?.__esModule ? exports.default : exports;
 }

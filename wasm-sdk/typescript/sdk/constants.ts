@@ -13,16 +13,10 @@ import { contentsOf, entriesIn, isProxy } from "./contents.ts";
  */
 export type Name = [holder: number, key: string | number, hash?: number];
 
-/**
- * A numeric property of a package or a class that the match has changed, such as an id counter: the index of its object's name, its key
- * and its value.
- */
+/** A package's or class's numeric property that the match changed, such as an id counter: its object's name index, key and value. */
 export type Counter = [place: number, key: string, value: number];
 
-/**
- * The most keys and values of top-level objects that are remembered. That many take about 2 MiB, and half a second of the top level's
- * time.
- */
+/** The most keys and values of top-level objects to remember. That many take about 2 MiB, and half a second of top-level time. */
 const CONTENTS_MAX = 200_000;
 
 /** The most numeric properties of packages and classes that are watched for changes. Each save checks all of them. */
@@ -40,10 +34,7 @@ const numbers = new Map<unknown, number>();
 const things: unknown[] = [];
 const holders: number[] = [];
 const keys: (string | number)[] = [];
-/**
- * For each entry of `things`, where its part of `contents` ends. The part begins where the previous one ends, and is empty for an object
- * that was too large.
- */
+/** Where each entry of `things` ends in `contents`. Its part begins where the previous ends, and is empty for an oversized object. */
 const ends: number[] = [];
 const contents: unknown[] = [];
 const tooLarge = new Set<number>();
@@ -138,10 +129,7 @@ function remembered(thing: unknown): unknown[] | undefined {
   return held;
 }
 
-/**
- * Whether a function's property is worth listing. It skips what nearly every function has: `name`, `length`, and a `prototype` without
- * methods.
- */
+/** Whether a function's property is worth listing. It skips what nearly all have: `name`, `length`, and a `prototype` without methods. */
 function isWorthNaming(owner: object, key: unknown): boolean {
   if (key !== "prototype") return key !== "name" && key !== "length";
   return Reflect.ownKeys(Object(Reflect.get(owner, key))).length > 1;

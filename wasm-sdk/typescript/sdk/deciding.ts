@@ -1,5 +1,4 @@
-// Finds the fields of synced state that decide who sees which rows, and what an invalid value in such a field hides. engine/state.c does
-// the hiding.
+// Finds the synced-state fields that decide who sees which rows, and what an invalid value in one hides. engine/state.c does the hiding.
 
 import type { Reference, Tables } from "./tables.ts";
 

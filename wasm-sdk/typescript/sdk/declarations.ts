@@ -1,5 +1,4 @@
-// Finds the exports with which a script declares its backend, and decides whether it uses one. The node validates the declarations' names
-// and values.
+// Finds the exports that declare a script's backend, and decides whether it uses one. The node validates their names and values.
 
 import { BACKEND_USE } from "./facts.ts";
 import { engine, LEVELS } from "./host.ts";

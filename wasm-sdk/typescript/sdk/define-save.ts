@@ -1,5 +1,4 @@
-// Implements `defineSave`, which sets how a class's objects are saved and loaded. Pages import this file too, where the call has no
-// effect.
+// Implements `defineSave`, which sets how a class's objects are saved and loaded. Pages import this too, where the call does nothing.
 
 import type { SaveDefinition } from "./rookery.d.ts";
 

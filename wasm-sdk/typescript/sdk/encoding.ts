@@ -13,10 +13,7 @@ const LABELS: Record<string, RegExp> = {
 /** The characters of the bytes 0x80 to 0x9f in windows-1252. */
 const WINDOWS = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
 
-/**
- * The result of decoding: the text, whether invalid bytes were replaced in it, and how many trailing bytes belong to an incomplete
- * character.
- */
+/** The result of decoding: the text, whether invalid bytes were replaced, and how many trailing bytes are an incomplete character. */
 type Decoded = [text: string, isFaulty: boolean, waiting: number];
 
 export class TextEncoder {

@@ -1,9 +1,6 @@
 // What the build knows about the script's files. `src/facts.rs` writes this module anew for each script.
 
-/**
- * For each file with a source map: its original source files, and a table of positions with lines of the form `line:column origin
- * line:column`.
- */
+/** For each file with a source map: its original sources, and a position table with lines like `line:column origin line:column`. */
 export const ORIGINS: Record<string, [origins: string[], table: string]> = {};
 
 /** The globals that the author's files use, each with the source position of one use. */
@@ -27,10 +24,7 @@ export const HIDING: Record<string, string> = {};
  */
 export type LocaleCall = [name: string, locale: string | null | false, options: Record<string, unknown> | null | false];
 
-/**
- * The uses of `Intl`, and of locale methods with arguments, each with its source position and its package. The package is empty for the
- * author's own files.
- */
+/** The uses of `Intl` and of locale methods with arguments, each with its source position and package (empty for the author's files). */
 export const LOCALE_CALLS: [place: string, inPackage: string, ...call: LocaleCall][] = [];
 
 /** The source position at which the script is nested most deeply. */

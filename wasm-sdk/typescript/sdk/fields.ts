@@ -23,10 +23,7 @@ import type { MethodTimer, Timeouts } from "./timeouts.ts";
 import { report } from "./trouble.ts";
 import { type Constant, type Fields, unpack } from "./unpack.ts";
 
-/**
- * The prefix of a saved state that holds the match's fields, as opposed to what the match's own `save` returned. The number is the
- * format's version.
- */
+/** The prefix of a saved state that holds the match's fields rather than its own `save`'s result. The number is the format version. */
 export const FIELDS = '{"rookery.fields":1,';
 
 /**
@@ -35,9 +32,7 @@ export const FIELDS = '{"rookery.fields":1,';
  */
 const TIMERS = "rookery.timers";
 
-/**
- * The JSON form of a match's saved fields. The properties other than `timeouts` and `fields` are omitted when there is nothing to store.
- */
+/** The JSON form of a match's saved fields. Properties other than `timeouts` and `fields` are omitted if there is nothing to store. */
 interface SavedFields {
   timeouts: number;
   fields: unknown;
@@ -156,10 +151,7 @@ export class GameObject {
     }
   }
 
-  /**
-   * Recreates the match's object from what `save` wrote. Returns it with the saved fields, or a message that says why this version cannot
-   * load them.
-   */
+  /** Recreates the match's object from what `save` wrote. Returns it with the saved fields, or why this version cannot load them. */
   static load(logic: MatchClass, owner: Owner, ctx: Context, text: string): [GameObject, unknown] | string {
     const saved = parseDeep(text) as SavedFields;
     const {

@@ -1,5 +1,4 @@
-// Checks whether a value fits a schema type, for defaults and for inputs, and describes the valid values for error messages. Pages import
-// this file too.
+// Checks whether a default or an input fits a schema type, and describes the valid values for error messages. Pages import this too.
 
 import type { Parts, Type } from "./schema.ts";
 
@@ -48,10 +47,7 @@ export function listed(names: readonly string[]): string {
   return names.map((name) => JSON.stringify(name)).join(", ");
 }
 
-/**
- * Returns a function that creates a fresh copy of `value`, so that no two rows share a part of it. Throws if the value does not fit the
- * type.
- */
+/** Returns a function that makes a fresh copy of `value`, so no two rows share a part of it. Throws if it does not fit the type. */
 export function makerOf(type: Type, value: unknown, where = "the default"): () => unknown {
   const { kind, fields, item, key, isOptional } = type.parts;
   const need = (holds: boolean, wanted: string): void => {
@@ -93,10 +89,7 @@ export function makerOf(type: Type, value: unknown, where = "the default"): () =
   return () => value;
 }
 
-/**
- * Returns the fields of a struct type that the object `given` sets, each with its type and value. Throws for a field that the struct
- * lacks.
- */
+/** Returns the fields of a struct type that `given` sets, each with its type and value. Throws for a field that the struct lacks. */
 export function givenFields({ parts }: Type, given: unknown, where: string): [name: string, type: Type, value: unknown][] {
   if (typeof given !== "object" || given === null || Array.isArray(given)) throw new TypeError(`${where} must be an object`);
   const types = new Map(parts.fields);

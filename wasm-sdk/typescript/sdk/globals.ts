@@ -121,10 +121,7 @@ installLocale((line) => log(LEVELS.warn, line));
 const roundingAtTheTop = new Rounding(engine.host);
 engine.largeInteger = (digits, reviver) => (current?.rounding ?? roundingAtTheTop).note(digits, reviver);
 
-/**
- * The engine's message when the top level awaits something that never happens (engine/exports.c). The likely cause is a timer that is
- * still set.
- */
+/** The engine's message when the top level awaits what never happens (engine/exports.c). The likely cause is a timer still set. */
 const STALLED = "the script awaits something that does not happen while it is evaluated";
 
 engine.explain = (thrown) => `uncaught ${inspect((thrown === STALLED && leftTimer()) || thrown)}`.toWellFormed();

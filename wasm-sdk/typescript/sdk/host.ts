@@ -53,10 +53,7 @@ export interface Host {
   closeBackfill(): void;
   /** Sends a request to the backend, as JSON. Traps in a script that was built without a backend. */
   ask(request: number, json: string): void;
-  /**
-   * Receives the encoded rows of one table of synced state. Only the mock host has it: on a node, the engine's `walk` calls the node
-   * directly.
-   */
+  /** Receives the encoded rows of one synced-state table. Only the mock host has it: the engine's `walk` calls a real node directly. */
   put?: (table: number, rows: Uint8Array) => void;
   seenAt(): number;
   past(table: number, key: string | number, atMs: number): number[];

@@ -1,6 +1,5 @@
-// Validates clients' inputs against `static inputs`, and copies the fields that the schema names. No input makes it throw: it recurses
-// only as deep as the schema, and checks a collection's length before its items. Only `rounded()` numbers are rounded, as a page does
-// before it predicts.
+// Validates clients' inputs against `static inputs`, and copies the schema's fields. No input makes it throw: it recurses only as deep as
+// the schema, and checks a collection's length before its items. It rounds only `rounded()` numbers, as a page does to predict.
 
 import { fitOf, lengthOf, listed } from "./fitting.ts";
 import type { Host } from "./host.ts";
@@ -16,10 +15,7 @@ const TEXT_MAX = 4_096;
 const ITEMS_MAX = 1_024;
 const KEY_MAX = 256;
 
-/**
- * The tolerance by which a number may exceed a bound of 1, scaled up for larger bounds. It is two steps of a 32-bit float, in which many
- * clients compute.
- */
+/** How far a number may exceed a bound of 1, scaled up for larger bounds. It is two steps of a 32-bit float, as many clients use. */
 const ROUNDING = 2 ** -22;
 
 const TEXT_SHOWN_MAX = 40;
@@ -48,10 +44,7 @@ export class Inputs {
     [this.schema, this.records] = declareInputs((type.parts.variants ?? []).map(([key, variant]) => [tagsOf(key)[0], variant]));
   }
 
-  /**
-   * Creates the validator for a match class. Undefined unless its `static inputs` is a `t.tagged`, since a class may use that name for
-   * something else.
-   */
+  /** Creates a match class's validator. Undefined unless `static inputs` is a `t.tagged`, as a class may use that name otherwise. */
   static of(logic: object, codec: string, host: Pick<Host, "log">): Inputs | undefined {
     const type = Reflect.get(logic, "inputs") as Type | undefined;
     if (type?.parts?.kind !== "tagged") return undefined;

@@ -44,10 +44,7 @@ const NO_TIMERS: Timers = {
 const { parse, stringify } = JSON;
 
 export class Invocation {
-  /**
-   * The timers behind the global `setTimeout` and `setInterval`, which throw in a function. The globals use this field together with
-   * `host`.
-   */
+  /** The timers behind the global `setTimeout` and `setInterval`, which throw in a function. The globals use this field with `host`. */
   readonly timeouts = NO_TIMERS;
   readonly rounding: Rounding;
   readonly #commit: Operations;
@@ -96,10 +93,7 @@ export class Invocation {
     };
   }
 
-  /**
-   * Starts the function that `json` (a `Call`) names. Anything that it throws, other than a `Refusal`, becomes an unhandled rejection,
-   * which fails the call.
-   */
+  /** Starts the function that `json` (a `Call`) names. Any throw but a `Refusal` becomes an unhandled rejection, which fails the call. */
   async begin(json: string): Promise<void> {
     enter(this);
     const call: Call = this.rounding.hold(() => parse(json));

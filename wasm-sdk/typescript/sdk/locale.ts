@@ -1,6 +1,5 @@
 // Implements the methods with `locale` in their names for one locale: American English in UTC. The engine has no `Intl` data, and its own
-// methods ignore their arguments. These replacements warn about each argument that they cannot honour, and so does the build where it sees
-// one.
+// methods ignore their arguments. These warn about each argument that they cannot honour, as does the build where it sees one.
 
 import { GLOBALS, LOCALE_CALLS, type LocaleCall } from "./facts.ts";
 import { caller, withOrigins } from "./origins.ts";
@@ -73,10 +72,7 @@ function compare(one: string, other: string, options: Options): number {
   );
 }
 
-/**
- * Formats a number as `toLocaleString` does in American English. It rounds half away from zero, based on the decimal digits that `String`
- * shows.
- */
+/** Formats a number like `toLocaleString` in American English. It rounds half away from zero, by the digits that `String` shows. */
 function formatNumber(value: number | bigint, options: Options): string {
   const sign = value < 0 || Object.is(value, -0) ? "-" : "";
   if (typeof value === "number" && !Number.isFinite(value)) return Number.isNaN(value) ? "NaN" : `${sign}∞`;
@@ -105,9 +101,7 @@ const day = (date: Date): string => `${date.getUTCMonth() + 1}/${date.getUTCDate
 const time = (date: Date): string =>
   `${date.getUTCHours() % 12 || 12}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())} ${date.getUTCHours() < 12 ? "AM" : "PM"}`;
 
-/**
- * The locales and the options that a method supports. Each option has a list of its supported values, which is empty if all are supported.
- */
+/** The locales and options that a method supports. Each option lists its supported values; an empty list means all of them. */
 type Honoured = [locales: RegExp, options: Record<string, unknown[]>];
 
 const COLLATION = { numeric: [], sensitivity: [], caseFirst: [], ignorePunctuation: [], localeMatcher: [], usage: ["sort"] };

@@ -46,10 +46,7 @@ interface Job {
   due_ms: number;
 }
 
-/**
- * The first answer recorded under an idempotency key: a function's result as JSON, or the reason for its refusal. It has neither if a
- * match used the key.
- */
+/** The first answer under an idempotency key: a function's result as JSON, or its refusal's reason. A match's key has neither. */
 interface Receipt {
   data?: string;
   refused?: string;
@@ -111,10 +108,7 @@ export class MockBackend<S extends Script = Script> {
     return answer;
   }
 
-  /**
-   * Advances the clock: schedules fire, and each job runs when it is due. A job's exception is thrown to the test, and the job is not
-   * retried.
-   */
+  /** Advances the clock: schedules fire, and each job runs when due. A job's exception is thrown to the test, without a retry. */
   advance(ms: number): void {
     const { store } = this;
     const untilMs = Math.min(store.nowMs + Math.max(ms, 0), Number.MAX_SAFE_INTEGER);
@@ -131,9 +125,7 @@ export class MockBackend<S extends Script = Script> {
     this.#order({ hold: null });
   }
 
-  /**
-   * Makes a commit directly from the test, for example to give a player gold: `backend.commit((commit) => commit.add("ana", "gold", 50))`.
-   */
+  /** Makes a commit directly from the test, such as giving a player gold: `backend.commit((commit) => commit.add("ana", "gold", 50))`. */
   commit(write: (commit: Commit) => unknown): Committed["results"] {
     const operations = new Operations(new Requests(this.#node, new Awaited(Math.random), this.declared));
     write(operations);
@@ -282,10 +274,7 @@ export class MockBackend<S extends Script = Script> {
   }
 }
 
-/**
- * Serializes a call as a node does. A hook's data is its body verbatim, so that numbers keep all their digits, or the body as a string if
- * it is not JSON.
- */
+/** Serializes a call as a node does. A hook's data is its body verbatim, so numbers keep all digits, or as a string if it is not JSON. */
 function jsonOf(call: Call): string {
   if (call.body === undefined) return JSON.stringify(call);
   const text = call.body.replace(/^\uFEFF/, "");

@@ -1,5 +1,4 @@
-// Queues inputs until their tick, in a mock match whose manifest sets `pace`. A node also buffers some inputs against jitter, which a test
-// does not have.
+// Queues inputs until their tick in a mock match whose manifest sets `pace`. A node also buffers some against jitter, which tests lack.
 
 import type { Manifest, Seat } from "./rookery.d.ts";
 

@@ -77,9 +77,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #sights = new Map<Seat, Sight>();
   /** The ids of the players whose seats are reserved. */
   readonly #awaited: Set<string>;
-  /**
-   * The name and team of the player in each seat. `#lapsed` maps the id of each player whose grace period has run out to their old seat.
-   */
+  /** The name and team of the player in each seat. `#lapsed` maps the ids of players whose grace period ran out to their old seats. */
   readonly #players = new Map<Seat, { name: string; team: number | undefined }>();
   readonly #lapsed = new Map<string, Seat>();
   /** The name of whoever has or had each seat, including spectators. */
@@ -309,10 +307,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return this.join(name, { data, role, team: this.#players.get(seat)?.team, transferredFrom: this.id });
   }
 
-  /**
-   * Answers a scan as a node would if `stored` were the whole collection: with the entries that the scan asks for, and a cursor if more
-   * remain.
-   */
+  /** Answers a scan as a node would if `stored` were the whole collection: with the requested entries, and a cursor if more remain. */
   answerScan(request: number, stored: Entry[]): void {
     const scan = this.#node.scans.get(request);
     if (!scan) throw new Error(`request ${request} is no scan`);

@@ -1,5 +1,4 @@
-// Gives schemas access to the engine's native `create`, `step` and `stepRows` (engine/rows.c). Pages import this file too, and have no
-// engine.
+// Gives schemas the engine's native `create`, `step` and `stepRows` (engine/rows.c). Pages import this file too, and have no engine.
 
 import type { lose, stepped } from "./losses.ts";
 import type { Row } from "./schema.ts";
@@ -22,10 +21,7 @@ export interface Natives {
    * in place of maps inherit from `usedRows`.
    */
   install(types: object, usedRows: object, helpers: Helpers): void;
-  /**
-   * Registers a struct type with the native `create`, `step` and `stepRows`. For any other type, they fall back to the JavaScript methods
-   * that they replaced.
-   */
+  /** Registers a struct type with the native `create`, `step` and `stepRows`. Other types fall back to the JavaScript methods. */
   adopt(type: object, parts: { step: Plan; rows: Plan; blank: Row; names: string[]; hasMade: boolean }): void;
 }
 

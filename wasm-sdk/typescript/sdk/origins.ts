@@ -15,10 +15,7 @@ export const NAME_ITS_FILE: string =
 const BYPASS_LOADER =
   'If a loader needs this to get its .wasm, write `import module from "./node_modules/PACKAGE/NAME.wasm"`, and pass that to the loader or to `WebAssembly.instantiate`';
 
-/**
- * Returns an error's stack trace with positions in the original files, without the frames of the CommonJS glue, and with the build's hints
- * about the cause.
- */
+/** Returns an error's stack trace with original file positions, without CommonJS glue frames, and with the build's hints on the cause. */
 export function stackOf(error: Error): string {
   const stack = String(error.stack ?? "");
   // Only the parser overflows without a frame.

@@ -1,5 +1,4 @@
-// Types and helpers that the parts of the Rapier adapter share. They rely only on the names of exports and properties, which minified
-// builds keep.
+// Types and helpers shared within the Rapier adapter. They rely only on export and property names, which minified builds keep.
 
 /** Rapier's exports, or one of its objects. */
 // biome-ignore lint/suspicious/noExplicitAny: the SDK cannot import the types of a package that a project may lack.
@@ -9,10 +8,7 @@ export type Rapier = any;
 export interface Carrier {
   /** The property paths from an object of this class to each of its WebAssembly pointers. */
   paths: string[][];
-  /**
-   * Returns data for `load`, or a message that says why the object cannot be saved. Saving must not change how the object behaves
-   * afterwards.
-   */
+  /** Returns data for `load`, or a message that says why the object cannot be saved. Saving must not change the object's behaviour. */
   save(object: Rapier): object | string;
   /** Creates an object from the saved data. Only its WebAssembly pointers are used. */
   load(data: Rapier): Rapier;
@@ -27,10 +23,7 @@ export function wrap(holder: Rapier, name: string, by: (self: Rapier, call: () =
   };
 }
 
-/**
- * Makes `hook` run before a method of up to three parameters, if this version of Rapier has it. Unlike with `wrap`, a call allocates
- * nothing.
- */
+/** Makes `hook` run before a method of up to three parameters, if this Rapier has it. Unlike with `wrap`, a call allocates nothing. */
 export function before(holder: Rapier, name: string, hook: (self: Rapier, first: Rapier) => unknown): void {
   const original = holder[name];
   if (!original) return;
@@ -40,10 +33,7 @@ export function before(holder: Rapier, name: string, hook: (self: Rapier, first:
   };
 }
 
-/**
- * Returns a shallow copy of `object` as an instance of Rapier's own class `kind`. It has the same pointers, but none of a subclass's
- * methods.
- */
+/** Returns a shallow copy of `object` as an instance of Rapier's own class `kind`, with the same pointers but no subclass methods. */
 export function asPlain(kind: Rapier, object: Rapier): Rapier {
   return Object.assign(Object.create(kind.prototype), object);
 }

@@ -22,10 +22,7 @@ const WHEEL_RESULTS = ofWheel(
 
 const setterOf = (getter: string): string => `set${getter[0].toUpperCase()}${getter.slice(1)}`;
 
-/**
- * Calls each of `getters` that this version of Rapier has, and returns the results by name. With `count`, each is called for the indices
- * from 0 to `count - 1`.
- */
+/** Calls each of `getters` that this Rapier has, and returns the results by name. With `count`, each is called for 0 to `count - 1`. */
 function read(controller: Rapier, getters: string[], count?: number): Readings {
   const resultOf = (name: string): unknown =>
     count === undefined ? controller[name]() : Array.from({ length: count }, (_, index) => controller[name](index));
@@ -75,10 +72,7 @@ export function characters({ KinematicCharacterController: Controller, VectorOps
 
 export function vehicles({ DynamicRayCastVehicleController: Controller }: Rapier): Carrier {
   const kept = keptResults(Controller.prototype, ["currentVehicleSpeed", ...WHEEL_RESULTS], "updateVehicle");
-  /**
-   * For each loaded vehicle controller, how far its wheels had rotated before the load. That matters only for drawing, not for the
-   * physics.
-   */
+  /** How far each loaded vehicle controller's wheels had rotated before the load. That matters only for drawing, not for physics. */
   const turned = new WeakMap<object, number[]>();
   wrap(Controller.prototype, "wheelRotation", (one, call, [wheel]) => {
     const before = turned.get(one.raw)?.[wheel];

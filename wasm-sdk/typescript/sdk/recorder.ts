@@ -88,10 +88,7 @@ export class Recorder implements Host {
     return this.lastSeat;
   }
 
-  /**
-   * Calls `join`, and returns its refusal, if any. A refused player receives no messages, and a player kicked during `join` only those
-   * sent to them alone.
-   */
+  /** Calls `join`, and returns any refusal. A refused player gets no messages, and one kicked in `join` only those sent to them alone. */
   admit(seat: Seat, join: () => string | undefined): string | undefined {
     const joining = { seat, own: [], isKicked: false };
     this.joining = joining;

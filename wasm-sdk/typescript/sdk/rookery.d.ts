@@ -55,10 +55,7 @@ export interface Manifest {
   description?: string;
   /** Payloads are JSON values, or bytes. Default: json. */
   codec?: "json" | "binary";
-  /**
-   * What a match survives: no failure (`memory`), the loss of its node (`replicated`), or also a restart of all nodes (`stored`). Default:
-   * memory.
-   */
+  /** What a match survives: no failure (`memory`, the default), its node's loss (`replicated`), or also all nodes' restart (`stored`). */
   durability?: "memory" | "replicated" | "stored";
   /** How many times a second `tick` is called, up to 128. Default: 0. */
   tickHz?: number;
@@ -86,9 +83,7 @@ export interface Manifest {
    * and `game.queue` lead them back to it. Default: false.
    */
   comeBack?: boolean;
-  /**
-   * How long the match keeps running while nobody is in it, up to the operator's limit. `Infinity` selects that limit. Default: a minute.
-   */
+  /** How long the match keeps running while it is empty, up to the operator's limit. `Infinity` selects that limit. Default: a minute. */
   emptyMs?: number;
   /**
    * A `stored` match or a zone falls asleep when nobody has been connected for this long, and wakes when it is needed. Its timers still
@@ -293,10 +288,7 @@ export interface Outcome {
   reason?: string;
 }
 
-/**
- * Why a match ends. Messages and writes that the match makes while it handles the signal `match.ending` still take effect, but it gets no
- * answers.
- */
+/** Why a match ends. Its messages and writes while handling the signal `match.ending` still take effect, but it gets no answers. */
 export type EndReason = "finished" | "empty" | "operator" | "failed" | "draining";
 
 export type Signal =
@@ -322,10 +314,7 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   unpublish(key: string & keyof StateOf<T>, seat?: Seat): void;
   /** Syncs the state after this call, and not only after the next tick. A match without ticks syncs after every call. */
   sync(): void;
-  /**
-   * Marks a `manual()` part of the state as changed, so that the next sync reads it. `name` is its path, such as `"walls"` or
-   * `"level.walls"`.
-   */
+  /** Marks a `manual()` part of the state as changed, so the next sync reads it. `name` is its path, like `"walls"` or `"level.walls"`. */
   touch(name: string): void;
   /**
    * For lag compensation: returns a copy of a row of a map with `history()`, with its smooth fields as the sender of the current input saw
@@ -354,10 +343,7 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
    * own cannot use it.
    */
   after<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
-  /**
-   * Calls `method(ctx, ...args)` every `ms` without drift, and returns an id for `clearInterval`. Like a timer of `after`, it is saved
-   * with the fields.
-   */
+  /** Calls `method(ctx, ...args)` every `ms` without drift, and returns an id for `clearInterval`. The timer is saved with the fields. */
   every<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
   /** Calls `timer` once with this id (below 2^31). Setting the id again reschedules it. Unlike `setTimeout` it survives an upgrade. */
   setTimer(id: number, afterMs: number): void;
@@ -389,14 +375,9 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   openBackfill(seats: number): void;
   /** Withdraws the request of `openBackfill`. Players whose seats are reserved may still come. */
   closeBackfill(): void;
-  /**
-   * The number of people who watch the match without a seat. It changes at most every 2 s, and is briefly 0 after an upgrade or a restore.
-   */
+  /** How many people watch the match without a seat. It changes at most every 2 s, and is briefly 0 after an upgrade or a restore. */
   readonly watchers: number;
-  /**
-   * Adds a bookmark with this text to the match's replay, at the current time. Every viewer sees all marks. A match has at most 500, each
-   * of up to 200 bytes.
-   */
+  /** Bookmarks the current time in the match's replay with this text, for every viewer. A match has up to 500, of up to 200 bytes each. */
   mark(text: string): void;
   /** Keeps the match's recording for `days` days after its end, up to the operator's limit. `Infinity` selects that limit. */
   keepRecording(days: number): void;
@@ -556,10 +537,7 @@ export interface Rules<Hidden> {
    * that this part is or is in.
    */
   owner(field?: string): Hidden;
-  /**
-   * Shows this part of the state only to the seats whose `groups` in `t.viewers()` include the value of `field`. Without a field, the
-   * map's key is used.
-   */
+  /** Shows this part of the state only to seats whose `groups` in `t.viewers()` include `field`'s value, or by default the map's key. */
   group(field?: string): Hidden;
   /** Checks this part of the state for changes only after `ctx.touch(name)`. Use it for large parts that seldom change. */
   manual(): this;
@@ -587,10 +565,7 @@ export interface HasDefault {
 export interface Bounds {
   /** Sets the minimum value of a number, or the minimum length. */
   min(least: number): this;
-  /**
-   * Sets the maximum value of a number, or the maximum length. Without it, a text or bytes may have a length of up to 4,096, and a
-   * collection up to 1,024.
-   */
+  /** Sets a number's maximum value, or the maximum length. By default that is 4,096 for a text or bytes, and 1,024 for a collection. */
   max(most: number): this;
 }
 
@@ -599,10 +574,7 @@ export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V
 export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>>, Defaults<number>, Bounds {
   /** Makes clients interpolate this number, except across a change of more than `jump`. Steady movement then takes fewer bytes. */
   smooth(options?: { jump?: number }): this;
-  /**
-   * Rounds a `t.float`, `t.fixed` or `t.angle` in an input to its type's precision, before the page predicts with it. It then takes fewer
-   * bytes.
-   */
+  /** Rounds an input's `t.float`, `t.fixed` or `t.angle` to its type's precision before the page predicts with it. That saves bytes. */
   rounded(): this;
 }
 

@@ -14,10 +14,7 @@ export class Rounding {
 
   constructor(private readonly host: Pick<Host, "log">) {}
 
-  /**
-   * Called when an integer of at least 2^53 was parsed. Warns, unless the number prints as the same digits or a reviver takes its source
-   * text.
-   */
+  /** Called for a parsed integer of at least 2^53. Warns, unless it prints as the same digits or a reviver takes its source text. */
   note(digits: string, reviver?: { length: number }): void {
     if (this.#isTold || (reviver && reviver.length > 2) || String(Number(digits)) === digits) return;
     if (this.#isHolding) {

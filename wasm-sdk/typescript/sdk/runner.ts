@@ -1,5 +1,4 @@
-// Implements the exports of match.wit by calling the author's match class. Both the engine and the mock host call a `Runner`. WIT records
-// are passed as arrays.
+// Implements match.wit's exports by calling the author's match class, for both the engine and the mock host. WIT records are arrays.
 
 import { watchLoad, watchSave } from "./adapters.ts";
 import { type Answer, Awaited, FIRST_AWAITED, RECORDING_REQUEST, UNAWAITED } from "./awaited.ts";
@@ -42,18 +41,12 @@ export class Runner {
   /** The validator of inputs, or undefined without `static inputs`. */
   readonly inputs: Inputs | undefined;
   readonly awaited: Awaited;
-  /**
-   * The script's access to the backend, or undefined if it uses none. The engine and the mock host call its `settled` at the end of a
-   * call.
-   */
+  /** The script's access to the backend, or undefined if it uses none. The engine and mock host call its `settled` as a call ends. */
   readonly backend: Backend | undefined;
   private readonly codec: Codec;
   private readonly ctx: Context;
   private readonly starting: Starting;
-  /**
-   * The instance of the author's match class. It is created only when the match begins, so that field initializers can draw random
-   * numbers.
-   */
+  /** The instance of the author's match class. It is created only when the match begins, so field initializers can draw random numbers. */
   game: Match = {};
   private matchId = "";
   private constructed: Constructed | undefined;
@@ -144,10 +137,7 @@ export class Runner {
     else this.input(seat, n, input);
   }
 
-  /**
-   * Delivers an input that the node has already validated. The engine calls it instead of `message` for such inputs
-   * (engine/input_records.c).
-   */
+  /** Delivers an input that the node has already validated. The engine calls it instead of `message` (engine/input_records.c). */
   input(seat: number, n: number, input: unknown): void {
     if (this.game.message) this.game.message(this.ctx, seat, input, n);
     else this.lacks("message", "input_misfit", `an input of seat ${seat}`);
@@ -168,9 +158,7 @@ export class Runner {
     else this.lacks("timer", "timer_dropped", `timer ${id}`);
   }
 
-  /**
-   * Delivers mail from another match. A node appends the sender's module to `sender`, after a space. The mock host passes it in `mocked`.
-   */
+  /** Delivers mail from another match. A node appends a space and the sender's module to `sender`. The mock host uses `mocked`. */
   receive(sender: string, data: Payload, mocked?: string): void {
     const [matchId, module] = mocked === undefined ? sender.split(" ") : [sender, mocked];
     if (this.game.receive) this.game.receive(this.ctx, matchId, this.decodeForeign(data), module);
@@ -246,10 +234,7 @@ export class Runner {
     }
   }
 
-  /**
-   * Throws if the match's `save` or `load` is set but is not a method. A game may well have a field of that name, such as the load of a
-   * truck.
-   */
+  /** Throws if the match's `save` or `load` is set but is not a method. A game may well have such a field, like a truck's load. */
   private needMethod(name: "save" | "load"): void {
     const held: unknown = this.game[name];
     if (held === undefined || held === null || typeof held === "function") return;
@@ -314,10 +299,7 @@ export class Runner {
     return refusal;
   }
 
-  /**
-   * Runs `call`, and returns the message of a `Refusal` that it throws, even from an `async` method. `seat` is the joining seat if the
-   * call is a `join`.
-   */
+  /** Runs `call`, and returns the message of a `Refusal` it throws, even from an `async` method. `seat` is a `join`'s joining seat. */
   private refusalOf(call: () => unknown, seat?: number): string | undefined {
     try {
       const result = call();
@@ -347,10 +329,7 @@ export class Runner {
     isLate = true;
   }
 
-  /**
-   * Finishes a match that refuses after its `start` or `load` call has already returned. The node passes the reason to the joins that are
-   * waiting.
-   */
+  /** Finishes a match that refuses after its `start` or `load` call has returned. The node passes the reason to the waiting joins. */
   private refuseLate(reason: string): void {
     this.ctx.finish(this.manifest.codec === "json" ? { refused: reason } : reason);
   }

@@ -6,10 +6,7 @@ import type { Manifest, MatchClass, Random } from "./rookery.d.ts";
 /** The exports of a script. It has a match, a backend, or both. */
 export interface Script {
   default?: MatchClass<object>;
-  /**
-   * The manifest of a script that has no match class. Without it, the module is named after the script's file, or for `match.ts` after its
-   * directory.
-   */
+  /** The manifest of a script with no match class. Without it, the module is named after the file, or for `match.ts` its directory. */
   manifest?: Pick<Manifest, "name" | "version" | "cpuMs">;
   functions?: Functions;
   jobs?: Jobs;
@@ -19,10 +16,7 @@ export interface Script {
   schedules?: Schedules;
 }
 
-/**
- * Handlers by name, each of which takes a context of type `C` and the call's data. Nothing checks that data, so validate what players
- * send.
- */
+/** Handlers by name. Each takes a context of type `C` and the call's data. Nothing checks that data, so validate what players send. */
 type Handlers<C> = Record<string, { handle(ctx: C, data: unknown): unknown }["handle"]>;
 
 /** The backend functions that players and operators can call: `export const functions = { … } satisfies Functions`. */
@@ -56,8 +50,7 @@ export interface Gates {
   enter?(ctx: FunctionContext, data: Entering): unknown;
   /**
    * Called before a client watches a match of this module without a seat. Without this gate, nobody may watch. Return `true` to allow the
-   * audience's view and the views of the viewer's own seats. `{ seats: [1, 3] }` or `{ seats: "all" }` also allows the views of other
-   * seats.
+   * audience's view and those of the viewer's own seats. `{ seats: [1, 3] }` or `{ seats: "all" }` also allows other seats.
    */
   watch?(ctx: FunctionContext, asked: Viewing): unknown;
   /**
@@ -149,10 +142,7 @@ export interface Services {
   http(endpoint: string, request?: HttpRequest): Promise<HttpAnswer>;
 }
 
-/**
- * The API of a backend function. A function reads first, and its writes are committed when it returns. If what it read has changed by
- * then, it runs again.
- */
+/** A backend function's API. A function reads first, and its writes commit when it returns. If what it read has changed, it reruns. */
 export interface CallContext extends Services {
   /** Who made the call. For a public read (`"read"`), `commit`, `http`, `createMatch` and `resetCode` throw. */
   caller: "player" | "operator" | "job" | "hook" | "gate" | "read";
@@ -228,10 +218,7 @@ export interface Commit {
    * `reason` is recorded in the counter's ledger.
    */
   add(owner: Owner, name: string, amount: number, options?: { floor?: number; ceiling?: number; reason?: string }): this;
-  /**
-   * Writes a value. With `version`, the commit is refused unless the stored value has that version. A version of "" requires that no value
-   * exists yet.
-   */
+  /** Writes a value. With `version`, the commit is refused unless the stored value has that version, or for "" does not exist yet. */
   put(owner: Owner, collection: string, key: string, value: unknown, options?: { version?: string }): this;
   delete(owner: Owner, collection: string, key: string, options?: { version?: string }): this;
   /** Submits a score to a board that is in `export const leaderboards`. */

@@ -8,10 +8,7 @@ import type { Reference, Table, Tables } from "./tables.ts";
 /** A row of the viewers' table. */
 type Viewer = [x?: number, y?: number, radius?: number, follows?: Seat, all?: boolean];
 
-/**
- * The hysteresis of `near`: a visible row stays visible up to this multiple of the radius, or of the distance of a row that `max` leaves
- * out.
- */
+/** The hysteresis of `near`: a row stays visible up to this multiple of the radius, or of the distance of a row that `max` omits. */
 const STAYS = 1.1;
 
 export class Sight {
@@ -31,10 +28,7 @@ export class Sight {
     this.look();
   }
 
-  /**
-   * Updates which rows are near the seat. Call it after every sync, because a row that is already near stays visible at a greater
-   * distance.
-   */
+  /** Updates which rows are near the seat. Call it after every sync, since a row already near stays visible at a greater distance. */
   look(): void {
     this.#tables.forEach(({ key, see }, table) => {
       if (!see?.near) return;

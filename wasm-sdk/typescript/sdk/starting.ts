@@ -1,5 +1,4 @@
-// Keeps joins waiting while an `async start` runs. It does so by setting a timer whose id is in the manifest: the node seats nobody while
-// that timer is set.
+// Keeps joins waiting while an `async start` runs, by setting a timer whose id is in the manifest. The node seats nobody while it is set.
 
 import type { Awaited } from "./awaited.ts";
 import { engine, type Host } from "./host.ts";
@@ -27,10 +26,7 @@ export class Starting {
     result.then(end, end);
   }
 
-  /**
-   * Lets joins proceed if `start` no longer blocks them, and otherwise restarts the stall timeout. Called after `start`, and after each
-   * answer to a request.
-   */
+  /** Lets joins proceed if `start` no longer blocks them, or else restarts the stall timeout. Called after `start` and each answer. */
   advance(): void {
     if (!this.isPending) return;
     engine.settle();

@@ -68,10 +68,7 @@ class Unfit {
   ) {}
 }
 
-/**
- * Serializes the graph of objects at `root` to a JSON value. `known` are objects that are not saved because the loading side has its own,
- * such as the match.
- */
+/** Serializes the object graph at `root` to a JSON value. `known` objects, such as the match, are not saved: the loader has its own. */
 export function pack(root: unknown, classes: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
   const numbers = new Map(known.map((object, number) => [object, number]));
   const kinds = new ClassWriter(classes, surroundings);
@@ -81,10 +78,7 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
    */
   const remade = new Map<unknown, unknown[]>();
   const savedAs = new Map<unknown, unknown>();
-  /**
-   * The WebAssembly pointers that are still to be packed. They come last, since the object that owns a pointer may be met after others
-   * that share it.
-   */
+  /** The WebAssembly pointers still to be packed. They come last, since a pointer's owner may be met after others that share it. */
   const pointers: [pointer: object, packed: unknown[], unfit: string][] = [];
   /** Maps each buffer that was written as part of a view to the object number of that view. */
   const viewed = new Map<object, number>();
@@ -154,10 +148,7 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return index === undefined ? ["instance", packed, name] : ["instance", packed, name, index];
   }
 
-  /**
-   * Registers a value that the loader will recreate, and returns the start of its packed form for the caller to complete. Throws for a
-   * top-level value.
-   */
+  /** Registers a value for the loader to recreate, and returns its packed form for the caller to complete. Throws for a top-level value. */
   function remake(value: object, form: string, what: string): unknown[] {
     if (surroundings && isTopLevel(value))
       throw new Unfit(value, `${what} from the top level, of which a new version has its own. Make it in a field, or in \`start\``);
@@ -303,10 +294,7 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
   }
 }
 
-/**
- * Whether the first `count` properties are ordinary ones, as an assignment creates them: writable, enumerable and configurable, with a
- * string key.
- */
+/** Whether the first `count` properties are as an assignment creates them: writable, enumerable and configurable, with a string key. */
 function areOrdinary(object: object, keys: (string | symbol)[], count: number): boolean {
   for (let at = 0; at < count; at++) {
     const property = getOwnPropertyDescriptor(object, keys[at]) as PropertyDescriptor;

@@ -10,10 +10,7 @@ import type { Parts, Row, Type } from "./schema.ts";
 export type Round = (value: never) => unknown;
 export type Step = (row: never, input: unknown, change: (row: unknown, input: unknown) => unknown) => unknown;
 
-/**
- * Describes how to round one part of a row. A struct has `names` and a nested plan for each of them. A list or a map has one nested plan
- * for all its items.
- */
+/** How to round one part of a row. A struct has `names` and a nested plan for each. A list or map has one nested plan for all items. */
 export interface Plan extends Loss {
   /** The rounding function if this part of the row is a number, and otherwise undefined. */
   round: ((value: unknown) => unknown) | undefined;
@@ -70,10 +67,7 @@ export function holdAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unk
   return had;
 }
 
-/**
- * After a step, rounds the numbers under `key` that the step has changed, and restores the exact values of the others. `had` is the result
- * of `holdAt`.
- */
+/** After a step, rounds the numbers under `key` that it changed, and restores the others' exact values. `had` comes from `holdAt`. */
 export function releaseAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unknown, had: Held): void {
   const value = holder instanceof Map ? holder.get(key) : holder[key as string];
   const kept = releaseOne(plan, value, had);
@@ -124,10 +118,7 @@ function holdItems(plan: Plan, all: object): Held {
   return held;
 }
 
-/**
- * After a step, rounds the numbers in an object that the step has changed, and restores the exact values of the others. `held` is the
- * result of `hold`.
- */
+/** After a step, rounds the object's numbers that it changed, and restores the others' exact values. `held` comes from `hold`. */
 export function release(plan: Plan, object: unknown, held: Held): void {
   if (typeof object !== "object" || object === null) return;
   const names = plan.names;

@@ -1,5 +1,4 @@
-// Implements a match's access to storage and content, both as numbered requests and as awaited ones. Both use only match.wit, so they need
-// no backend.
+// Implements a match's access to storage and content, as numbered or awaited requests. Both use only match.wit, and need no backend.
 
 import { natural, optionsOf, text } from "./arguments.ts";
 import { type Answer, type Awaited, type EntryRow, entriesOf } from "./awaited.ts";

@@ -55,10 +55,7 @@ export class Synced {
     if (this.host === engine.host) ctx.asSeen = engine.seeing(this, this.plainMaps(), ctx.asSeen);
   }
 
-  /**
-   * Returns the maps for which the engine can run `ctx.asSeen` natively. Each has its table's index, and the atoms (interned names) of its
-   * smooth fields.
-   */
+  /** Returns the maps for which the engine can run `ctx.asSeen` natively, each with its table index and smooth fields' interned names. */
   private plainMaps(): Record<string, Uint32Array> {
     const plans: Record<string, Uint32Array> = {};
     for (const [name, { table, path, hasTextKeys, smooth }] of this.remembered) {

@@ -1,5 +1,4 @@
-// Converts a schema to the tables of docs/reference/state-tables.md. For a schema that cannot be converted, it throws an error that names
-// the offending part.
+// Converts a schema to the tables of docs/reference/state-tables.md. If it cannot, it throws an error that names the offending part.
 
 import type { Parts, Rule, Scalar, Type } from "./schema.ts";
 
@@ -51,14 +50,9 @@ export class Tables {
   readonly names: string[] = [];
   /** For each table the type of its map, list or single value. */
   readonly types: Type[] = [];
-  /**
-   * Maps each table with a `near` rule to where seats have their positions: a table keyed by seat, and the indices of its position fields.
-   */
+  /** Maps each table with a `near` rule to where seats' positions are: a table keyed by seat, and its position fields' indices. */
   readonly eyes = new Map<number, { table: number; fields: number[] }>();
-  /**
-   * The values that have a `default()`, each with the table in whose rows it is. A value with a visibility rule is not listed under the
-   * row that holds it.
-   */
+  /** The values with a `default()`, each with its table. A value with a visibility rule is not listed under the row that holds it. */
   readonly presets: { table: number; path: string[]; make: () => unknown }[] = [];
   /** The deferred steps that resolve visibility rules. They run once all fields are known, since a rule may name a later field. */
   readonly #rules: (() => void)[] = [];

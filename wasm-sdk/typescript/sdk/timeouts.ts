@@ -9,10 +9,7 @@ import { report } from "./trouble.ts";
 /** The first timer id that the SDK assigns itself. Lower ids belong to `ctx.setTimer`. */
 export const FIRST_TIMEOUT = 2 ** 31;
 
-/**
- * The tolerance for floating-point error in the periods of `ctx.every`. Three periods of 1000 / 60 ms then make 50 ms, whichever way the
- * division was rounded.
- */
+/** The tolerance for float error in the periods of `ctx.every`. Three periods of 1000 / 60 ms then make 50 ms, however they round. */
 const ROUNDING_MS = 0.001;
 
 /** The longest delay of a node's timer: 32 bits of milliseconds, or 49 days. A longer timer is set again until it is due. */
@@ -55,9 +52,7 @@ export class Timeouts {
     return id;
   }
 
-  /**
-   * Implements `ctx.setTimer`. A delay that is too long for the node's timers is kept like a timer of `ctx.after`, but under the given id.
-   */
+  /** Implements `ctx.setTimer`. A delay too long for the node's timers is kept like a timer of `ctx.after`, but under the given id. */
   setNumbered(id: number, ms: unknown): void {
     const [afterMs, { game }] = [delayOf(ms), this.owner];
     if (afterMs > DELAY_MS_MAX && afterMs < Infinity && game.save) {

@@ -1,5 +1,4 @@
-// Deserializes what `state.ts` has packed. That file describes the format. Nothing here recurses, because earlier versions wrote states of
-// any depth.
+// Deserializes what `state.ts` packed; that file describes the format. Nothing here recurses, as older states can have any depth.
 
 import { adapters } from "./adapters.ts";
 import { arrow, bound, type Maker } from "./arrows.ts";
@@ -23,15 +22,9 @@ export interface Surroundings {
   classes: SavedClass[];
   /** The functions that the constructor has put into fields. */
   made: Map<string, unknown>;
-  /**
-   * An output list, to which `unpack` adds the names of the constants that this version lacks. The fields get copies of their saved values
-   * instead.
-   */
+  /** An output list, to which `unpack` adds the names of constants this version lacks. The fields get copies of their saved values. */
   missing: string[];
-  /**
-   * An output list, to which `unpack` adds the calls of the `link` functions of `defineSave`. They must run after the match has got its
-   * fields.
-   */
+  /** An output list, to which `unpack` adds the calls of `defineSave`'s `link` functions. They must run after the match has its fields. */
   links: (() => void)[];
 }
 
@@ -336,10 +329,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   return pieces[0];
 }
 
-/**
- * Defines an object's saved properties. A property that holds a `Pending` stays configurable for now, and `lockLater` gets its final
- * flags.
- */
+/** Defines an object's saved properties. One that holds a `Pending` stays configurable for now, and `lockLater` gets its final flags. */
 function define(
   object: object,
   properties: unknown[],
@@ -366,10 +356,7 @@ function canStandFor(constant: unknown, copy: object, hasChanged: boolean): cons
   return !(hasChanged && copy instanceof RegExp && String(copy) !== String(constant));
 }
 
-/**
- * Overwrites a constant with the contents of its saved copy. Returns false if the constant does not allow that, for example because it is
- * frozen.
- */
+/** Overwrites a constant with its saved copy's contents. Returns false if the constant does not allow that, such as when frozen. */
 function overwrite(constant: object, copy: object): boolean {
   if (constant instanceof ArrayBuffer) new Uint8Array(constant).set(new Uint8Array(copy as ArrayBuffer));
   if (constant instanceof Date) Date.prototype.setTime.call(constant, Date.prototype.getTime.call(copy));

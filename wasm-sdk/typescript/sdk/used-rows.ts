@@ -6,10 +6,7 @@ import { observed, stepped } from "./losses.ts";
 import type { Row } from "./schema.ts";
 import { type Held, holdAt, type Plan, releaseAt } from "./stepping.ts";
 
-/**
- * Runs `change` on a proxy of `state` that rounds the rows as they are used. `fields` has the rounding plans of the root's fields that
- * contain numbers.
- */
+/** Runs `change` on a proxy of `state` that rounds rows as they are used. `fields` has the plans for root fields that contain numbers. */
 export function stepRows(fields: ReadonlyMap<string, Plan>, state: Row, change: (state: Row) => unknown): unknown {
   /** The root's fields that the step has used. A map has its `UsedRows` wrapper, and any other field its values from before the step. */
   const used = new Map<string, UsedRows | Held>();

@@ -1,5 +1,4 @@
-// The SDK's side of engine/state.c: builds the plan by which the engine walks a match's synced state, and turns the invalid values that it
-// finds into messages.
+// The SDK's side of engine/state.c: builds the engine's plan for walking synced state, and turns invalid values it finds into messages.
 
 import { isProxy } from "./contents.ts";
 import { bitsOf, decidesOf } from "./deciding.ts";

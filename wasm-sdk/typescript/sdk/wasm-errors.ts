@@ -19,10 +19,7 @@ export function unswallowed<Result>(run: () => Result): Result {
   }
 }
 
-/**
- * Wraps an SDK function that replaces a WebAssembly instruction, so that its failure is a trap, even in a module through which exceptions
- * can propagate.
- */
+/** Wraps an SDK function that replaces a WebAssembly instruction, so its failure traps even in a module that propagates exceptions. */
 export function trapping<Values extends unknown[], Result>(run: (...values: Values) => Result): (...values: Values) => Result {
   return (...values) => {
     try {

@@ -1,5 +1,4 @@
-// Implements `WebAssembly.Module` and `WebAssembly.Instance`. The build does the parsing and compiling of a module
-// (node/runtime/src/wasm/preinit/packages.rs).
+// Implements `WebAssembly.Module` and `WebAssembly.Instance`. The build parses and compiles (node/runtime/src/wasm/preinit/packages.rs).
 
 import { memoryOwners } from "./adapters.ts";
 import { engine } from "./host.ts";
@@ -9,9 +8,7 @@ import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
 import { Memory, windowOf } from "./wasm-memory.ts";
 import { type Callable, type Service, serve, Table, type TableType } from "./wasm-table.ts";
 
-/**
- * An export of a WebAssembly module. Functions and globals are identified by entries of the module's dispatcher, and a table by its index.
- */
+/** An export of a WebAssembly module. Functions and globals are identified by the module's dispatcher entries, and a table by index. */
 type Export = { name: string } & (
   | { kind: "function"; entry: number }
   | { kind: "memory" }
@@ -49,10 +46,7 @@ function bytesOf(source: unknown): Uint8Array {
   throw new TypeError("a module of WebAssembly is made of an ArrayBuffer or a view of one");
 }
 
-/**
- * Implements `WebAssembly.validate`. It returns whether a match can run the module, so that a package that probes for features picks a
- * build that works.
- */
+/** Implements `WebAssembly.validate` as whether a match can run the module, so a package probing for features picks a working build. */
 export function validate(source: unknown): boolean {
   mustBeOpen();
   return !("error" in ask<Read>({ validate: {} }, bytesOf(source)));
@@ -117,10 +111,7 @@ export class Tag {
   }
 }
 
-/**
- * Resolves a module's imports against `given`. Returns the functions and signatures that `addInstance` takes, and the memory if there is
- * one.
- */
+/** Resolves a module's imports against `given`. Returns the functions and signatures for `addInstance`, and the memory, if any. */
 function link({ owner, interface: { imports, memory: pages } }: Read, given: Imports | undefined): [unknown[], Memory | undefined] {
   const functions: unknown[] = [];
   let memory: Memory | undefined;

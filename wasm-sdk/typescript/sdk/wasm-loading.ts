@@ -17,10 +17,7 @@ export function closeLoading(): void {
 
 let acting: string | undefined;
 
-/**
- * Runs `run` with `whose` as the package or file that `owner()` returns. This is needed after an `await`, when the stack no longer shows
- * the caller.
- */
+/** Runs `run` with `owner()` returning the package or file `whose`. After an `await`, the stack no longer shows the caller. */
 export function actFor<Result>(whose: string, run: () => Result): Result {
   acting = whose;
   try {
@@ -41,10 +38,7 @@ export function refusal(why: string, whose: string = owner()): string {
   return `the WebAssembly of ${whose} ${why}`;
 }
 
-/**
- * Returns a file that the build has embedded. The build puts a call of this in place of a long base64 string, or of the bytes of an
- * imported `.wasm`.
- */
+/** Returns a file that the build embedded. The build replaces a long base64 string, or an imported `.wasm`'s bytes, with this call. */
 export function embedded(name: string, isText = true): string | Uint8Array | undefined {
   mustBeOpen();
   return engine.wasm.file(name, isText);
@@ -67,10 +61,7 @@ export function now(): number {
   return isOpen ? 0 : Date.now();
 }
 
-/**
- * Resolves a URL that a loader fetches to the address of an embedded file. Without a page the URL's path means nothing, so only the file's
- * name is matched.
- */
+/** Resolves a URL that a loader fetches to an embedded file's address. Only the file name is matched, as paths need a page. */
 function addressOf(url: string): string {
   if (/^(data|rookery):/.test(url)) return url;
   const name = url.replace(/[?#].*/, "").replace(/^.*\//, "");
@@ -138,9 +129,7 @@ export class Response {
     return this.url.replace(/^rookery:file\/\d+\//, "") || "the response";
   }
 
-  /**
-   * Decodes the body as UTF-8, and throws for invalid bytes. A browser would substitute U+FFFD, but the build can tell the author instead.
-   */
+  /** Decodes the body as UTF-8, and throws for invalid bytes. A browser would substitute U+FFFD, but the build can tell the author. */
   #decode(): string {
     try {
       return new TextDecoder("utf-8", { fatal: true }).decode(this.content);

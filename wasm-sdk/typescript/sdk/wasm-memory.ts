@@ -112,10 +112,7 @@ export class Memory {
     return before;
   }
 
-  /**
-   * Resizes the memory to `pages`, and returns whether it could. If it needs a new block, it asks for `wanted` spare pages, or fewer when
-   * the heap is short.
-   */
+  /** Resizes the memory to `pages`, and returns whether it could. A new block gets `wanted` spare pages, or fewer if the heap is short. */
   #resize(pages: number, wanted: number): boolean {
     if (pages > PAGES_MAX) return false;
     for (let spare = Math.min(wanted, (this.#maximum ?? PAGES_MAX) - pages); pages > this.#capacity || !this.#base; spare >>= 1) {

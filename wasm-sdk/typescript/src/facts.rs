@@ -80,8 +80,7 @@ fn package_of(file: &str) -> Option<(&str, &str)> {
     Some((&file[..end], &file[start..end]))
 }
 
-/// Finds the packages that keep state in their own variables, or import one that does. Maps each package's directory to a description of
-/// one such variable.
+/// Finds packages that keep state in their own variables, or import one that does. Maps each one's directory to a note on such a variable.
 fn hiding(graph: &Graph) -> BTreeMap<&str, String> {
     let mut files = BTreeMap::<&str, Vec<usize>>::new();
     for (index, module) in graph.modules.iter().enumerate() {

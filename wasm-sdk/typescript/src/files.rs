@@ -50,8 +50,7 @@ impl Files {
         }
     }
 
-    /// Whether `module` may use the file at `path` as data. An installed package may not use the author's files, because a page would make
-    /// them public.
+    /// Whether `module` may use the file at `path` as data. Installed packages may not use the author's files, which a page would publish.
     pub(crate) fn is_open_to(&self, module: &str, path: &Path) -> bool {
         !is_installed(module) || is_installed(&self.name(&real(path)))
     }

@@ -14,8 +14,7 @@ use crate::{ScriptError, data, glue, urls, wasm};
 /// The prefix of the names of built-in modules, which are not files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
 
-/// The name of the module with the runtime helpers for CommonJS. `EMPTY` is the module that replaces a file which a package leaves out in
-/// browsers.
+/// The name of the module with the CommonJS runtime helpers. `EMPTY` is the module that replaces a file a package omits in browsers.
 pub(crate) const INTEROP: &str = "rookery:commonjs.ts";
 const EMPTY: &str = "rookery:empty.cjs";
 
@@ -57,8 +56,7 @@ impl Runner {
 
 /// The settings of one build: its entry modules, where it will run, and its size limits.
 pub(crate) struct Target<'a> {
-    /// The built-in modules, as pairs of a name without the prefix [`BUILT_IN`] and source text. The first `entries` of them are the entry
-    /// modules.
+    /// The built-in modules, as pairs of a name without the prefix [`BUILT_IN`] and source text. The first `entries` are entry modules.
     pub(crate) built_in: Vec<(&'a str, &'a str)>,
     pub(crate) entries: usize,
     /// The built-in modules that the author may import, as pairs of the import specifier and the built-in module's name.
@@ -83,8 +81,7 @@ pub(crate) struct Graph {
 
 pub(crate) struct Module {
     pub(crate) source: Arc<Source>,
-    /// For each of the module's imports, the index of the imported module. An import that cannot be resolved but may never run has the
-    /// error message instead.
+    /// The index of the module that each import refers to. An unresolvable import that may never run has the error message instead.
     pub(crate) imported: Vec<Result<usize, String>>,
     pub(crate) is_written_for_node: bool,
     /// The first import that led to this module: the index of the importing module, and the import's offset in it.
@@ -253,8 +250,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Adds a warning at an offset of `source`, unless that is a package's file. Packages are full of code for other platforms that never
-    /// runs.
+    /// Adds a warning at an offset of `source`, unless it is a package's file. Packages are full of dead code for other platforms.
     fn warn(&mut self, source: &Source, at: usize, why: &str) {
         if !is_installed(&source.name) {
             let place = crate::error::place(&source.name, &source.text, at);

@@ -284,8 +284,7 @@ impl Linker<'_> {
             || imports.any(|(import, imported)| import.is_require() && *imported == Ok(index))
     }
 
-    /// Returns the statement that the generated `require` runs for one specifier. Adds the import that it needs to `head`, under the name
-    /// `local`.
+    /// Returns the statement that the generated `require` runs for one specifier. Adds the import it needs to `head`, named `local`.
     fn required(&self, imported: &Result<usize, String>, local: &str, head: &mut String) -> String {
         let imported = match imported {
             Ok(imported) => *imported,

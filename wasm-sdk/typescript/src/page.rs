@@ -32,8 +32,7 @@ impl Project {
         &self.page_warnings
     }
 
-    /// The asset files that the last [`Project::page`] build refers to as `new URL("file", import.meta.url)`, by their paths relative to
-    /// the page's scripts.
+    /// The assets that the last [`Project::page`] build names in `new URL("file", import.meta.url)`, by path relative to its scripts.
     pub fn page_assets(&self) -> &BTreeMap<String, PathBuf> {
         &self.page_assets
     }

@@ -25,8 +25,7 @@ const NODE: &str = "assert async_hooks buffer child_process cluster console cons
     timers tls trace_events tty url util v8 vm wasi worker_threads zlib";
 
 const OWN_EXTENSIONS: [&str; 7] = ["ts", "js", "mts", "mjs", "cts", "cjs", "json"];
-/// The file extensions to try in an installed package, with JavaScript first. A package may ship its sources beside what was compiled from
-/// them.
+/// The file extensions to try in an installed package, JavaScript first. A package may ship its sources beside the compiled files.
 const INSTALLED_EXTENSIONS: [&str; 7] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts"];
 
 /// The kind of reference that is being resolved. It selects the conditions, the `package.json` fields and the file extensions that apply.
@@ -159,8 +158,7 @@ impl<'f> Resolver<'f> {
         Err(format!("there is no file {}{hint}", self.files.name(&path)))
     }
 
-    /// Finds the file for `path`, which `specifier` has resolved to. It is tried only as a directory if the specifier ends in a slash or a
-    /// dot.
+    /// Finds the file for `path`, which `specifier` resolved to. If the specifier ends in a slash or a dot, only a directory is tried.
     fn as_written(&mut self, path: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
         match specifier.rsplit('/').next() {
             Some("" | "." | "..") => self.directory(path, verb),
@@ -263,8 +261,7 @@ impl<'f> Resolver<'f> {
         })
     }
 
-    /// Resolves a subpath through a package's `exports`. `rest` is the specifier after the package's name: empty, or beginning with a
-    /// slash.
+    /// Resolves a subpath through a package's `exports`. `rest` is the specifier after the package name: empty, or starting with `/`.
     fn exported(&mut self, package: &Package, name: &str, rest: &str, verb: Verb) -> Result<PathBuf, String> {
         let (exports, path) = (package.manifest.get("exports"), format!(".{rest}"));
         let entry = match exports.fields().first() {
@@ -333,8 +330,7 @@ impl<'f> Resolver<'f> {
         found.ok_or_else(|| format!("{manifest} names {target}, which is no file of that package; is it built?"))
     }
 
-    /// Applies the `browser` field of the file's package. Returns the file's replacement, the file itself, or `None` if the field disables
-    /// it.
+    /// Applies the `browser` field of the file's package. Returns the replacement, the file itself, or `None` if the field disables it.
     fn for_browsers(&mut self, file: PathBuf, verb: Verb) -> Result<Option<PathBuf>, String> {
         let Some(package) = self.package_of(&file)? else {
             return Ok(Some(file));

@@ -1,5 +1,4 @@
-//! Defines a source file as a build uses it, with its text, its JavaScript and the source map that it came with, and the cache of such
-//! files.
+//! Defines a build's source file, with its text, its JavaScript and the source map that it came with, and the cache of such files.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -44,20 +43,17 @@ struct InputMap {
 /// The tables with which the engine maps positions in linked code back to the author's files.
 #[derive(Debug, Default)]
 pub(crate) struct ForEngine {
-    /// The position table. Each entry has a line and a column in the linked code, then the line and the column in the source file, all
-    /// counted from 0.
+    /// The position table. Each entry has a line and column in the linked code, then those in the source file, all counted from 0.
     pub(crate) places: Vec<[u32; 4]>,
     /// `places`, serialized for the bundle.
     pub(crate) encoded: Vec<u8>,
     /// The names of the original sources of this file, if it has a source map.
     pub(crate) origins: Vec<String>,
-    /// Maps positions in this file to its original sources, with one line `line:column origin line:column` for each, as `sdk/origins.ts`
-    /// reads it.
+    /// Maps this file's positions to its original sources, one `line:column origin line:column` per line, as `sdk/origins.ts` reads it.
     pub(crate) table: String,
 }
 
-/// Caches compiled source files between builds, so that a change to one file does not recompile all packages. It keeps the latest version
-/// of each file.
+/// Caches the latest compiled version of each source file between builds, so a change to one file does not recompile all packages.
 #[derive(Debug, Default)]
 pub struct Cache(Mutex<Sources>);
 

@@ -58,8 +58,7 @@ pub(crate) enum ClassFields {
     /// They become standard JavaScript class fields.
     #[default]
     Defined,
-    /// They become assignments in the constructor, after those of its parameter properties. A field without an initial value only declares
-    /// a type.
+    /// Fields become assignments in the constructor, after its parameter properties. One without an initial value only declares a type.
     Assigned,
 }
 

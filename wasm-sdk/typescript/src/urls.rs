@@ -50,8 +50,7 @@ impl FileUrl {
     }
 }
 
-/// Whether a file must be left out of a page even though a module names it. Code for Node.js may name `.env` or a node's database, for
-/// example.
+/// Whether a page must omit a file even though a module names it. For example, code for Node.js may name `.env` or a node's database.
 pub(crate) fn is_private(file: &str) -> bool {
     let is_private = |part: &str| part == "rookery-data" || part.starts_with('.') && part != "..";
     !is_installed(file) && file.split('/').any(is_private)

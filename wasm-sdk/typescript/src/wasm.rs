@@ -107,8 +107,7 @@ pub(crate) fn without_named_exports(code: &str) -> &str {
     code.find("\nconst it0 = ").map_or(code, |at| &code[..=at])
 }
 
-/// Returns a JavaScript expression for the bytes of the `.wasm` file beside a script. The error message is written to follow the script's
-/// name.
+/// Returns a JavaScript expression for the bytes of the `.wasm` beside a script. The error is worded to follow the script's name.
 pub(crate) fn bytes_beside(files: &mut Files, script: &Path, file: &str) -> Result<String, String> {
     let path = parent(script).join(file);
     if !files.is_open_to(&files.name(script), &path) {
@@ -185,14 +184,12 @@ pub(crate) struct Taken {
     fetched: BTreeMap<PathBuf, String>,
     bytes: u64,
     data_bytes: u64,
-    /// Whether any file other than a package's loader uses `fetch`. If none does, the files that the author's code names are assumed to be
-    /// only for the page.
+    /// Whether any file but a package's loader uses `fetch`. If not, files that the author's code names are taken to be only for the page.
     fetches: bool,
 }
 
 impl Taken {
-    /// Moves WebAssembly and fetched files out of the modules' code, and returns them. It relies on the code as oxc has printed it, with
-    /// double-quoted strings.
+    /// Moves WebAssembly and fetched files out of the modules' code, and returns them. It relies on oxc's output, with double quotes.
     pub(crate) fn out_of(modules: &mut [Linked], files: &mut Files) -> Result<Self, ScriptError> {
         let imported = modules
             .iter()

@@ -1,5 +1,4 @@
-// Simulates a bad network for a page's `WebTransport`. Unlike a lost WebSocket frame, a lost datagram is not resent, and delays nothing
-// behind it.
+// Simulates a bad network for a page's `WebTransport`. Unlike a WebSocket frame, a lost datagram is not resent and delays nothing.
 
 /** Delivers a datagram late, or never. */
 export type Pass = (datagram: Uint8Array, deliver: () => void) => void;

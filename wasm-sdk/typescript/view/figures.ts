@@ -52,10 +52,7 @@ export function showFigures(modules: Module[], figures: typeof before): void {
   before = figures;
 }
 
-/**
- * Updates the list of a module's errors and warnings. It reuses the list's elements, so that an expanded example stays open while its
- * count rises.
- */
+/** Updates the list of a module's errors and warnings. It reuses elements, so an expanded example stays open while its count rises. */
 function showTrouble(list: HTMLElement, trouble: Figures["trouble"]): void {
   while (list.children.length > trouble.length) list.lastElementChild?.remove();
   for (const [index, { kind, count, example, place }] of trouble.entries()) {

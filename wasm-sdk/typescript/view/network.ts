@@ -16,10 +16,7 @@ function sizeOf(frame: Parameters<WebSocket["send"]>[0]): number {
 /** The first byte of a frame of synced state. */
 const STATE_MARK = 0xc1;
 
-/**
- * Merges one connection's incoming frames from its WebSocket and its datagrams, and reports each once and in order, as the page's client
- * gets them.
- */
+/** Merges a connection's incoming WebSocket and datagram frames, and reports each once and in order, as the page's client gets them. */
 class Order {
   private readonly incoming = new Incoming();
   private isText = false;

@@ -1,5 +1,4 @@
-// Shows the synced state of the players' matches, whole or as any seat sees it, with the size of each table. The data is fetched from the
-// match's node.
+// Shows the synced state of the players' matches, whole or as any seat sees it, with each table's size. It comes from the match's node.
 
 /** A match's synced state with its seats and table sizes, as node/admin/src/ops/state.rs returns it. */
 export interface StateView {
@@ -11,10 +10,7 @@ export interface StateView {
 /** The most characters of the state that are shown. More would make the view slower than the game. */
 const CHARACTERS_SHOWN = 20_000;
 
-/**
- * Fetches a match's synced state, whole or as `seat` sees it. Resolves to undefined if the node does not answer, or has no such match or
- * seat.
- */
+/** Fetches a match's synced state, whole or as `seat` sees it. Undefined if the node does not answer, or has no such match or seat. */
 export function fetchState(match: string, seat: string): Promise<StateView | undefined> {
   const asked = fetch(`/dev/matches/${encodeURIComponent(match)}/state${seat && `?seat=${seat}`}`);
   return asked.then((answer) => (answer.status === 200 ? answer.json() : undefined)).catch(() => undefined);

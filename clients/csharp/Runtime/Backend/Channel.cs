@@ -64,9 +64,7 @@ namespace Rookery
         /// <summary>The players who joined, and those who left. <see cref="Members"/> is already updated.</summary>
         public event Action<IReadOnlyList<string>, IReadOnlyList<string>>? MembersChanged;
 
-        /// <summary>
-        /// Raised when more chat messages were missed than the server resends. Fetch them with <see cref="HistoryAsync"/>.
-        /// </summary>
+        /// <summary>Raised when more chat messages were missed than the server resends. <see cref="HistoryAsync"/> gets them.</summary>
         public event Action? Missed;
 
         /// <summary>The session has left the channel.</summary>

@@ -40,9 +40,7 @@ namespace Rookery
 
         internal Party(RookeryClient client) => this.client = client;
 
-        /// <summary>
-        /// Raised when the party changes. A player who left or was removed gets one last event, in which they are not a member.
-        /// </summary>
+        /// <summary>Raised when the party changes. A player who left or was removed gets one last event, as a non-member.</summary>
         public event Action<PartyState>? Changed;
 
         /// <summary>Creates a party, or returns the one that the player is in. Others join it by its code.</summary>

@@ -79,9 +79,7 @@ namespace Rookery
         public Task<ProviderLink> LinkAsync(string provider, Proof proof, CancellationToken cancellation = default) =>
             client.AccountCallAsync("link", proof.ToJson().With("provider", provider), answer => new ProviderLink(answer), cancellation);
 
-        /// <summary>
-        /// Links a device id to this account, so that a guest sign-in with that id opens this account. Keep the id secret.
-        /// </summary>
+        /// <summary>Links a device id to this account, so that a guest sign-in with the id opens it. Keep the id secret.</summary>
         public Task<IReadOnlyList<Credential>> LinkDeviceAsync(string device, CancellationToken cancellation = default) =>
             List("link", new Json { ["device"] = device }, cancellation);
 

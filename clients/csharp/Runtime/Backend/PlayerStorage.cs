@@ -24,9 +24,7 @@ namespace Rookery
         /// <summary>The value.</summary>
         public Json Value { get; }
 
-        /// <summary>
-        /// The value's version, for optimistic concurrency: pass it to a write so that the write fails if the value has changed since.
-        /// </summary>
+        /// <summary>The value's version, for optimistic concurrency: a write given it fails if the value has since changed.</summary>
         public string Version { get; }
     }
 

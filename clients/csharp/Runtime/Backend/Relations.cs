@@ -19,9 +19,7 @@ namespace Rookery
         public Task<Relation> AddAsync(string player, CancellationToken cancellation = default) =>
             client.RequestAsync(kind + ".add", new Json { ["player"] = player }, Relation.Of, cancellation);
 
-        /// <summary>
-        /// On <c>Friends</c>: ends the friendship, or withdraws or declines an invitation. On <c>Blocks</c>: unblocks the player.
-        /// </summary>
+        /// <summary>On <c>Friends</c>, unfriends, or withdraws or declines an invitation. On <c>Blocks</c>, unblocks.</summary>
         public Task<Relation> RemoveAsync(string player, CancellationToken cancellation = default) =>
             client.RequestAsync(kind + ".remove", new Json { ["player"] = player }, Relation.Of, cancellation);
 

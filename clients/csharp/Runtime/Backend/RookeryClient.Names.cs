@@ -20,9 +20,7 @@ namespace Rookery
         /// <summary>The player's name, in the letter case that the player chose.</summary>
         public string Name { get; }
 
-        /// <summary>
-        /// Whether the player has registered this name, and signs in with it and a password. Other players can still use the same name.
-        /// </summary>
+        /// <summary>Whether the player registered this name to sign in with a password. Others can still use the name.</summary>
         public bool IsRegistered { get; }
     }
 

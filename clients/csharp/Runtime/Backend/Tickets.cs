@@ -59,9 +59,7 @@ namespace Rookery
             }
         }
 
-        /// <summary>
-        /// Fails the calls that still wait for a match, and returns the ids of the open tickets. Called when the session ends.
-        /// </summary>
+        /// <summary>When the session ends, fails the calls still waiting for a match and returns the open tickets' ids.</summary>
         public List<string> Stop(Exception error)
         {
             var tickets = new List<string>();

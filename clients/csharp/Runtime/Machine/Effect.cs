@@ -25,9 +25,7 @@ namespace Rookery.Machine
             public string Url { get; }
         }
 
-        /// <summary>
-        /// Opens a second socket alongside the current one. <see cref="Close"/> and <see cref="Say"/> effects may refer to it.
-        /// </summary>
+        /// <summary>Opens a second socket beside the current one. <see cref="Close"/> and <see cref="Say"/> may refer to it.</summary>
         public sealed class Branch : Effect
         {
             public Branch(int socket, string url) => (Socket, Url) = (socket, url);

@@ -27,9 +27,7 @@ namespace Rookery.Machine
         /// <summary>Removes the seat from the session, which no longer follows its match.</summary>
         void Forget(Seat seat);
 
-        /// <summary>
-        /// Schedules the session to be reopened shortly. Used when the outcome of the player's transfer is not decided yet.
-        /// </summary>
+        /// <summary>Schedules the session to reopen shortly. Used while the player's transfer is still undecided.</summary>
         void OpenAgain();
     }
 }

@@ -27,9 +27,7 @@ namespace Rookery.Machine
         Ping,
         /// <summary>The connection or connection attempt has timed out.</summary>
         Dead,
-        /// <summary>
-        /// Switch nodes: the connection is silent, and another node has answered a probe and is now <c>Places.Current</c>.
-        /// </summary>
+        /// <summary>Switch nodes: the connection is silent, and another node, now <c>Places.Current</c>, answered a probe.</summary>
         Move,
     }
 
@@ -134,9 +132,7 @@ namespace Rookery.Machine
             dueAt = now + heartbeatMs / 3;
         }
 
-        /// <summary>
-        /// Records that a request was sent. While an answer is expected, a silent connection is pinged sooner than an idle one.
-        /// </summary>
+        /// <summary>Records that a request was sent. While an answer is expected, silence triggers a ping sooner than usual.</summary>
         public void Asked(double now)
         {
             Lookout.Asked(now);

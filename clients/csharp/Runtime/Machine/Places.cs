@@ -93,9 +93,7 @@ namespace Rookery.Machine
             order.Add(here);
         }
 
-        /// <summary>
-        /// Rewrites the URLs that nodes advertise into URLs that this client can use, and drops those that it cannot reach.
-        /// </summary>
+        /// <summary>Rewrites the URLs that nodes advertise for this client's use, and drops those that it cannot reach.</summary>
         public List<string> Reachable(IEnumerable<string> nodes)
         {
             var urls = new List<string>();

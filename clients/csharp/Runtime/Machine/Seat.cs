@@ -144,9 +144,7 @@ namespace Rookery.Machine
             if (waitsFor != "parked") Hear(new Json { ["type"] = "match.waiting", ["why"] = "parked" });
         }
 
-        /// <summary>
-        /// Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting automatically.
-        /// </summary>
+        /// <summary>Abandons pending inputs and completes any pending leave when the session stops reconnecting by itself.</summary>
         public void Stop()
         {
             Away();
@@ -154,9 +152,7 @@ namespace Rookery.Machine
             if (IsLeaving) Left();
         }
 
-        /// <summary>
-        /// Restores the seat after the session has reopened. <c>found</c> is the server's entry for this match, or absent if it has none.
-        /// </summary>
+        /// <summary>Restores the seat after the session reopens. <c>found</c> is the server's entry for the match, or absent.</summary>
         public void Resume(Json found)
         {
             var (why, to) = (found["why"].AsString(), found["to"].AsString());

@@ -28,9 +28,7 @@ namespace Rookery.Machine
         /// <summary>The server's Unix time minus the client's monotonic time. <c>null</c> until a node has reported its time.</summary>
         public double? Offset { get; private set; }
 
-        /// <summary>
-        /// When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged anyway.
-        /// </summary>
+        /// <summary>When the next clock synchronization ping is due. It has no timer, as an idle connection is pinged anyway.</summary>
         public double DueAt { get; private set; }
 
         /// <summary>Restarts clock synchronization when a session opens, since its node's clock may differ.</summary>

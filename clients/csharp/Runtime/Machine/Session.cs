@@ -36,9 +36,7 @@ namespace Rookery.Machine
         /// <summary>The largest frame that the server takes, in bytes, as far as it is known. The driver sends no larger one.</summary>
         public double FrameMax { get; private set; } = Never;
 
-        /// <summary>
-        /// The URLs of other nodes to which the driver should open probe sockets while the session's own socket is silent.
-        /// </summary>
+        /// <summary>The URLs of other nodes that the driver should probe with sockets while the session's socket is silent.</summary>
         public IReadOnlyList<string> Probes => link.Lookout.Probes;
 
         /// <summary>The exception that occurred in the last <c>Step</c>, if any.</summary>
@@ -65,9 +63,7 @@ namespace Rookery.Machine
             return effects;
         }
 
-        /// <summary>
-        /// Records that a frame of synced state arrived on the current socket, which counts as proof that the node is alive.
-        /// </summary>
+        /// <summary>Records that a frame of synced state arrived on the current socket, which proves the node alive.</summary>
         public void HeardFrame(double now) => link.Heard(now);
 
         public double NextWake()

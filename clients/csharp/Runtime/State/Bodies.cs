@@ -38,18 +38,14 @@ namespace Rookery.State
 
         public Bodies(string[] names, Func<int> seat) => (this.names, this.seat) = (names, seat);
 
-        /// <summary>
-        /// The predicted parts of the state, one for each name that the application gave. Names that the schema lacks are left out.
-        /// </summary>
+        /// <summary>The predicted parts of the state, one per name that the application gave and the schema has.</summary>
         public List<Part> Parts { get; private set; } = new List<Part>();
 
         public IEnumerable<Motion> Motions => motions.Values;
 
         public void Clear() => motions.Clear();
 
-        /// <summary>
-        /// Ends the interpolation of the last prediction step, so that its result is drawn in full. Called when the next step is due.
-        /// </summary>
+        /// <summary>Ends the last prediction step's interpolation when the next is due, so its result is drawn in full.</summary>
         public void Rest()
         {
             foreach (var motion in motions.Values)

@@ -44,9 +44,7 @@ namespace Rookery.State
 
         public string[] Names { get; set; } = Array.Empty<string>();
 
-        /// <summary>
-        /// The index of the first column that holds the field's value. An optional field's presence flag is in the column before it.
-        /// </summary>
+        /// <summary>The index of the first column of the field's value. An optional field's presence flag is just before it.</summary>
         public int Column { get; set; }
 
         public bool IsBlob => Type == FieldType.Text || Type == FieldType.Bytes;
@@ -54,9 +52,7 @@ namespace Rookery.State
         /// <summary>The numeric value of an unset field: NaN if it is optional, otherwise 0.</summary>
         public double Default => IsOptional ? double.NaN : 0;
 
-        /// <summary>
-        /// Decodes the field's numeric value from a row's raw columns. Returns NaN if it is absent, and 0 for strings and bytes.
-        /// </summary>
+        /// <summary>Decodes the field's number from a row's raw columns: NaN if it is absent, and 0 for strings and bytes.</summary>
         public double Read(int[] words)
         {
             if (IsOptional && words[Column - 1] == 0) return double.NaN;

@@ -40,9 +40,7 @@ namespace Rookery.State
 
         public static bool ArePlain(Table table) => table.Fields.Count > 0 && !table.HasStructs;
 
-        /// <summary>
-        /// Returns a comparison key for each list item, by index: the serialized item, or only its <c>field</c> if one is given.
-        /// </summary>
+        /// <summary>Returns each list item's comparison key, by index: the serialized item, or its <c>field</c> if given.</summary>
         private static SortedDictionary<int, string> Names(SortedDictionary<int, Row> items, Field? field)
         {
             var names = new SortedDictionary<int, string>();

@@ -18,14 +18,10 @@ namespace Rookery.State
         /// <summary>How far this interpolated field moved in the last prediction step.</summary>
         public double Stride { get; set; }
 
-        /// <summary>
-        /// The remaining correction of an interpolated field: the offset between where it is drawn and its predicted value.
-        /// </summary>
+        /// <summary>An interpolated field's remaining correction: the offset between its drawn and predicted values.</summary>
         public double Error { get; set; }
 
-        /// <summary>
-        /// Returns the fraction of a correction that remains after decaying exponentially from <c>since</c> to <c>now</c>.
-        /// </summary>
+        /// <summary>Returns the fraction of a correction left after exponential decay from <c>since</c> to <c>now</c>.</summary>
         public static double Fade(double? since, double now)
         {
             const double FadeMs = 100;
@@ -38,9 +34,7 @@ namespace Rookery.State
             return first is null || second is null ? first == second : first.IsSame(Field, second, Field);
         }
 
-        /// <summary>
-        /// Returns how far this field moved between two versions of a row, or <c>null</c> if the change is not to be interpolated.
-        /// </summary>
+        /// <summary>Returns how far the field moved between two versions of a row; <c>null</c> if the change must snap.</summary>
         public double? Way(Row? from, Row? to)
         {
             if (!Field.IsSmooth || !(from?.Holder(Field.Table) is { } start) || !(to?.Holder(Field.Table) is { } end)) return null;

@@ -9,9 +9,7 @@ using System.Linq;
 
 namespace Rookery.State
 {
-    /// <summary>
-    /// A subscription to synced state: handlers for all rows of a named table, or for the rows of one particular map or list.
-    /// </summary>
+    /// <summary>A subscription to synced state: handlers for all rows of a named table, or for those of one map or list.</summary>
     internal sealed class Listener : IDisposable
     {
         public string Name { get; set; } = "";
@@ -26,9 +24,7 @@ namespace Rookery.State
         /// <summary>The registry that this listener belongs to; <c>null</c> once the listener is disposed.</summary>
         public Listeners? Owner { get; set; }
 
-        /// <summary>
-        /// Returns whether the listener subscribes to this row. Nested lists share one name, which refers to the outer list.
-        /// </summary>
+        /// <summary>Whether the listener subscribes to this row. Nested lists share one name, which means the outer list.</summary>
         public bool IsFor(Row row) => IsFor(row.Parent, row.Table);
 
         public bool IsFor(Row? parent, Table table) => Collection.Owner is null
@@ -96,9 +92,7 @@ namespace Rookery.State
             all = Array.Empty<Listener>();
         }
 
-        /// <summary>
-        /// Applies a frame's changes to the live state, and records which handlers to call. Call <see cref="CallHandlers"/> afterwards.
-        /// </summary>
+        /// <summary>Applies a frame's changes to the live state, and queues handlers. Call <see cref="CallHandlers"/> next.</summary>
         public void Apply(List<Change> changes)
         {
             due = all;

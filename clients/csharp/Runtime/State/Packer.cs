@@ -37,9 +37,7 @@ namespace Rookery.State
             types = schema.Items.Select(type => new InputField(type)).ToArray();
         }
 
-        /// <summary>
-        /// Quantizes the input's fields in place as the schema requires, and returns whether <see cref="Pack"/> can encode it.
-        /// </summary>
+        /// <summary>Quantizes the input in place as the schema requires. Returns whether <see cref="Pack"/> can encode it.</summary>
         public bool Prepare(Json input)
         {
             var type = Array.IndexOf(tags, input["type"]);
@@ -58,9 +56,7 @@ namespace Rookery.State
             return ($"{tags[type].AsStringOrNull() ?? tags[type].ToString()}.{misfit.Field}", misfit.Why);
         }
 
-        /// <summary>
-        /// Encodes an input that passed <c>Prepare</c> as a binary frame. The frame also acknowledges <c>received</c> frames of state.
-        /// </summary>
+        /// <summary>Encodes an input that passed <c>Prepare</c> as a binary frame acknowledging <c>received</c> state frames.</summary>
         public byte[] Pack(Json input, long received, long n, long? shown)
         {
             bitsUsed = 0;
@@ -244,10 +240,7 @@ namespace Rookery.State
             /// <summary>The value last sent for this field; for an enum, its index.</summary>
             public double Last { get; set; }
 
-            /// <summary>
-            /// Returns <c>null</c> if the value is valid for this field, and otherwise a description of what is
-            /// expected.
-            /// </summary>
+            /// <summary>Returns <c>null</c> if the value is valid for this field, or else describes what is expected.</summary>
             public string? Wanted(Json value) => Kind switch
             {
                 "struct" => value.Kind == JsonKind.Object ? null : "an object",

@@ -22,9 +22,7 @@ namespace Rookery.State
         /// <summary>One entry per field of this part, recording whether the step function has changed that field in any row.</summary>
         public Leaf[] Leaves { get; }
 
-        /// <summary>
-        /// Resolves a name given to <c>World.PredictRows</c> against a schema. Returns <c>null</c> if the schema has no such name.
-        /// </summary>
+        /// <summary>Resolves a name given to <c>World.PredictRows</c> against a schema. <c>null</c> if the schema lacks it.</summary>
         public static Part? Of(Table root, string name, int seat)
         {
             if (root.Children.Find(child => child.Key != KeyType.Index && child.HasStructs && Table.IsUnder(name, child.Name)) is { } table)

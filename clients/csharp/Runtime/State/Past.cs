@@ -19,9 +19,7 @@ namespace Rookery.State
         private readonly Queue<Waiting> waiting = new Queue<Waiting>();
         private Values rootValues;
 
-        /// <summary>
-        /// Creates the delayed state that is interpolated for rendering, starting from these entities. Parents must come first.
-        /// </summary>
+        /// <summary>Creates the delayed state, interpolated for rendering, from these entities. Parents must come first.</summary>
         public Past(List<Entity> entities)
         {
             foreach (var entity in entities) Apply(ChangeKind.Add, entity, entity.Table, entity.Values);

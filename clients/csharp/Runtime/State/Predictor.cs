@@ -43,9 +43,7 @@ namespace Rookery.State
             aheadMax = Math.Clamp(AheadMs / stepMs, 4, AheadMax);
         }
 
-        /// <summary>
-        /// The set of predicted rows when several are predicted, in which case <c>Row</c> is the state's root. Otherwise <c>null</c>.
-        /// </summary>
+        /// <summary>The predicted rows if there are several (<c>Row</c> is then the state's root), or else <c>null</c>.</summary>
         public Bodies? Bodies { get; set; }
 
         /// <summary>The application's function that simulates one match tick on the predicted rows.</summary>

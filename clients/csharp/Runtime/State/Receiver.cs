@@ -19,9 +19,7 @@ namespace Rookery.State
         public string Match { get; }
         public Copy Copy { get; }
 
-        /// <summary>
-        /// Whether the seat has rejoined since this channel's schema arrived, so that a new schema and full snapshot are on their way.
-        /// </summary>
+        /// <summary>Whether the seat has rejoined since the channel's schema came, so a new schema and full snapshot are due.</summary>
         public bool IsStale { get; set; }
 
         /// <summary>The total size of the frames received since the schema, in bytes.</summary>
@@ -163,9 +161,7 @@ namespace Rookery.State
         /// </summary>
         public double PaceOf(string match) => Find(match) is { Pace: { } pace } channel && channel.Copy.Time <= pace.Until ? pace.Factor : 1;
 
-        /// <summary>
-        /// Warns, once per field, about an input that the match will drop as invalid. The node acknowledges such an input like any other.
-        /// </summary>
+        /// <summary>Warns, once per field, about an invalid input that the match will drop. The node still acknowledges it.</summary>
         public void CheckInput(string match, Json data)
         {
             if (ChannelOf(match)?.Packer?.Misfit(data) is not { } misfit || !misfits.Add(misfit.Field)) return;

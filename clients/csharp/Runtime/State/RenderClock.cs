@@ -31,9 +31,7 @@ namespace Rookery.State
         private bool isHeld = true;
         private double readAt;
 
-        /// <summary>
-        /// Records that a frame with the match time <c>time</c> arrived at <c>now</c>, and updates the interpolation delay.
-        /// </summary>
+        /// <summary>Records that a frame for match time <c>time</c> came at <c>now</c>, and updates the interpolation delay.</summary>
         public void Hear(double now, double time, double tickMs)
         {
             arrivals.Enqueue((now, time - now));
@@ -58,9 +56,7 @@ namespace Rookery.State
             return shown = Math.Max(shown, Math.Min(time, newest));
         }
 
-        /// <summary>
-        /// Returns the jitter: the 95th percentile of recent frames' delay, relative to the fastest frame. Stalled frames are ignored.
-        /// </summary>
+        /// <summary>Returns the jitter: the 95th percentile of recent frames' delay behind the fastest, ignoring stalls.</summary>
         private double Jitter(double best)
         {
             Array.Clear(greatest, 0, greatest.Length);

@@ -25,9 +25,7 @@ namespace Rookery.State
         /// <summary>Whether this is a predicted row, which the application may write to.</summary>
         internal bool IsPredicted { get; set; }
 
-        /// <summary>
-        /// For a row of the delayed, rendered state: its numeric values in the last applied frame, from which it is interpolated.
-        /// </summary>
+        /// <summary>A delayed, rendered row's numeric values in the last applied frame, from which it is interpolated.</summary>
         internal double[]? Reached { get; set; }
 
         /// <summary>
@@ -78,9 +76,7 @@ namespace Rookery.State
             return this;
         }
 
-        /// <summary>
-        /// Moves the key, values and children of another row of the same table into this one. The source must not be used afterwards.
-        /// </summary>
+        /// <summary>Moves the key, values and children of another row of this table here. Do not use the source afterwards.</summary>
         internal Row Take(Row source)
         {
             (Key, Values, sets, Reached) = (source.Key, source.Values, source.sets, source.Reached);

@@ -27,9 +27,7 @@ namespace Rookery.State
             return own;
         }
 
-        /// <summary>
-        /// Copies another row's values and children into this one. Existing child rows are updated in place, so they keep their identity.
-        /// </summary>
+        /// <summary>Copies another row's values and children into this one. Existing child rows keep their identity.</summary>
         internal Row Follow(Row source)
         {
             Reshape(source.Table);

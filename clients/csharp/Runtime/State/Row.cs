@@ -43,9 +43,7 @@ namespace Rookery.State
         /// <summary>Returns the index of an enum field's value in <c>names</c>, or 0 if it is not among them.</summary>
         public int GetEnum(string name, string[] names) => Math.Max(0, Array.IndexOf(names, GetString(name)));
 
-        /// <summary>
-        /// Returns the child row that holds an optional struct or a field with its own visibility rule, or <c>null</c> if it is absent.
-        /// </summary>
+        /// <summary>Returns the child row of an optional struct or a field with its own visibility rule, or <c>null</c>.</summary>
         public Row? Child(string name) => Table.SinglesByName.TryGetValue(name, out var table) ? Holder(table) : null;
 
         /// <summary>Returns a map whose keys are numbers or seats.</summary>

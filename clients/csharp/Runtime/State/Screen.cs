@@ -66,9 +66,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>
-        /// Finishes rendering a frame: row objects that no prediction has written to get their values from the delayed state.
-        /// </summary>
+        /// <summary>Finishes rendering a frame: row objects that no prediction wrote to get the delayed state's values.</summary>
         public void End()
         {
             foreach (var pair in objects)
@@ -134,9 +132,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>
-        /// Returns the render state (<c>Stand</c>) of a predicted row, creating it if needed, with the predicted values written to it.
-        /// </summary>
+        /// <summary>Gets or creates a predicted row's render state (<c>Stand</c>), and writes the predicted values to it.</summary>
         private Stand Lead(Stand? last, Motion motion, Entity? entity)
         {
             var drawn = motion.Drawn!;
@@ -204,9 +200,7 @@ namespace Rookery.State
 
             public Entity? Entity { get; set; }
 
-            /// <summary>
-            /// Each field's remaining visual offset, which fades out after the row switches between interpolation and prediction.
-            /// </summary>
+            /// <summary>Each field's visual offset, fading out after the row switches between interpolation and prediction.</summary>
             public Leaf[] Offsets { get; set; } = Array.Empty<Leaf>();
 
             public Stand Draw(Row values, double fade)

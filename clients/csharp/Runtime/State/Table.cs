@@ -66,9 +66,7 @@ namespace Rookery.State
         /// <summary>A row's maps and lists by path, including those in nested tables that have at most one row.</summary>
         public Dictionary<string, Table> CollectionsByName { get; } = new Dictionary<string, Table>(StringComparer.Ordinal);
 
-        /// <summary>
-        /// A row's nested tables that have at most one row (such as optional structs), by path, including those nested in each other.
-        /// </summary>
+        /// <summary>A row's nested tables of at most one row (such as optional structs), at any depth, by path.</summary>
         public Dictionary<string, Table> SinglesByName { get; } = new Dictionary<string, Table>(StringComparer.Ordinal);
 
         /// <summary>A pool of <c>Values</c> that the interpolation buffer has finished with, for reuse.</summary>
@@ -79,9 +77,7 @@ namespace Rookery.State
 
         public static string Join(string above, string below) => above.Length == 0 ? below : below.Length == 0 ? above : $"{above}.{below}";
 
-        /// <summary>
-        /// Returns whether a dotted path equals <paramref name="above"/> or is nested under it. Every path is under the empty one.
-        /// </summary>
+        /// <summary>Whether a dotted path equals <paramref name="above"/> or is under it. Every path is under the empty one.</summary>
         public static bool IsUnder(string name, string above) =>
             above.Length == 0 || (name.StartsWith(above, StringComparison.Ordinal) && (name.Length == above.Length || name[above.Length] == '.'));
 

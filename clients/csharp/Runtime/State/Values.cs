@@ -15,9 +15,7 @@ namespace Rookery.State
             foreach (var field in table.Fields) Numbers[field.Place] = field.Default;
         }
 
-        /// <summary>
-        /// One number per field: 0 or 1 for a <c>bool</c>, the index of the name for an enum, and NaN for an absent value.
-        /// </summary>
+        /// <summary>One number per field: 0 or 1 for a <c>bool</c>, the name's index for an enum, and NaN if absent.</summary>
         public double[] Numbers { get; }
 
         /// <summary>The string and byte values, which are never modified in place. Empty if the table has no such fields.</summary>

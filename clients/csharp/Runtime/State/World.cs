@@ -20,9 +20,7 @@ namespace Rookery.State
         bool IsSynced { get; }
         double Now { get; }
 
-        /// <summary>
-        /// Sends an input. <paramref name="settled"/> is called with the error if it is refused, or with <c>null</c> once it is applied.
-        /// </summary>
+        /// <summary>Sends an input. <paramref name="settled"/> gets the error if it is refused, or <c>null</c> once applied.</summary>
         void Submit(SeatInput input, Action<RookeryException?> settled);
 
         /// <summary>Reports what a function of the application has thrown.</summary>

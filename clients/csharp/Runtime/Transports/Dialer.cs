@@ -25,9 +25,7 @@ namespace Rookery.Transports
         /// <summary>Whether the runtime is Mono or Unity's IL2CPP, detected by their class library's major version of 4.</summary>
         public static bool IsMono => Environment.Version.Major == 4;
 
-        /// <summary>
-        /// Whether this is .NET in a browser, where the browser sets the <c>User-Agent</c> and a socket cannot override it.
-        /// </summary>
+        /// <summary>Whether this is .NET in a browser, which sets a <c>User-Agent</c> that a socket cannot override.</summary>
         public static bool IsBrowser => RuntimeInformation.IsOSPlatform(OSPlatform.Create("BROWSER"));
 
         /// <summary>

@@ -48,9 +48,7 @@ namespace Arena
 
         private static bool IsInside(double coordinate) => coordinate >= 0 && coordinate <= Flying.Size;
 
-        /// <summary>
-        /// Cuts or pads a text to the screen's width. It strips control characters, because other players choose their own names.
-        /// </summary>
+        /// <summary>Cuts or pads a text to the screen's width. It strips control characters, as players choose their names.</summary>
         private static string Fit(string text) => new string(text.Where(sign => !char.IsControl(sign)).Take(Width).ToArray()).PadRight(Width);
     }
 }

@@ -20,9 +20,7 @@ namespace Rookery.Unity
             }
         }
 
-        /// <summary>
-        /// Writes an item to <c>localStorage</c>. Returns false if the storage is full or blocked; the item is then removed.
-        /// </summary>
+        /// <summary>Writes an item to <c>localStorage</c>. If that is full or blocked, removes the item and returns false.</summary>
         public static bool TryWrite(string item, string text) => RookerySave(item, text) != 0;
 
         [DllImport("__Internal")] private static extern int RookeryLoad(string item, byte[] buffer, int size);

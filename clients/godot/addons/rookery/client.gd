@@ -321,8 +321,7 @@ func leaderboard_top(module: String, board: String, options := {}) -> RookeryRes
 	return await _read_board("leaderboard.top", module, board, options)
 
 
-## Reads the player's leaderboard entry and its neighbours. Options and result are as for [method leaderboard_top]. The array is empty if
-## the player has no score.
+## Reads the player's leaderboard entry and its neighbours, like [method leaderboard_top]. The array is empty if they have no score.
 func leaderboard_around(module: String, board: String, options := {}) -> RookeryResult:
 	return await _read_board("leaderboard.around", module, board, options)
 

@@ -1,6 +1,5 @@
-//! Delivers a player's notifications once and in order. The server may push one twice, late or not at all, so a push is delivered only if
-//! it is the next in sequence. Otherwise the missing ones are fetched with `notification.list`. Nothing is buffered for a slow reader,
-//! since the server stores them.
+//! Delivers a player's notifications once and in order. The server may push one twice, late or never, so only the next in sequence is
+//! delivered. Otherwise `notification.list` fetches the missing ones. Nothing is buffered for a slow reader, as the server stores them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -57,8 +56,7 @@ pub struct Inbox {
     /// The highest notification number that is already marked read, delivered, or queued in `ready`.
     last: Option<u64>,
     ready: VecDeque<Notification>,
-    /// The connection count and the highest pushed number as of the last complete listing. It shows whether the server has to be asked
-    /// again.
+    /// The connection count and highest pushed number at the last complete listing. It shows whether to ask the server again.
     complete: Option<(u64, u64)>,
 }
 

@@ -1,5 +1,4 @@
-//! Reopens the session with the newest access token. This is needed before a password change, which revokes every sign-in except the
-//! caller's.
+//! Reopens the session with the newest access token before a password change, which revokes every sign-in except the caller's.
 
 use tokio::sync::oneshot;
 

@@ -1,5 +1,4 @@
-//! Counts unreadable frames. Each one closes its connection, and resuming delivers the same frame again, so without a limit the client
-//! would loop.
+//! Counts unreadable frames. Each closes its connection, and resuming delivers it again, so without a limit the client would loop.
 
 #![deny(clippy::disallowed_methods)]
 

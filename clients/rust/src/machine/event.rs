@@ -69,8 +69,7 @@ pub enum Input {
     },
     /// Sends a message that has no answer. It is dropped when there is no connection.
     Tell(Message),
-    /// Cancels a call. If the call still results in a seat, the session leaves it again, or only detaches if it is a lasting seat that the
-    /// player already had.
+    /// Cancels a call. If it still yields a seat, the session leaves it, or only detaches from a lasting seat that the player already had.
     Cancel(CallId),
     /// Sends an input, which is applied once and in order.
     Send {

@@ -87,8 +87,7 @@ impl Follow {
         }
     }
 
-    /// Handles the `presence.watch` answer after a reconnect: reports the changes that happened while disconnected like any other presence
-    /// change.
+    /// Handles the `presence.watch` answer after a reconnect: reports changes missed while disconnected as ordinary presence changes.
     pub(super) fn watches_answered(&mut self, answer: &Message, wire: &mut Wire) {
         for player in answer.list("players") {
             let Some((name, now)) = presence(player) else {

@@ -60,8 +60,7 @@ pub(super) struct Link {
     attempts_left: Option<usize>,
     pings: u32,
     ping_every_ms: Time,
-    /// Whether the next node to try has already been chosen during the current attempt, so that its failure does not advance to yet another
-    /// node.
+    /// Whether the next node to try was already chosen during this attempt, so that its failure does not advance to yet another node.
     is_chosen: bool,
     seed: u32,
 }
@@ -191,8 +190,7 @@ impl Link {
         self.attempts_left == Some(0)
     }
 
-    /// Records that a node announced a drain or shutdown. After a limited number of failed attempts, the whole server then counts as
-    /// stopped.
+    /// Records that a node announced a drain or shutdown. After a limited number of failed attempts, the server counts as stopped.
     pub(super) fn drained(&mut self) {
         self.attempts_left.get_or_insert(self.places.len() + SPARE_ATTEMPTS);
     }

@@ -229,8 +229,7 @@ impl Seat {
         }
     }
 
-    /// Sends the pending leave or detach request, if it is due. The session calls this only while no join that might return this seat is in
-    /// flight.
+    /// Sends the pending leave or detach request if it is due. Called only while no join that might return this seat is in flight.
     pub(super) fn send_leave(&mut self, wire: &mut Wire) {
         let Some(Leaving { exit, step, .. }) = self.leaving else {
             return;
@@ -312,8 +311,7 @@ impl Seat {
         }
     }
 
-    /// Handles a reopened session that lacks this seat, by ending or rejoining the match. `gone` is the server's explanation, which may be
-    /// empty.
+    /// Ends or rejoins the match when a reopened session lacks this seat. `gone` is the server's explanation, which may be empty.
     pub(super) fn look_for(&mut self, mut gone: Message, wire: &mut Wire) {
         let why = gone.text("why").to_owned();
         let result = gone.take_payload("result", self.codec);

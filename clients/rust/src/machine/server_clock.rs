@@ -12,8 +12,7 @@ use super::Time;
 /// They stop early once one is as fast as [`FAST_MS`].
 const PINGS_MAX: u32 = 3;
 const FAST_MS: Time = 10;
-/// The interval between pings for clock synchronization, since a busy connection has no other pings. Two clocks drift apart by a few
-/// milliseconds in this time.
+/// The interval between clock synchronization pings, as a busy connection has no others. Clocks drift a few milliseconds in this time.
 const EVERY_MS: Time = 60_000;
 /// How fast the best sample ages: its round trip counts as 1 ms slower for each interval of this length since it was measured.
 const AGEING_MS: Time = 2000;

@@ -391,8 +391,7 @@ impl Session {
         self.lose(0);
     }
 
-    /// Closes the connection and schedules a reconnect. Unanswered requests are resent on the next connection, unless they could then take
-    /// effect twice.
+    /// Closes the connection and schedules a reconnect. Unanswered requests are then resent, unless they could take effect twice.
     fn lose(&mut self, at_least_ms: Time) {
         self.shortcut = None;
         self.wire.push(Effect::Close);
@@ -406,8 +405,7 @@ impl Session {
         }
     }
 
-    /// Ends the session for good, and forgets its seats and subscriptions. The server releases everything that belongs to the session, so
-    /// it cannot be resumed.
+    /// Ends the session and forgets its seats and subscriptions. The server releases all that it holds, so it cannot be resumed.
     fn close(&mut self) {
         self.stop(Error::new(Code::Offline, "the session is closed"));
         self.opened = None;

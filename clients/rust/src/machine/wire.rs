@@ -46,8 +46,7 @@ pub(super) struct Wire {
     effects: Vec<Effect>,
     /// The requests without an answer, with their sizes and the times at which they left.
     asked: BTreeMap<i64, (Asked, usize, Time)>,
-    /// The last request id that the state machine generated. Its ids count down from -1. A request to which the application gave an id
-    /// keeps that id.
+    /// The last request id that the state machine generated. These count down from -1. An id that the application gave is kept.
     last_id: i64,
 }
 

@@ -53,8 +53,7 @@ impl Carrier {
         }
     }
 
-    /// Opens the offered datagram connection, and returns when that connection has failed or ended. From then on the socket carries all
-    /// frames.
+    /// Opens the offered datagram connection, and returns when it has failed or ended. From then on the socket carries all frames.
     pub(super) async fn take(&self, offer: DatagramOffer) {
         let opening = async {
             let url = Url::parse(&offer.url).ok()?;

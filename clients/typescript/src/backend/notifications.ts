@@ -14,9 +14,7 @@ const RETRY_MS = 2000;
 export class Notifications {
   constructor(private readonly server: Requester) {}
 
-  /**
-   * Lists the unread notifications, or all with a number above `after` if that is given. `after: 0` lists all that the server still has.
-   */
+  /** Lists the unread notifications, or all numbered above `after` if given. `after: 0` lists all that the server still has. */
   async list({ signal, ...which }: { after?: number | undefined; limit?: number; signal?: AbortSignal } = {}): Promise<NotificationPage> {
     const page = await this.server.request("notification.list", which as object, signal);
     return { ...page, notifications: page.notifications.map(withData) };

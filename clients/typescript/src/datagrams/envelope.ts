@@ -1,5 +1,4 @@
-// Encodes and decodes datagrams, and the marker frame that gives the next frame on the socket its number. docs/reference/datagrams.md has
-// the format.
+// Encodes and decodes datagrams, and the marker frame that numbers the socket's next frame. docs/reference/datagrams.md has the format.
 
 import { DamagedFrame, Reader, writeVarint } from "../state/bits.js";
 

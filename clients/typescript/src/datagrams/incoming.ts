@@ -10,10 +10,7 @@ export const WINDOW = 128;
 export class Incoming {
   /** The frames up to this number are delivered. */
   received = 0;
-  /**
-   * The number of the next frame on the socket. It is 0 before the first marker frame: until then frames are unnumbered, and precede all
-   * numbered ones.
-   */
+  /** The number of the socket's next frame. It is 0 until the first marker frame; earlier frames are unnumbered and come first. */
   #onSocket = 0;
   readonly #held = new Map<number, Uint8Array>();
 

@@ -16,9 +16,7 @@ const TIMED_MAX = 32;
 
 export class Path {
   phase: "probing" | "working" | "closed" = "probing";
-  /**
-   * When the current phase began. While probing, this can be in the future because of backoff: answers before then do not end the probing.
-   */
+  /** When the current phase began. While probing, backoff can put this in the future: earlier answers do not end the probing. */
   #since = 0;
   #probeAt = 0;
   #pauseMs = FIRST_PROBE_MS;

@@ -1,6 +1,5 @@
-// Sequences frames at one end of a connection that has both a socket and datagrams. Frames arrive in order and exactly once, whichever
-// transport carries them. Does no I/O. The Rust crate `datagrams` has the same rules, and writes the transcripts that this file's tests
-// replay.
+// Sequences frames at one end of a connection with both a socket and datagrams. Frames arrive in order and exactly once, on either
+// transport. Does no I/O. The Rust crate `datagrams` has the same rules, and writes the transcripts that this file's tests replay.
 
 import { readEnvelope, writeEnvelope } from "./envelope.js";
 import { Incoming } from "./incoming.js";
@@ -13,10 +12,7 @@ const REPEAT_MS = 70;
 const COPY_MS = 20;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/**
- * Orders and resends frames over a socket and datagrams. After each received datagram or socket message, call `incoming.next()` until it
- * returns nothing.
- */
+/** Orders and resends frames over a socket and datagrams. After any arrival on either, call `incoming.next()` until it returns nothing. */
 export class Sequencer {
   readonly incoming = new Incoming();
   readonly #outgoing: Outgoing;
@@ -47,10 +43,7 @@ export class Sequencer {
     this.#outgoing.fresh.push(frame);
   }
 
-  /**
-   * Stops using datagrams, because they can no longer be sent or the socket is about to close. The next flush sends all unacknowledged
-   * frames on the socket.
-   */
+  /** Stops using datagrams, as they cannot be sent or the socket is closing. The next flush sends all unacknowledged frames by socket. */
   close(): void {
     this.#path.phase = "closed";
     this.#copyAt = NEVER;

@@ -18,9 +18,7 @@ const SLEW_MAX = 0.1;
 const longest = new Float64Array(Math.ceil((1 - COVERED) * ARRIVALS_MAX) + 2);
 
 export class Clock {
-  /**
-   * The arrival times of recent frames. `#leads` has each frame's match time minus its arrival time, which is higher for a faster frame.
-   */
+  /** The arrival times of recent frames. `#leads` has each one's match time minus its arrival time, higher for a faster frame. */
   readonly #arrivals: number[] = [];
   readonly #leads: number[] = [];
   /** The target offset of the drawn match time from local time. Each frame clears it, and the next `read` recomputes it. */

@@ -60,9 +60,7 @@ export function dropKey<T extends Keyed>(rows: T, key: unknown): T {
   return edit(rows, (own) => own.delete(key));
 }
 
-/**
- * Applies `change` to a map or a set, or to a replacement copy if it throws. Immer freezes collections by giving them methods that throw.
- */
+/** Applies `change` to a map or a set, or to a replacement copy if it throws. Immer freezes collections with methods that throw. */
 export function edit<T extends Keyed>(rows: T, change: (rows: Keyed) => unknown): T {
   try {
     change(rows);

@@ -1,6 +1,5 @@
-// Works out which list items before and after a frame are the same item. Frames encode lists by index, so items are matched by their
-// values. Does no I/O, and is linear in the number of changed indexes. docs/reference/clients.md has the rules, which the other clients
-// also follow.
+// Works out which list items before and after a frame are the same. Frames encode lists by index, so items are matched by value. Does no
+// I/O, and is linear in the number of changed indexes. docs/reference/clients.md has the rules, which all clients follow.
 
 /** A list item, reduced to primitive values that can be compared for equality. */
 export interface Item {

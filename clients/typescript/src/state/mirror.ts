@@ -11,10 +11,7 @@ export interface Entity {
   readonly parent: Entity | undefined;
   readonly key: Key;
   table: Table;
-  /**
-   * The fields' values. A change replaces the array instead of modifying it, so that the interpolation buffer (`Past`) can keep the old
-   * one.
-   */
+  /** The fields' values. A change replaces the whole array, so that the interpolation buffer (`Past`) can keep the old one. */
   values: readonly unknown[];
   /** The match time of the last change. */
   changedAt: number;

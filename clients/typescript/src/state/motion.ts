@@ -10,9 +10,7 @@ const FADE_MS = 100;
 
 export class Motion {
   readonly drawn: Struct = {};
-  /**
-   * For each leaf field: how far it moved in the last step, if it is smooth. `errors` has its remaining drawn offset from the prediction.
-   */
+  /** How far each leaf field moved in the last step, if it is smooth. `errors` has its remaining drawn offset from the prediction. */
   readonly strides: number[] = [];
   readonly errors: number[] = [];
 

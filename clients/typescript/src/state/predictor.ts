@@ -17,10 +17,7 @@ export interface Prediction<Row, Input = unknown> {
   readonly predictions: number;
   /** How many times the server's row differed from the prediction, in a field that the step function writes. */
   readonly mispredictions: number;
-  /**
-   * Runs the prediction steps that are due. Each reads an input from `readControls`, sends it and applies it. If that returns `undefined`,
-   * there is no step.
-   */
+  /** Runs the due prediction steps. Each reads an input from `readControls`, sends it and applies it. `undefined` skips the step. */
   advance(now: number, readControls: (row: Row) => Input | undefined): void;
   /** Ends the prediction. `world.at` then interpolates the row like any other. */
   stop(): void;
@@ -56,10 +53,7 @@ const AHEAD_MAX = 120;
 // A page that was busy for longer makes up for only so much.
 const BEHIND_MS = 250;
 
-/**
- * The application's handle to a predictor. It is a separate object because JavaScript engines are slow to read the fields of an object
- * with bound methods.
- */
+/** The application's handle to a predictor. It is separate since JavaScript engines read fields slowly on objects with bound methods. */
 class Handle<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, Input> {
   predictions = 0;
   mispredictions = 0;
@@ -151,10 +145,7 @@ export class Predictor<Row, Input> {
     this.#motions = [];
   }
 
-  /**
-   * Drops the pending inputs that were already acknowledged. The match may have been restored from a save, in which case no frame will
-   * ever include them.
-   */
+  /** Drops the pending inputs that were acknowledged. If the match was restored from a save, no frame will ever include them. */
   reset(): void {
     this.#pending = this.#pending.filter(({ isApplied }) => !isApplied);
   }
@@ -249,10 +240,7 @@ export class Predictor<Row, Input> {
     if (isWrong) this.handle.mispredictions += 1;
   }
 
-  /**
-   * Assigns each predicted row its `Motion`, and calls `move` with it. If the server has reused a key for another row, that row gets a new
-   * `Motion`.
-   */
+  /** Assigns each predicted row its `Motion`, and calls `move` with it. A row for which the server reused a key gets a new `Motion`. */
   #follow(bodies: Bodies, move: (motion: Motion, id: string, isNew: boolean) => void): void {
     this.#motions = bodies.all.map((body) => {
       const last = this.#motions[this.#followed.placeOf(body.id)];

@@ -26,10 +26,7 @@ const CONFIRM_BYTES = 64 * 1024;
 const COMPACT_MAX = 990;
 const ENDS = /^match\.(left|detached|ended|failed|lost|kicked|moved)$/;
 
-/**
- * Caches the last parsed schema. Channels with the same schema share one layout, so that it stays in the CPU cache when a process has many
- * sessions.
- */
+/** Caches the last parsed schema. Channels with the same schema share one layout, so it stays in the CPU cache with many sessions. */
 let lastSchema: { text: string; layout: Layout } | undefined;
 
 export interface Channel {
@@ -54,10 +51,7 @@ export class Receiver implements FrameReceiver {
   readonly watchers = new Set<(match: string) => void>();
   /** The synced-state streams of the current connection, one per match, by channel number. */
   readonly #channels = new Map<number, Channel>();
-  /**
-   * The channel of the match that ended last. It is kept because the join answer and the end can arrive together, before the application
-   * can call `sync`.
-   */
+  /** The channel of the match that ended last. It is kept because the end can arrive with the join answer, before `sync` can be called. */
   #ended: Channel | undefined;
 
   constructor(
@@ -112,9 +106,7 @@ export class Receiver implements FrameReceiver {
     return undefined;
   }
 
-  /**
-   * Processes a synced-state frame. Throws if it is corrupt. The session then resumes on a new connection, which delivers a new full view.
-   */
+  /** Processes a synced-state frame. Throws if it is corrupt. The session then resumes on a new connection, with a new full view. */
   #hearFrame(frame: Uint8Array, write: (frame: Uint8Array) => void, hear: (message: Message) => void): void {
     const reader = new Reader(frame);
     reader.bits(8);

@@ -1,5 +1,4 @@
-// Validates a synced-state schema (docs/reference/state-tables.md) and lays its fields out in columns. Also decodes and rounds field
-// values.
+// Validates a synced-state schema (docs/reference/state-tables.md) and lays its fields out in columns. Also decodes and rounds values.
 
 export type FieldType = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
 export type KeyType = "none" | "int" | "seat" | "text" | "index";

@@ -133,10 +133,7 @@ export function rowsOf({ table, leaves }: Part, state: Struct): Map<Key, Struct>
   return rows instanceof Map ? rows : new Map(rows ? [[undefined, rows as Struct]] : []);
 }
 
-/**
- * Returns a lazy copy of the state. Each root field is copied on first read, so a large table costs nothing unless the step function uses
- * it.
- */
+/** Returns a lazy copy of the state. Each root field is copied on first read, so a large table is free unless the step uses it. */
 function copyOnUse(state: Struct): Struct {
   const copy: Struct = {};
   for (const name in state) {
@@ -185,10 +182,7 @@ export function needKey(table: Table, key: unknown): void {
   throw new TypeError(`the keys of "${table.name}" are ${table.key === "text" ? "texts" : "numbers"}, not ${JSON.stringify(key)}`);
 }
 
-/**
- * Returns the leaf fields of a table's rows. That includes fields with their own visibility rule, which the schema stores as child tables
- * of at most one row.
- */
+/** Returns a table's leaf fields, including those with their own visibility rule, which are stored as child tables of at most one row. */
 export function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
   return [
     ...fields.map((field) => leafOf(field, prefix)),

@@ -1,6 +1,5 @@
-// Overlays predicted rows on the interpolated state that is drawn (the "past"). Does no I/O. A row keeps the same object while it is
-// shown, whether its values are interpolated or predicted: the overlay takes that object over, and interpolation continues on a hidden
-// one.
+// Overlays predicted rows on the interpolated state that is drawn (the "past"). Does no I/O. A shown row keeps the same object, whether
+// its values are interpolated or predicted: the overlay takes that object over, and interpolation continues on a hidden one.
 
 import type { Entity } from "./mirror.js";
 import { fadeOf, fadeOut, type Motion, shift, wayOf } from "./motion.js";
@@ -46,10 +45,7 @@ export class Screen {
 
   constructor(private readonly tree: Tree) {}
 
-  /**
-   * Starts drawing a frame; call it before interpolating. Predictions that are not in `going` have ended, and their rows are interpolated
-   * again.
-   */
+  /** Starts drawing a frame; call it before interpolating. Predictions not in `going` have ended, so their rows are interpolated again. */
   begin(now: number, going: readonly object[]): void {
     this.#fade = fadeOf(this.#drawnAt, now);
     this.#drawnAt = now;
@@ -156,9 +152,7 @@ export class Screen {
     return stand;
   }
 
-  /**
-   * Returns the drawing state of a row that is blending back from prediction to interpolation, or `undefined` once the blend is complete.
-   */
+  /** Returns the drawing state of a row blending back from prediction to interpolation, or `undefined` once the blend is complete. */
   #release(part: Part, stand: Stand | undefined, past: Entity | undefined): Stand | undefined {
     const slot = past && this.tree.slotOf(past);
     if (!stand || !slot) return undefined;
@@ -177,10 +171,7 @@ export class Screen {
     }
   }
 
-  /**
-   * Takes over the object that is drawn for an interpolated row, and returns it. That is the row's existing object, or `spawned` if
-   * prediction created the row.
-   */
+  /** Takes over and returns the object drawn for an interpolated row: its existing object, or `spawned` if prediction created the row. */
   #takeOver(entity: Entity, spawned?: Struct): Struct {
     const slot = this.tree.slotOf(entity) as Slot;
     const object = spawned ?? this.#objects.get(entity) ?? (slot.value as Struct);
@@ -194,10 +185,7 @@ export class Screen {
     return object;
   }
 
-  /**
-   * Sets or removes a row of a top-level table. Does nothing if the interpolated state lacks the table, as it may briefly after a module
-   * upgrade.
-   */
+  /** Sets or removes a row of a top-level table, unless the interpolated state lacks the table, as it may just after a module upgrade. */
   #put(table: Table, key: Key, row: unknown): void {
     const parent = this.#root;
     if (!parent.table.children.some(({ id }) => id === table.id)) return;

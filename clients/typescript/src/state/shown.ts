@@ -16,10 +16,7 @@ interface Known {
   before: unknown;
 }
 
-/**
- * The reported rows, by their containing object and then by their own object. A primitive row is identified by its key, or in a list by
- * its value.
- */
+/** The reported rows, by containing object and then by their own. A primitive row is identified by its key, or in a list by value. */
 type Rows = Map<unknown, Map<unknown, Known>>;
 
 interface Listener {
@@ -35,10 +32,7 @@ export class ShownListeners {
   isTelling = false;
   readonly #all = new Set<Listener>();
 
-  /**
-   * Registers handlers, and calls their `add` for the rows in `root`, the last drawn state, if there is one. Returns a function that
-   * unregisters them.
-   */
+  /** Registers handlers, and calls their `add` for the rows in `root`, the last drawn state, if any. Returns an unregister function. */
   add(name: string, handlers: TableHandlers<unknown>, root: Struct | undefined): () => void {
     const listener = { path: name ? name.split(".") : [], handlers, rows: new Map() };
     this.#all.add(listener);
@@ -46,10 +40,7 @@ export class ShownListeners {
     return () => void this.#all.delete(listener);
   }
 
-  /**
-   * Reports what changed since the last drawn state: first removals (children before parents), then additions (parents first), then
-   * changes.
-   */
+  /** Reports what changed since the last drawn state: removals (children first), then additions (parents first), then changes. */
   tell(root: Struct, listeners: Iterable<Listener> = this.#all): void {
     if (!this.#all.size) return;
     const [removes, adds, changes]: [Call[], Call[], Call[]] = [[], [], []];

@@ -1,6 +1,5 @@
-// Helpers to read, write, copy and compare the values in a state: objects, maps, lists and their contents. A name such as `__proto__` or
-// `constructor` is a field like any other. A function that changes a value returns it, or a replacement copy if it was frozen, as in
-// `edits.ts`.
+// Helpers to read, write, copy and compare a state's values: objects, maps, lists and their contents. A name such as `__proto__` or
+// `constructor` is an ordinary field. A function that changes a value returns it, or a copy if it was frozen, as in `edits.ts`.
 
 import { drop, dropKey, identityOf, put, putKey, putOwn, successorOf } from "./edits.js";
 import type { Path } from "./schema.js";
@@ -26,10 +25,7 @@ export function readPath(value: unknown, path: Path): unknown {
   return value;
 }
 
-/**
- * A faster `readPath` for a row that is known to be a struct. Inherited properties are never plain values, so most fields need no
- * own-property check.
- */
+/** A faster `readPath` for a known struct. Inherited properties are never plain values, so most fields need no own-property check. */
 export function readLeaf(row: Struct, path: Path): unknown {
   const value = row[path[0] as string];
   return path.length === 1 && isPlain(value) ? value : readPath(row, path);
@@ -87,9 +83,7 @@ function assignFields(into: Struct, from: Struct, assign: (own: unknown, value: 
   return into;
 }
 
-/**
- * Makes `into` deeply equal to `from` in place, sharing no structs, maps or lists. Returns a new value if the two are of different kinds.
- */
+/** Makes `into` deeply equal to `from` in place, sharing no structs, maps or lists. Returns a new value if their kinds differ. */
 export function assignAll<T>(into: T, from: unknown): T {
   if (from instanceof Map) {
     let map: Map<unknown, unknown> = into instanceof Map ? into : new Map();
@@ -111,10 +105,7 @@ export function assignAll<T>(into: T, from: unknown): T {
   return (isStruct(from) ? assignFields(isStruct(into) ? into : {}, from, assignAll) : from) as T;
 }
 
-/**
- * Replaces every frozen object in `value` with a writable copy, so that a step function can change it. Skips the fields for which
- * `isUnread` returns true.
- */
+/** Replaces each frozen object in `value` with a copy that a step function can change. Skips fields for which `isUnread` is true. */
 export function thaw<T>(value: T, isUnread?: (struct: Struct, name: string) => boolean): T {
   if (typeof value !== "object" || !(isStruct(value) || isCollection(value))) return value;
   const isOpen = Object.isExtensible(value) || (isStruct(value) && !Object.isFrozen(value));

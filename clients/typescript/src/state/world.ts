@@ -297,10 +297,7 @@ export class World<V, Input = unknown> {
     return this.#predict(truth, rules, (screen, predicted, drawing) => screen.cover(predicted, drawing));
   }
 
-  /**
-   * Stops following the match. The state stays as it is, and `at` and `onShown` still catch up to it. Called automatically when the match
-   * is over or left.
-   */
+  /** Stops following the match, as happens automatically when it is over or left. The state stays, and `at` and `onShown` catch up. */
   close(): void {
     for (const end of this.#ends) end();
     this.#listeners.clear();

@@ -14,10 +14,7 @@ export function backoffMs(failures: number, retryMs: number | undefined, chance:
   return (retryMs ?? 0) + Math.min(FIRST_MS * 2 ** failures, MAX_MS) * (0.5 + chance / 2);
 }
 
-/**
- * Retries a call while its refusals specify a retry delay, as they do in the first seconds of a recording. `call` must reject once the
- * signal has fired.
- */
+/** Retries a call while its refusals give a retry delay, as in a recording's first seconds. `call` must reject once the signal fires. */
 export async function patiently<R>(call: () => Promise<R>, signal: AbortSignal | undefined): Promise<R> {
   const lastAt = performance.now() + PATIENCE_MS;
   for (;;) {

@@ -18,10 +18,7 @@ export interface Host {
   ask: Ask;
   errorOf(why: Reason): RookeryError;
   warn(why: Reason): void;
-  /**
-   * Whether inputs are dropped silently instead of being refused. Set when the page believes that it is playing, as in the timeline
-   * viewer.
-   */
+  /** Whether inputs are dropped silently instead of refused. Set when the page believes that it is playing, as in the timeline viewer. */
   dropsInputs?: boolean;
 }
 
@@ -55,10 +52,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     if (make) this.frames(make);
   }
 
-  /**
-   * Switches to the view of a seat, or to the audience's view if `seat` is 0. Resolves when it is shown. After a refusal the view is
-   * unchanged.
-   */
+  /** Switches to a seat's view, or the audience's if `seat` is 0. Resolves when it is shown. After a refusal the view is unchanged. */
   abstract view(seat: number): Promise<void>;
 
   /** Called when playback reaches the end of the match. */

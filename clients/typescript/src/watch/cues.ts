@@ -1,5 +1,4 @@
-// Parses a clip of a watched or replayed match into cues: timestamped messages and state frames. docs/reference/watching.md has the
-// format. Does no I/O.
+// Parses a watched or replayed clip into cues: timestamped messages and state frames. See docs/reference/watching.md. Does no I/O.
 
 import { type Message, readFrame, readPayload } from "../frames.js";
 import { decode } from "../msgpack.js";

@@ -38,10 +38,7 @@ export class WatchedMatch<T extends MatchTypes = MatchTypes> extends ClipMatch<T
   #admitted: Message | undefined;
   #isConnected = false;
   #watchers = 0;
-  /**
-   * The watcher count in the last `watchers` event. `undefined` until the first view is shown, since no handler can be attached before
-   * that.
-   */
+  /** The count in the last `watchers` event. `undefined` until the first view is shown, since no handler can be attached earlier. */
   #told: number | undefined;
   #cueTimer: ReturnType<typeof setTimeout> | undefined;
   #joinTimer: ReturnType<typeof setTimeout> | undefined;

@@ -1,6 +1,5 @@
-// Tracks a replay's playback position, buffers the cues ahead of it, and decides which clip to read next. Does no I/O. Only one read is in
-// flight at a time, so of several seeks during a read only the newest is requested. The position never passes the end of what has been
-// read.
+// Tracks a replay's playback position, buffers the cues ahead of it, and picks the next clip to read. Does no I/O. Only one read is in
+// flight, so of several seeks during a read only the newest is requested. The position never passes the end of what was read.
 
 import type { RookeryError } from "../errors.js";
 import type { Answers } from "../protocol.js";
@@ -91,10 +90,7 @@ export class Playhead {
     return takeWhile(this.#cues, ({ at }) => at <= this.#position);
   }
 
-  /**
-   * Returns the match time to draw. It trails the playback position enough to have a frame on either side, and goes backwards only on a
-   * seek.
-   */
+  /** Returns the match time to draw. It trails the playback position enough to have a frame on each side, and goes back only on a seek. */
   shown(now: number, tickMs: number): number {
     const behindMs = !this.#seek && this.#position >= this.end ? 0 : 1.5 * tickMs + STEP_MS * this.speed;
     this.#shown = Math.max(this.#shown, this.#positionAt(now) - behindMs);

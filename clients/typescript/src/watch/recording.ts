@@ -13,10 +13,7 @@ export interface Recording {
   read(read: Read): Promise<Clip>;
 }
 
-/**
- * Returns a recording that is read from a node. `request` is its `replay.open`, which is resent if the node no longer has it open, as
- * after a reconnect.
- */
+/** Returns a recording read from a node. `request`, its `replay.open`, is resent if it is no longer open there, as after a reconnect. */
 export function recordingOnNode(ask: Ask, request: Message): Required<Recording> {
   let { match } = request;
   const opened = (answer: Message) => {

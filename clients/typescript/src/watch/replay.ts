@@ -26,9 +26,7 @@ export interface ReplayEvents<T extends MatchTypes> {
   progress: (time: number) => void;
   /** The replay has reached the match's end. Unlike after `over`, one can still seek. */
   ended: (why: Over, result: T["result"]) => void;
-  /**
-   * The next part of the recording cannot be read, and the replay has paused. Without a handler the error goes to `game.on("error", …)`.
-   */
+  /** The next part of the recording cannot be read, so the replay has paused. Without a handler this goes to `game.on("error", …)`. */
   error: (error: RookeryError) => void;
 }
 

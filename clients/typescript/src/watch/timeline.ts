@@ -17,10 +17,7 @@ const HARMLESS_ORIGIN = /^(null|https?:\/\/(127(\.\d+){3}|\[::1\]|([^/]+\.)?loca
 
 let lastRead = 0;
 
-/**
- * Handles a request while the page is embedded in the timeline viewer. Answers the requests with which a page finds its match, and refuses
- * all others.
- */
+/** Handles a request of a page embedded in the timeline viewer. Answers those with which it finds its match, and refuses all others. */
 export async function answerInTimeline(host: Host, { type }: Message, signal?: AbortSignal): Promise<unknown> {
   if (/^(match\.(join|quick)|world\.enter)$/.test(type)) return open({ ...host, dropsInputs: true }, signal);
   if (type === "match.create") return { match: "timeline" };

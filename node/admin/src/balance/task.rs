@@ -1,5 +1,4 @@
-//! Drives rebalancing. The leader collects every node's load and sends out the orders that [`Balance`] plans; each node carries out its
-//! own.
+//! Drives rebalancing. The leader collects every node's load and sends the orders that [`Balance`] plans; each node runs its own.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -249,8 +248,7 @@ impl Balancer {
     }
 }
 
-/// Finds a region to which matches should return but whose nodes are all full. A region without nodes does not count, since it may have
-/// been retired.
+/// Finds a region to which matches should return but whose nodes are all full. One without nodes does not count, as it may be retired.
 fn region_without_room(survey: &Survey) -> Option<&String> {
     let homes = survey.values().flat_map(|holdings| &holdings.abroad);
     homes.map(|(region, _)| region).find(|region| {

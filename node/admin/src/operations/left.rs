@@ -43,8 +43,7 @@ impl Kept {
 }
 
 impl Operator {
-    /// Builds the answer to a bulk upgrade that found `asleep` sleeping matches on another version. It lists the matches that are not on
-    /// `to` yet.
+    /// Builds the answer to a bulk upgrade that found `asleep` sleeping matches on another version. It lists those not on `to` yet.
     pub(super) async fn left_by_order(
         &self,
         module: &str,

@@ -58,8 +58,7 @@ impl Operator {
         Ok(row)
     }
 
-    /// Handles an operator's command to a match that stays parked or cannot be woken. Only ending it succeeds; any other command is
-    /// refused.
+    /// Handles an operator's command to a match that stays parked or cannot be woken. Any command but ending it is refused.
     pub(super) async fn order_parked(&self, row: &MatchRow, order: &PeerRequest) -> Result<(), Refusal> {
         if let PeerRequest::End { .. } = order {
             let ended = self.parts.matches.end_parked(row, FinalStatus::Ended, None).await;

@@ -17,8 +17,7 @@ use super::{Operator, OperatorParts, VIEW_TIMEOUT};
 use crate::ops::view::{MatchView, SilentView};
 
 impl Operator {
-    /// Looks up the unresponsive nodes. Returns `None` if the database does not answer in time, because the rest of the view is needed most
-    /// during an outage.
+    /// Looks up the unresponsive nodes. `None` if the database times out, since the rest of the view is needed most during an outage.
     async fn silent(&self) -> Option<Silent> {
         if self.parts.member.impairment().is_some() {
             return None;

@@ -57,8 +57,7 @@ impl Operator {
         }))
     }
 
-    /// Counts the parked, sleeping and unwakeable matches; `None` if there are none. Uses the previous counts if the database does not
-    /// answer.
+    /// Counts the parked, sleeping and unwakeable matches; `None` if there are none. Uses the last counts if the database does not answer.
     pub(super) async fn resting(&self) -> Option<RestingView> {
         let (metrics, store) = (self.parts.context.metrics(), self.parts.context.store());
         if self.parts.member.impairment().is_none()

@@ -1,5 +1,4 @@
-//! Fetches a match's synced state from whichever node is asked. The owner only copies the state; the asked node builds the JSON and a
-//! seat's view.
+//! Fetches a match's synced state through any node. The owner only copies the state; the asked node builds the JSON and a seat's view.
 
 use std::time::Duration;
 

@@ -212,8 +212,7 @@ fn check_browser(headers: &HeaderMap) -> Result<(), Denial> {
     Err(Denial::new(OpsRefusal::Origin, message))
 }
 
-/// Whether a `Host` header is an address rather than a DNS name. Names are not trusted, because anybody can make one resolve to this
-/// machine.
+/// Whether a `Host` header is an address rather than a DNS name. Names are untrusted, as anybody can point one at this machine.
 fn is_address(host: &str) -> bool {
     let name = host
         .rsplit_once(':')

@@ -94,8 +94,7 @@ impl Guard {
         open.merge(closed)
     }
 
-    /// Returns two routers: the routes that need no token, and those that do. The latter expect an outer layer to supply the [`Caller`] and
-    /// the [`Author`].
+    /// Returns the routers of the routes without and with a token. The latter needs an outer layer to supply [`Caller`] and [`Author`].
     pub(super) fn routers<O: Send + Sync + 'static>(self: &Arc<Self>, api: Api<O>) -> (Router<Arc<O>>, Router<Arc<O>>) {
         let (mut open, mut closed) = (Router::new(), Router::new());
         for (route, handler) in api.routes {
@@ -222,8 +221,7 @@ async fn admit(
     })
 }
 
-/// Masks password reset codes in a JSON response. A game may have put one into a webhook, a job, a value or a log, and it grants access to
-/// an account.
+/// Masks password reset codes in a JSON response. A game may have put one into a webhook, job, value or log, and it opens an account.
 async fn without_reset_codes(response: Response) -> Response {
     let kind = response.headers().get(CONTENT_TYPE);
     if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/json")) {

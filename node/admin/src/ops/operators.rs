@@ -40,8 +40,7 @@ pub(crate) struct CallerView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OperatorRequest {
-    /// The token's name: up to 64 ASCII letters, digits and `.`, `_`, `-` or `@`, beginning with a letter or a digit. It is stored in lower
-    /// case.
+    /// The token's name: up to 64 ASCII letters, digits, `.`, `_`, `-` or `@`, starting with a letter or digit. Stored in lower case.
     pub name: String,
     #[schemars(length(min = 1))]
     pub classes: Vec<Class>,

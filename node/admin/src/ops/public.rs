@@ -31,8 +31,7 @@ struct PublicAccess {
     tokens: Arc<Tokens>,
     /// The token class that these routes require: `release` or `mod`.
     class: Class,
-    /// Rate-limits requests with unknown tokens, by address. Valid tokens are exempt, so that nobody who shares a developer's address can
-    /// lock them out.
+    /// Rate-limits requests with unknown tokens, by address. Valid ones are exempt, so nobody at a developer's address can lock them out.
     guesses: Rates<IpAddr>,
 }
 

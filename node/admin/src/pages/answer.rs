@@ -17,8 +17,7 @@ use rookery_protocol::error::Refusal;
 /// The response header that tells a game's page that a node is serving it, so that players can connect under the same path.
 pub const SERVED_BY_NODE: &str = "rookery-page";
 
-/// The minimum number of hexadecimal digits for part of a file name to count as a content hash. Words and dates can look like shorter
-/// hashes.
+/// The fewest hexadecimal digits for part of a file name to count as a content hash. Words and dates can look like shorter hashes.
 pub const HASH_DIGITS: usize = 16;
 
 /// The file that is served for a folder's path.
@@ -30,8 +29,7 @@ pub(super) const REVALIDATED: &str = "no-cache";
 pub(super) const PRIVATE: &str = "private, no-cache";
 pub(super) const NOT_STORED: &str = "no-store";
 
-/// Returns the private form of the `Cache-Control` value `caching`: browsers treat it the same, but shared caches do not store the
-/// response.
+/// Returns the private form of the `Cache-Control` value `caching`: the same for browsers, but shared caches do not store the response.
 pub(super) fn unshared(caching: &'static str) -> &'static str {
     match caching {
         FOR_GOOD => "private, max-age=31536000, immutable",
@@ -49,8 +47,7 @@ pub(super) fn vary_by(answer: &mut Response, names: &'static str) {
         .insert(VARY, all.unwrap_or(HeaderValue::from_static(names)));
 }
 
-/// The path of the requested file, percent-decoded and without its leading `/`. It is not validated: it may name a hidden file or lead
-/// outside the page.
+/// The requested file's path, percent-decoded and without its leading `/`. It is unchecked: it may be hidden or lead outside the page.
 pub(super) fn requested(method: &Method, uri: &Uri) -> Option<String> {
     let mut path = percent_decode_str(uri.path().strip_prefix('/')?)
         .decode_utf8()
@@ -118,8 +115,7 @@ pub(super) fn unavailable(why: &'static str) -> Response {
         .into_response()
 }
 
-/// The 404 response, the same as from a node that serves no page. It is not cached: during a deployment another node may have the file
-/// already.
+/// The 404 response, the same as from a node that serves no page. It is not cached: during a deploy another node may have the file.
 pub(super) fn not_found() -> Response {
     let refusal = Refusal::new(ErrorCode::UnknownType, "there is nothing at this path");
     (StatusCode::NOT_FOUND, [(CACHE_CONTROL, NOT_STORED)], Json(refusal)).into_response()

@@ -31,8 +31,7 @@ const ENTRIES_MAX: usize = 50_000;
 /// How many compressions may be queued or running. Each may hold an open file. Beyond that, a file is compressed only on a later request.
 const PENDING_MAX: usize = 128;
 
-/// The size limit of a "small" file. Larger files are compressed on a separate thread, so that a page's scripts do not wait behind a large
-/// game engine.
+/// The size limit of a "small" file. Larger ones are compressed on a separate thread, so scripts do not wait behind a large game engine.
 const SMALL_BYTES_MAX: u64 = 1 << 20;
 
 /// How long a failed compression is remembered before it is retried. Also the minimum time between two warnings.
@@ -44,8 +43,7 @@ pub struct Copies {
     metrics: Arc<Metrics>,
     table: Mutex<Table>,
     pending: Arc<Semaphore>,
-    /// Allows one compression of a small file at a time. `large` and `needed` do the same for large files, and for copies that a request
-    /// must wait for.
+    /// Allows one small file's compression at a time. `large` and `needed` do so for large files, and for copies that a request awaits.
     small: Semaphore,
     large: Semaphore,
     needed: Semaphore,
@@ -91,8 +89,7 @@ enum State {
 }
 
 impl Copies {
-    /// Creates a cache of compressed copies in a dedicated folder, which is created when needed. Blocks, because it deletes the copies of
-    /// an earlier process.
+    /// Creates a cache of compressed copies in its own folder, made on demand. Blocks, because it deletes an earlier process's copies.
     pub fn in_folder(dir: &Path, metrics: Arc<Metrics>) -> Arc<Self> {
         for entry in dir.read_dir().into_iter().flatten().flatten() {
             if entry.file_name().to_string_lossy().starts_with(PREFIX) {
@@ -155,8 +152,7 @@ impl Copies {
         });
     }
 
-    /// Returns the state of a compressed copy, and starts the compression if there is no entry. `None` if too many compressions are
-    /// pending.
+    /// Returns a compressed copy's state, and starts the compression if there is no entry. `None` if too many are pending.
     fn look_up_or_begin(self: &Arc<Self>, path: &str, key: &Key, content: &Content) -> Option<State> {
         let mut state = None;
         self.change(|table| {
@@ -250,8 +246,7 @@ impl Copies {
         }
     }
 
-    /// Runs `change` on the locked cache table. `change` returns the entries that it has removed; dropping them deletes their files, which
-    /// may block.
+    /// Runs `change` on the locked cache table. It returns the entries it removed; dropping them deletes their files, which may block.
     fn change(&self, change: impl FnOnce(&mut Table) -> Vec<Entry>) {
         let mut table = self.table.lock();
         let removed = change(&mut table);

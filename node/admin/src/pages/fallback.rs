@@ -6,8 +6,7 @@ use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
 use rookery_config::Config;
 
-/// File extensions that mark a path as an asset, never as a route of a single-page app. Other extensions may be part of a name, as in
-/// `/players/ana.b`.
+/// File extensions that mark an asset, never a route of a single-page app. Others may be part of a name, as in `/players/ana.b`.
 const ASSETS: [&str; 14] = [
     "avif", "css", "gif", "ico", "jpeg", "jpg", "js", "json", "map", "mjs", "png", "svg", "wasm", "webp",
 ];

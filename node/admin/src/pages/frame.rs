@@ -71,8 +71,7 @@ pub fn around(ops: Router, page: Router, config: &Config) -> Router {
         .layer(from_fn_with_state(page, serve))
 }
 
-/// Inserts a script at the start of an HTML document. It goes after the doctype, without which a browser would lay the document out
-/// differently.
+/// Inserts a script at the start of an HTML document, but after the doctype, without which a browser would lay it out differently.
 pub fn with_script(html: &[u8], script: &str) -> Vec<u8> {
     let doctype = html.windows(9).position(|word| word.eq_ignore_ascii_case(b"<!doctype"));
     let end = doctype.and_then(|at| Some(at + html[at..].iter().position(|byte| *byte == b'>')? + 1));
@@ -120,8 +119,7 @@ impl Page {
         }
     }
 
-    /// Extends the console's security policy so that it may frame the game page's origin. This also keeps the frame from navigating to
-    /// another origin.
+    /// Extends the console's security policy so that it may frame the game page's origin. This also keeps the frame on that origin.
     fn allowed_in(&self, mut console: Response) -> Response {
         let source = match self {
             Self::Own(_) => "'self'".into(),
@@ -137,8 +135,7 @@ impl Page {
     }
 }
 
-/// Returns a file of the active game release. Cookies are forwarded in neither direction, because a game open on another port of this host
-/// shares them.
+/// Returns a file of the active game release. No cookies are forwarded either way, as a game on another port of this host shares them.
 async fn file(routes: &Router, path: &str, headers: &HeaderMap) -> Response {
     let Ok(mut request) = Request::get(format!("/{path}")).body(Body::empty()) else {
         return StatusCode::NOT_FOUND.into_response();
@@ -177,8 +174,7 @@ async fn document(routes: &Router) -> Response {
     Response::from_parts(head, with_script(html.as_bytes(), SCRIPT).into())
 }
 
-/// Rewrites absolute paths in `src` and `href` attributes to relative ones. A proxy may forward only `/console/` and `/v1/`, or put them
-/// under a prefix.
+/// Makes absolute paths in `src` and `href` attributes relative. A proxy may forward only `/console/` and `/v1/`, or add a prefix.
 fn with_relative_links(html: &str) -> String {
     [" src=\"", " href=\""].iter().fold(html.into(), |html, name| {
         let all = html.replace(&format!("{name}/"), &format!("{name}./"));

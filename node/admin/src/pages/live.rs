@@ -16,8 +16,7 @@ use crate::ops::view::PageRequest;
 /// The maximum number of matches in the view.
 const MATCHES_MAX: u32 = 50;
 
-/// How long the cluster view waits for the database. The demo page gives up after 3 s, and should still show the nodes during a database
-/// outage.
+/// How long the cluster view waits for the database. The demo page gives up after 3 s, and should show the nodes even in an outage.
 const ROWS_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Serialize)]

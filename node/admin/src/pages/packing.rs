@@ -12,8 +12,7 @@ use super::answer::content_type;
 /// The minimum size of a file that is compressed. A shorter file fits into one packet anyway.
 pub(super) const COMPRESSED_FROM_BYTES: u64 = 1 << 10;
 
-/// How many leading bytes of a `.unityweb` file are searched for the marker that tells its compression. In gzip the marker follows the
-/// file's name.
+/// How many leading bytes of a `.unityweb` file are searched for its compression marker. In gzip the marker follows the file's name.
 pub(super) const MARK_WITHIN_BYTES: u64 = 512;
 
 /// The file extensions that precede `.gz` or `.br` in a Unity build.

@@ -45,8 +45,7 @@ pub struct PageFile<'a> {
 struct Variant {
     packing: Packing,
     encoding: Encoding,
-    /// Whether this node compressed this variant itself. Other nodes may produce other bytes, so it gets a weak ETag and does not support
-    /// ranges.
+    /// Whether this node compressed the variant itself. Other nodes may produce other bytes, so it gets a weak ETag and no range support.
     is_copy: bool,
     caching: &'static str,
 }
@@ -81,8 +80,7 @@ impl<'a> PageFile<'a> {
         }
     }
 
-    /// Chooses the encoding to send, and returns it with its content. `None` if the client needs a re-encoded copy that is not available,
-    /// and must retry.
+    /// Chooses the encoding to send, and returns it with its content. `None` if the client must retry for an unavailable re-encoded copy.
     async fn choose(&self, copies: &Arc<Copies>, headers: &HeaderMap) -> io::Result<Option<(Variant, Content)>> {
         let (packing, content) = (self.packing().await?, self.content.clone());
         let variant = |encoding, is_copy| Variant {
@@ -128,8 +126,7 @@ impl<'a> PageFile<'a> {
         Ok(Packing::of(self.path, self.content.len, &start))
     }
 
-    /// The variant's ETag, with quotes and without `W/`. It also depends on the game's added headers, since a browser keeps cached headers
-    /// that a 304 omits.
+    /// The variant's ETag, quoted and without `W/`. It covers the game's added headers, as a browser keeps cached ones that a 304 omits.
     fn tag(&self, variant: &Variant) -> String {
         let mut tag = self.content.version.to_string();
         if !self.added.is_empty() {

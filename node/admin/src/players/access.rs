@@ -26,8 +26,7 @@ const MUTES_MAX: usize = 1_024;
 const RELAYED_AT_ONCE: usize = 512;
 
 impl Players {
-    /// Relays sign-outs and password changes to other nodes, and rewrites access changes that the database has lost. Runs until the node
-    /// stops.
+    /// Relays sign-outs and password changes to other nodes, and rewrites access changes that the database lost, until the node stops.
     pub(super) async fn keep_access(&self, hub: &Hub) {
         tokio::join!(
             self.rewrite_access(hub),

@@ -8,8 +8,7 @@ use serde_json::{Map, Value, json};
 /// The maximum nesting depth of a script's saved fields, as in the script engine.
 const DEPTH_MAX: usize = 32;
 
-/// How many bytes of repeated keys a script's saved fields may expand to. The module writes that data, and could refer to one long key a
-/// million times.
+/// How many bytes of repeated keys a script's saved fields may expand to. A module could make them refer to a long key a million times.
 const KEY_BYTES_MAX: usize = 16 << 20;
 
 const SHARED: &str = "(an object that is shown above)";

@@ -5,8 +5,7 @@ use rookery_store::RecordingBound;
 
 use super::view::GapView;
 
-/// Describes each gap of a recording. `stopped` is the size limit that stopped the recording, if any; it is given as the cause of the last
-/// gap.
+/// Describes each gap of a recording. `stopped` is the size limit that stopped it, if any, and is given as the last gap's cause.
 pub(super) fn views(whole: &WholeRecording, stopped: Option<RecordingBound>) -> Vec<GapView> {
     let gaps = whole.gaps();
     let last = gaps.len().saturating_sub(1);

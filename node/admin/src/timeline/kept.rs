@@ -57,8 +57,7 @@ impl Shelf {
         Self { store, recordings }
     }
 
-    /// Returns the cached recording with this id, or else a cached whole-match recording that contains `event`. Failing both, it fetches
-    /// the match's recording.
+    /// Returns the cached recording with this id, or else a cached whole-match one containing `event`, or else fetches the match's.
     pub(super) async fn get(
         &self,
         matches: &Matches,

@@ -20,8 +20,7 @@ use super::view::{EventView, SeatView};
 pub(super) struct Mask {
     players: BTreeSet<PlayerId>,
     seats: BTreeSet<Seat>,
-    /// The erased players' ids and names, each with its replacement. Replacements are numbered, so that the keys of an object stay
-    /// distinct.
+    /// The erased players' ids and names, each with its replacement. Those are numbered, so that an object's keys stay distinct.
     words: BTreeMap<String, String>,
     word_lens: BTreeSet<usize>,
 }

@@ -29,8 +29,7 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Runs the search. Returns the matching events, and the event at which to continue. It reads at least one event, even if `is_late` is
-    /// already true.
+    /// Runs the search. Returns the matching events, and where to continue. It reads at least one event, even if `is_late` is true.
     pub(super) fn run(&self, limit: usize, is_late: impl Fn() -> bool) -> (Vec<EventSummary>, Option<u64>) {
         let Self { whole, request, .. } = *self;
         let from = request.from.or_else(|| Some(event_at(whole, request.at?)));

@@ -11,9 +11,7 @@ import { problemsOf } from "../problems.js";
 
 /** @import { Source } from "../live.js" */
 
-/**
- * The pause between two rounds of rebalancing. The number of rounds is limited too, since new players may keep the nodes uneven for ever.
- */
+/** The pause between rounds of rebalancing. Their number is limited too, since new players may keep the nodes uneven for ever. */
 const ROUND_EVERY_MS = 2000;
 const ROUNDS_MAX = 150;
 

@@ -1,5 +1,4 @@
-// The console's page for one match, live or ended: its errors and warnings, failed calls, budgets, seats, state and log, and the
-// operator's actions.
+// The console's page for a live or ended match: its errors, warnings, failed calls, budgets, seats, state, log and operator actions.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, download, LONG_MS, path, withQuery } from "../api.js";

@@ -127,8 +127,7 @@ impl Accounts {
         Ok(name)
     }
 
-    /// Writes a password change to the database and returns it. `None` if the password, code or sign-in that authorizes it is no longer
-    /// valid.
+    /// Writes a password change to the database and returns it. `None` if the authorizing password, code or sign-in is no longer valid.
     async fn write_password(&self, player: PlayerId, edit: &PasswordEdit) -> Result<Option<PasswordChange>, AuthError> {
         let endpoints = self.password_endpoints.get().map_or(&[][..], Vec::as_slice);
         loop {

@@ -1,5 +1,4 @@
-//! Derives a device credential's key from a device id. Placeholder ids that many devices share get no key, since all their players would
-//! end up in one account.
+//! Derives a device credential's key from a device id. Widely shared placeholder ids get none, or their players would share an account.
 
 use crate::error::AuthError;
 use crate::token::hash;

@@ -117,8 +117,7 @@ impl Accounts {
     }
 }
 
-/// The address under which a guess is counted. IPv6 is cut to its /48, since one subscriber may have that many /64s and could use up an
-/// account's guesses.
+/// The address under which a guess counts. IPv6 is cut to its /48, as one subscriber with all its /64s could use up an account's guesses.
 fn subscriber(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),

@@ -26,8 +26,7 @@ pub(crate) struct ProviderSignIn {
     pub(crate) provider_token: Option<String>,
 }
 
-/// A player authenticated by an access token, with that token's sign-in. They may change their credentials while the sign-in is not
-/// revoked.
+/// A player authenticated by an access token, with its sign-in. They may change their credentials unless that sign-in is revoked.
 pub(crate) struct Holder {
     pub(crate) player: PlayerId,
     pub(crate) sign_in: String,
@@ -53,8 +52,7 @@ impl Accounts {
         }
     }
 
-    /// Signs in the player who has the provider's subject, and opens an account if there is none. `name` is the requested name for a new
-    /// account.
+    /// Signs in the player who has the provider's subject. If there is none, opens an account, with `name` as the requested name.
     pub(crate) async fn sign_in_with(
         &self,
         provider: &str,

@@ -40,8 +40,7 @@ pub(super) async fn change(
     Ok(uncached(listed(&accounts, holder.player).await?))
 }
 
-/// Sets a new password with a reset code. The answer has no tokens: the player then logs in as usual, so the game's gate and any ban still
-/// apply.
+/// Sets a new password with a reset code. It returns no tokens: the player logs in as usual, so the game's gate and any ban apply.
 pub(super) async fn reset(
     State(accounts): State<Arc<Accounts>>,
     address: Address,

@@ -83,8 +83,7 @@ fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
         .unwrap_or_else(|| name.split('.').fold(claims, |within, part| &within[part]))
 }
 
-/// Converts a claim that holds an id to text. `None` for a number beyond 64 bits, because it has lost digits and would stand for several
-/// players.
+/// Converts an id claim to text. `None` for a number beyond 64 bits, because it has lost digits and would stand for several players.
 fn id(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),

@@ -100,8 +100,7 @@ impl Keys {
             .claims(token)
     }
 
-    /// Refetches the keys if they are old, so that a key that the issuer has withdrawn is no longer accepted. Other checks do not wait for
-    /// this.
+    /// Refetches the keys if they are old, so that one withdrawn by the issuer is no longer accepted. Other checks do not wait for this.
     fn renew_old(&self, web: Web<'_>) {
         let is_old = || {
             self.current

@@ -73,8 +73,7 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken
     Ok(IdToken { verified, client_id })
 }
 
-/// Returns the client id of ours that is among the token's audiences. If the token has several audiences and an `azp`, that must be ours
-/// too.
+/// Returns our client id that is among the token's audiences. If the token has several audiences and an `azp`, that must be ours too.
 pub(super) fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
     let own = |id: &Value| ours.iter().find(|own| id == *own).cloned();
     match &claims["aud"] {

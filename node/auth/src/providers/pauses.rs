@@ -25,8 +25,7 @@ impl Pauses {
         (*end > now).then(|| *end - now)
     }
 
-    /// Starts the backoff that a 429 response demands. A limit that Discord sets for one token applies only to that token, or one player
-    /// could block everyone.
+    /// Starts the backoff that a 429 demands. Discord's limit for one token applies only to that token, or one player could block everyone.
     pub(super) fn begin(&self, token: Option<&str>, headers: &HeaderMap, body: &Value, now: Instant) {
         let header = |name: &str| Some(headers.get(name)?.to_str().ok()?.trim());
         let asked_s = header("retry-after").and_then(|text| text.parse().ok());

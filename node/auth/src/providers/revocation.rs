@@ -17,8 +17,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 const RETRY_AFTER_MS: u64 = 30_000;
 const RETRY_AFTER_MS_MAX: u64 = 3_600_000;
 
-/// How many times revoking a token is attempted, which takes about 30 days. Then the token is deleted, because it must not outlive its
-/// player for ever.
+/// How many times revoking a token is tried, over about 30 days. Then it is deleted, because it must not outlive its player for ever.
 const ATTEMPTS_MAX: u64 = 720;
 
 impl Providers {

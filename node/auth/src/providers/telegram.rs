@@ -71,8 +71,7 @@ pub(crate) fn signing_key(bot_token: &str) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref())
 }
 
-/// Decodes the `initData` query string. It rejects any input that would let the signed text be split into other fields than those Telegram
-/// signed.
+/// Decodes the `initData` query string. It rejects input that would let the signed text split into other fields than Telegram signed.
 fn read(init_data: &str) -> Result<Fields, Failure> {
     if init_data.len() > TOKEN_LEN_MAX {
         return Err(malformed("`token` is too long for initData"));

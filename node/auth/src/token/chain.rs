@@ -68,8 +68,7 @@ impl Chain {
     }
 }
 
-/// The successor of a refresh token as releases up to 0.3.0 derived and stored it: a plain HMAC. Its predecessor cannot be recovered from
-/// it.
+/// A refresh token's successor as releases up to 0.3.0 derived and stored it: a plain HMAC. Its predecessor cannot be recovered from it.
 fn plain(key: &hmac::Key, token: &RefreshToken) -> RefreshToken {
     with_secret(token, hmac::sign(key, token.to_text().as_bytes()).as_ref())
 }

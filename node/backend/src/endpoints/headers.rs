@@ -13,8 +13,7 @@ use super::{EndpointError, forbidden};
 
 const COUNT_MAX: usize = 64;
 
-/// Prefixes of the header names that modules may not send. They could make a server or proxy choose another host, path or method, or assume
-/// another sender.
+/// Prefixes of header names that modules may not send. They could change the host, path, method or sender that a server or proxy sees.
 const ROUTING: [&str; 11] = [
     "destination",
     "forwarded",

@@ -27,8 +27,7 @@ const NAME_BYTES_MAX: usize = 256;
 /// while other attempts of the call keep failing.
 const REOPENED_MAX: usize = 3;
 
-/// The retry delay for a player who has reached the limit of stored call receipts. At the default limit, room for another one frees up in
-/// about three seconds.
+/// The retry delay for a player at the limit of stored call receipts. At the default limit, room frees up in about three seconds.
 const RECEIPT_RETRY_MS: u64 = 4_000;
 
 /// The bytes that a receipt takes in the database beside its answer.

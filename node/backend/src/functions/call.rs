@@ -234,8 +234,7 @@ impl Call {
         json.map_err(|error| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, format!("data: {error}"))))
     }
 
-    /// Writes the function's log lines, and its failure, to the node's log. Only a declared function can have run, so its name is safe to
-    /// log.
+    /// Writes the function's log lines and failure to the node's log. Only a declared function can have run, so its name is safe to log.
     pub(super) fn write_log(&self, log: &Log, error: Option<&CallError>) {
         let (module, function) = (self.module_name(), self.function.as_str());
         let player = self.caller.player().map(|player| tracing::field::display(player.id));
@@ -278,8 +277,7 @@ impl CallError {
         })
     }
 
-    /// Converts a rejected commit into a call error. A failed condition becomes a refusal for the caller. A malformed commit is a failure
-    /// of the function.
+    /// Converts a rejected commit into a call error: a refusal for a failed condition, and a function failure for a malformed commit.
     pub(super) fn of_commit(rejection: &Rejection) -> Self {
         match rejection.is_authors_fault() {
             true => Self::bad_output(format_args!("its commit was refused, {rejection}")),

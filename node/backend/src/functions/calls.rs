@@ -17,8 +17,7 @@ pub(super) const CALLS_MAX: usize = 16_384;
 /// How many calls of gates may wait or run on a node, in addition to `CALLS_MAX` other calls.
 pub(super) const GATE_CALLS_MAX: usize = 16_384;
 
-/// The node's single permit to lock database rows, which calls get in arrival order. It holds the end of the cooldown that follows each
-/// use.
+/// The node's single permit to lock database rows, which calls get in arrival order. It holds the end of the cooldown after each use.
 #[derive(Default)]
 pub(super) struct Locker(pub(super) Mutex<Option<Instant>>);
 

@@ -43,8 +43,7 @@ enum Finished {
 
 #[boxed]
 impl Backend {
-    /// Runs an operation for a node that is far from the database: a function call or a store operation. `None` if the request cannot be
-    /// decoded.
+    /// Runs a function call or a store operation for a node that is far from the database. `None` if the request cannot be decoded.
     pub async fn serve_relayed(&self, operation: &str, arguments: &[u8]) -> Option<Bytes> {
         if operation != OPERATION {
             return self.context.store().serve_relayed(operation, arguments).await;

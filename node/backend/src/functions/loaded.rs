@@ -17,8 +17,7 @@ use super::{Call, CallError};
 /// How many runs of one module's functions, or of one of its gates, may hold a guest instance concurrently. Further ones wait.
 const RUNS_MAX: usize = 256;
 
-/// How many of a module's concurrent runs may be for one player. Only gates come near this, since a player's function calls run one at a
-/// time.
+/// How many of a module's concurrent runs may be for one player. Only gates come near this, as a player's functions run one at a time.
 const RUNS_OF_PLAYER_MAX: usize = 32;
 
 /// How long after a slow run a module's functions keep being sent to blocking threads.
@@ -36,11 +35,9 @@ pub(crate) struct Loaded {
 #[derive(Default)]
 struct Shares {
     functions: Arc<Share>,
-    /// The concurrency limits for public reads. They are separate so that a slow public read does not move players' calls to blocking
-    /// threads.
+    /// The concurrency limits for public reads. They are separate so that a slow one does not move players' calls to blocking threads.
     reads: Arc<Share>,
-    /// The concurrency limits of each gate, by the gate's name, which the node chooses. So a sign-in waits neither for functions nor for
-    /// the chat gate.
+    /// Each gate's concurrency limits, by its name, which the node chooses. So a sign-in waits neither for functions nor the chat gate.
     gates: Mutex<HashMap<String, Arc<Share>>>,
 }
 

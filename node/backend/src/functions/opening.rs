@@ -25,8 +25,7 @@ pub(crate) struct Stopped {
     pub(crate) answer: Result<Bytes, CallError>,
 }
 
-/// The outcome of creating an account through the gates. `None` if the gates had nothing to commit, so that the caller still has to create
-/// the account.
+/// The outcome of creating an account through the gates. `None` if they had nothing to commit, so the caller must still create it.
 type Opened = Result<Option<AccountOutcome>, Stopped>;
 
 impl Backend {

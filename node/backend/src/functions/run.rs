@@ -177,8 +177,7 @@ impl<'a> Runs<'a> {
         }
     }
 
-    /// Feeds these inputs to the guest, stopping early if it finishes. It runs in this task while the module's runs are fast, and otherwise
-    /// on a blocking thread.
+    /// Feeds inputs to the guest until it finishes. It runs in this task while the module's runs are fast, or else on a blocking thread.
     async fn step(
         &self,
         mut run: Box<Run>,

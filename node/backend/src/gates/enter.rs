@@ -1,5 +1,4 @@
-//! Calls the gate `enter`, a game function that decides where a player enters a world and with which data. It belongs to the module of the
-//! world's entry zone.
+//! Calls the gate `enter`, a function of the module of a world's entry zone that decides where a player enters and with which data.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -141,8 +141,7 @@ fn id_in(body: &[u8], path: &str) -> Option<Bytes> {
     (!id.is_empty()).then_some(id)
 }
 
-/// Turns a token into an HMAC key. Tokens are compared through the tags that their keys produce, because ring compares tags in constant
-/// time.
+/// Turns a token into an HMAC key. Tokens are compared by the tags that their keys produce, which ring compares in constant time.
 fn token_key(token: &str) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, digest(&SHA256, token.as_bytes()).as_ref())
 }

@@ -20,8 +20,7 @@ use super::attempt::attempt;
 use super::{Next, Outcome, POLL_MS, Rules, Runner};
 use crate::Backend;
 
-/// The pause after an attempt to claim jobs that got none. Another node is claiming the same jobs, and may stall while it holds their
-/// locks.
+/// The pause after a claim that got no jobs. Another node is claiming the same jobs, and may stall while it holds their locks.
 const OUTRUN_PAUSE: Duration = Duration::from_millis(20);
 
 /// How long the list of job queues is cached, as long as this node only reports finished jobs.
@@ -105,8 +104,7 @@ impl Driver {
         }
     }
 
-    /// Makes one round trip to the database to report, renew and claim jobs, if there is anything to do. Returns how long to wait before
-    /// the next.
+    /// Reports, renews and claims jobs in one database round trip, if there is anything to do. Returns the wait before the next.
     async fn step(&mut self) -> Result<Option<Duration>, StoreError> {
         let context = Arc::clone(&self.backend.context);
         let lanes = self.lanes().await;

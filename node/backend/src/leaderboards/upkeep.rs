@@ -8,8 +8,7 @@ use rookery_base::metrics::ScoreRemoval;
 use rookery_cluster::context::NodeContext;
 use rookery_store::StoreError;
 
-/// The pause before each pass that merges score changes into the rank counts. It is short because reads must add up the changes not yet
-/// merged.
+/// The pause before each pass that merges score changes into the rank counts. It is short, as reads must add up unmerged changes.
 const FOLD_AFTER: Duration = Duration::from_millis(250);
 
 /// After a pass that merged fewer score changes than this, the task also pauses for `FOLD_FEW_AFTER`. So few changes cost reads less than a

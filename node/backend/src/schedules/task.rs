@@ -14,8 +14,7 @@ use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Sto
 
 use super::{Due, due};
 
-/// How often the change poll is checked for newly published modules and for schedules' progress. A new schedule still counts from the time
-/// of its publication.
+/// How often the change poll is checked for new modules and schedules' progress. A new schedule still counts from its publication.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the modules are read even if nothing seems new: two publications in one millisecond look like one.

@@ -18,8 +18,7 @@ use super::usage::Backlog;
 /// for the delay that follows a function call that used its whole default budget.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// The most time that one piece of work is charged to a player. Otherwise a function that is allowed to run for seconds would lock its
-/// player out.
+/// The most time charged to a player for one piece of work. Otherwise a function allowed to run for seconds would lock them out.
 const CHARGE_MAX: Duration = Duration::from_secs(1);
 
 tokio::task_local! {
@@ -32,8 +31,7 @@ tokio::task_local! {
 pub enum Lane {
     /// Normal priority. The work is charged to the current request's player, if there is one.
     Ordinary,
-    /// A call of a gate (a game's function that can refuse an action). It is charged to the request's player, and gets a head start in
-    /// queues.
+    /// A call of a gate (a game function that can refuse an action). It is charged to the request's player, with a head start in queues.
     Gate,
     /// Shared work that many requests wait for, whichever of them started it. No player is charged for it.
     Node,
@@ -326,8 +324,7 @@ pub fn refusal() -> Option<Refusal> {
     Payer::current().0?.progress.lock().refusal.clone()
 }
 
-/// Replaces an `unavailable` error with the quota's refusal, if the player's quota refused the current request. Database errors do not
-/// carry that cause.
+/// Replaces an `unavailable` error with the player's quota refusal, if this request got one. Database errors do not carry that cause.
 pub fn explain(given: Refusal) -> Refusal {
     match given.code == ErrorCode::Unavailable {
         true => refusal().unwrap_or(given),

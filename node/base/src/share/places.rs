@@ -18,8 +18,7 @@ const HEAD_START: Duration = Duration::from_millis(500);
 /// The most time that is charged for one use of the database. A longer use probably waited for a lock or through an outage.
 const USE_MAX: Duration = Duration::from_millis(200);
 
-/// A semaphore whose permits (places) are divided fairly between players. The caller must limit the number of waiters and how long they
-/// wait.
+/// A semaphore whose permits (places) are divided fairly between players. The caller must limit how many wait, and for how long.
 pub struct Places(Arc<Shared>);
 
 struct Shared {

@@ -36,8 +36,7 @@ pub struct Shares {
     players: Mutex<(HashMap<PlayerId, Arc<PlayerShare>>, usize)>,
 }
 
-/// State shared by all players' quotas. Lock order: its locks may be taken while a player's `usage` lock is held, but not the other way
-/// round.
+/// State shared by all players' quotas. Lock order: its locks may be taken while a player's `usage` lock is held, never the reverse.
 pub(super) struct Common {
     rules: Rules,
     metrics: Arc<Metrics>,
@@ -100,8 +99,7 @@ impl Common {
         self.started.elapsed().as_nanos() as u64
     }
 
-    /// Records that a light user, or a client that has not signed in, has started a request. Heavy users are throttled only while such
-    /// clients are active.
+    /// Records that a light user, or a client not signed in, started a request. Heavy users are throttled only while those are active.
     pub(super) fn note_company(&self, who: Option<PlayerId>) {
         self.company.lock().note(self.now_ns(), who);
     }
@@ -210,8 +208,7 @@ impl PlayerShare {
         self.usage.lock().lag_ns(self.common.now_ns())
     }
 
-    /// Returns the delay before the player's next request if the player is throttled, so that their requests start one at a time. `None`
-    /// otherwise.
+    /// Returns the delay before a throttled player's next request, so that their requests start one at a time. `None` if not throttled.
     pub(super) fn pause(&self) -> Option<Duration> {
         let (now_ns, usage) = (self.common.now_ns(), self.usage.lock());
         (usage.is_heavy(now_ns) && self.has_company(now_ns)).then(|| Duration::from_nanos(usage.pause_ns(now_ns)))

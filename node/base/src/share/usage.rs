@@ -23,8 +23,7 @@ const LAG_MAX_NS: u64 = 50 * SECOND_NS;
 /// How long heavy users stay throttled after a light user's request.
 const COMPANY_FOR_NS: u64 = 2 * SECOND_NS;
 
-/// How many rate-limit errors a player gets before the node slows down reading their socket. Refusing a frame costs nearly as much as
-/// serving it.
+/// How many rate-limit errors a player gets before their socket is read more slowly. Refusing a frame costs nearly as much as serving it.
 const REFUSALS: Pace = Pace::new(200, 2_000);
 
 /// The rate limit for log lines about one player. `LINES_OF_NODE` is the limit for all players together.
@@ -123,8 +122,7 @@ impl Usage {
         fits
     }
 
-    /// Takes tokens from the player's rate limit for `class`. Returns how many requests the connection may accept, or the nanoseconds until
-    /// the next token.
+    /// Takes tokens from the player's rate limit for `class`. Returns how many requests to accept, or the nanoseconds until the next token.
     pub(super) fn draw(&mut self, now_ns: u64, rules: &Rules, class: RequestClass) -> Result<u32, u64> {
         let most = if class == RequestClass::Inputs {
             INPUTS_AT_ONCE
@@ -234,8 +232,7 @@ impl Company {
     }
 }
 
-/// Tracks the shortest recent duration of a database use. That much of each use is taken to be the network round trip, and no player is
-/// charged for it.
+/// Tracks the shortest recent database use. That much of each use counts as the network round trip, and no player is charged for it.
 #[derive(Debug, Default)]
 pub(super) struct Floor {
     shortest_ns: [Option<u64>; 2],

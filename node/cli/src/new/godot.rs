@@ -1,5 +1,4 @@
-//! Writes the files that `rookery new --client godot` adds to the template `realtime`, and the Godot add-on. `build.rs` lists the files of
-//! both.
+//! Writes the files that `rookery new --client godot` adds to the template `realtime`, and the Godot add-on. `build.rs` lists both.
 
 use std::path::Path;
 

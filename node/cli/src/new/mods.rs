@@ -1,5 +1,4 @@
-//! The command `rookery new --mod`. It fetches a server's requirements for mods, and writes the project that `rookery_tools::mod_project`
-//! generates from them.
+//! The command `rookery new --mod`. Fetches a server's mod requirements, and writes the project that `rookery_tools::mod_project` makes.
 
 use std::path::Path;
 

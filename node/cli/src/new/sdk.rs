@@ -10,8 +10,7 @@ pub(super) const DIR: &str = ".rookery/sdk";
 /// The sources by their paths in [`DIR`], as `build.rs` lists them.
 const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_sources.rs"));
 
-/// The SDK's Cargo manifests, by their paths in [`DIR`]. The last three crates are needed by the mock host, and have the same paths as in
-/// the workspace.
+/// The SDK's Cargo manifests, by path in [`DIR`]. The mock host needs the last three crates, which keep their workspace paths.
 const MANIFESTS: [(&str, &str); 5] = [
     ("Cargo.toml", source!("wasm-sdk/Cargo.toml")),
     ("derive/Cargo.toml", source!("wasm-sdk/derive/Cargo.toml")),

@@ -1,5 +1,4 @@
-//! Switches a node to another host of `store.url` when that host has been promoted or chosen, even though the current host still accepts
-//! writes.
+//! Switches a node to another host of `store.url` that was promoted or chosen, even though the current host still accepts writes.
 
 use std::time::Duration;
 

@@ -100,8 +100,7 @@ mod tests {
 
     use super::*;
 
-    /// The script for one simulated node: when it loses contact with the others, when it dies, and the phase of its lease renewals and
-    /// reads.
+    /// The script for a simulated node: when it loses contact with the others, when it dies, and the phase of its lease renewals and reads.
     #[derive(Debug, Clone, Copy)]
     struct Fate {
         alone_ms: u64,

@@ -1,5 +1,4 @@
-//! Finds the nodes that are unreachable and do not renew their leases, and the matches that wait for them. It makes no decisions about
-//! those matches.
+//! Finds the unreachable nodes that do not renew their leases, and the matches that wait for them. It decides nothing about those matches.
 
 use rookery_boxed::boxed;
 use rookery_config::Timing;

@@ -13,12 +13,10 @@ const ALGORITHMS: [&str; 12] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "HS256", "HS384", "HS512",
 ];
 
-/// The minimum length of a shared secret, as RFC 7518 requires for HS256. Any player could brute-force a weak one offline, from a single
-/// token.
+/// The minimum length of a shared secret, as RFC 7518 requires for HS256. Any player could brute-force a weak one offline from a token.
 const SHARED_LEN_MIN: usize = 32;
 
-/// Claims that cannot identify a game, because they describe a token's issuer, time or player. Tokens for a platform's other games have the
-/// same values in them.
+/// Claims that cannot identify a game: they describe a token's issuer, time or player, and are the same for a platform's other games.
 const NOT_OF_A_GAME: [&str; 6] = ["iss", "sub", "exp", "nbf", "iat", "jti"];
 
 /// The key that verifies the tokens of a `jwt` provider.

@@ -64,8 +64,7 @@ pub(super) fn advice(cause: &Outage) -> Advice {
     }
 }
 
-/// Returns advice for an error code and message from the server or a pooler. The message matters because PgBouncer uses one code for all
-/// refusals.
+/// Returns advice for an error code and message from the server or a pooler. The message matters: PgBouncer has one code for all refusals.
 fn of_server(code: &str, message: &str) -> Advice {
     let says = |text: &str| message.contains(text);
     match code {

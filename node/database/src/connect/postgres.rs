@@ -29,8 +29,7 @@ use crate::{StoreOptions, migrate};
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 const RETRY_EVERY_MAX: Duration = Duration::from_secs(2);
 
-/// The timeout of the first attempt to connect and create the tables, since an answer can be lost. It doubles for later attempts, to allow
-/// for a slow database.
+/// The timeout of the first attempt to connect and create the tables, as an answer can be lost. It then doubles, for a slow database.
 const FIRST_ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
 /// The timeout of each attempt to connect. Creating the tables may take all of the remaining time.

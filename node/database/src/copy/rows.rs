@@ -286,8 +286,7 @@ where
     table.columns.iter().enumerate().map(value).collect()
 }
 
-/// Returns the column's name qualified with the table alias `t`. Without that, SQLite would treat the quoted name of a missing column as a
-/// string literal.
+/// Returns the column's name with the table alias `t`. Without it, SQLite would take a missing column's quoted name for a string literal.
 fn qualified(column: &Column) -> String {
     format!("t.{}", column.quoted)
 }

@@ -13,8 +13,7 @@ pub const TABLES: Sql = Sql {
                order by 1",
 };
 
-/// The query for a table's writable columns, in the same order in both databases. `sequence` is the sequence that generates a column's
-/// values, if any.
+/// The query for a table's writable columns, in the same order in both databases. `sequence` is what generates a column's values, if any.
 const COLUMNS: Sql = Sql {
     sqlite: "select name, lower(type) as type, null as sequence from pragma_table_info($1) order by name",
     postgres: "select attname::text as name, format_type(atttypid, atttypmod) as type,

@@ -10,8 +10,7 @@ use super::turn::Position;
 use super::work::{BatchSize, Change, Work};
 use crate::StoreError;
 
-/// The most rows in one batch of a backfill. The size is capped because rows that the statement skips cost almost nothing, while the next
-/// ones may cost much more.
+/// The most rows in a backfill batch. It is capped because skipped rows cost almost nothing, while the next ones may cost much more.
 const BATCH_ROWS_MAX: u64 = 2_000;
 
 /// Planner settings that make PostgreSQL look up the rows of a batch by their keys, whatever its statistics on the table say.

@@ -17,8 +17,7 @@ use super::step::Index;
 use super::work::{BatchSize, Change, Shortcuts, Work};
 use crate::StoreError;
 
-/// The progress marker within a `create index` step which says that the shadow table and its triggers exist. `BUILT` says that the real
-/// table has the index.
+/// The progress marker of a `create index` step once the shadow table and its triggers exist. `BUILT` means the real table has the index.
 const FILLING: &str = "filling";
 const BUILT: &str = "built";
 
@@ -147,8 +146,7 @@ async fn build(work: &mut Work<'_>, sql: &str, index: &Index<'_>) -> Result<(), 
         .map(drop)
 }
 
-/// Removes the shadow table of an index build in batches, if there is one. Dropping it at once would hold the write lock while all its
-/// pages are read.
+/// Removes an index build's shadow table, if any, in batches. Dropping it at once would hold the write lock while all its pages are read.
 async fn discard_shadow(work: &mut Work<'_>) -> Result<(), StoreError> {
     let key = "select '\"' || name || '\"' as text from pragma_table_info('migrating_rows') where pk > 0 order by pk";
     let key = work.link.texts(key).await?.join(", ");

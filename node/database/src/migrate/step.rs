@@ -42,8 +42,7 @@ pub(super) struct Index<'a> {
     pub(super) condition: Option<&'a str>,
 }
 
-/// An `update`, `delete` or `insert … select` that handles each row of one table, or each group of its rows, independently. So it can run
-/// in batches.
+/// An `update`, `delete` or `insert … select` that handles each row or group of rows of a table independently, so it can run in batches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Backfill<'a> {
     /// The table whose rows are processed in batches.

@@ -16,8 +16,7 @@ use crate::gate::{Counting, MARK_BEHIND, instance};
 use crate::timing::progress;
 use crate::turns::Turns;
 
-/// The SQL that begins a transaction behind a pooler. It also asks which server it has reached, since a pooler can switch servers under an
-/// open connection.
+/// The SQL that begins a transaction behind a pooler. It asks which server it reached, as a pooler can switch them on an open connection.
 const BEGIN_POOLED: &str = concat!(
     "begin isolation level read committed; ",
     timeouts!("set local", "2s", "3s"),
@@ -151,8 +150,7 @@ impl Checkout {
         self.is_unfinished = false;
     }
 
-    /// Checks out a connection, after waiting at the failover gate and in the fair queue. Also returns whether the connection was already
-    /// open.
+    /// Checks out a connection, after waiting at the failover gate and in the fair queue. Also returns whether it was already open.
     async fn take(pool: &Arc<Pool>, turns: &Turns, scope: Scope) -> Result<(Self, bool), StoreError> {
         loop {
             // Nobody waits at the gate with a connection, which the inspection may need.

@@ -18,8 +18,7 @@ use crate::timing::{patience, progress};
 const SLOW_ATTEMPT_FOR: Duration = Duration::from_secs(12);
 
 impl Pool {
-    /// Takes a slot with an open connection, and connects if necessary. Also returns whether the connection was reused rather than opened
-    /// for this caller.
+    /// Takes a slot with an open connection, and connects if necessary. Also returns whether the connection was reused.
     pub(super) async fn take_open(self: &Arc<Self>) -> Result<(Slot, bool), StoreError> {
         let slot = self.take().await?;
         if slot.open.is_some() {

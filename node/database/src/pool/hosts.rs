@@ -20,8 +20,7 @@ use crate::timing::{CONNECTING_TRIPS, progress};
 /// How long the first host may take, beyond its expected round trips, before the other hosts are tried too.
 const HEAD_START: Duration = Duration::from_millis(750);
 
-/// How long to wait for an unresponsive host before settling for what the other hosts have answered. A primary that is 300 ms away needs
-/// half of this time.
+/// How long to wait for an unresponsive host before settling for the other hosts' answers. A primary 300 ms away needs half this time.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(5);
 
 macro_rules! introduction {

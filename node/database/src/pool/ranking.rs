@@ -32,8 +32,7 @@ const UNDEFINED_TABLE: &str = "42P01";
 /// How often progress is reported while waiting for an unresponsive host. Without that, a short `store.wait` would fail the node's start.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// Whether the primary `one` takes precedence over `other`. The one that an operator chose last wins, and otherwise the later timeline of
-/// the same database system.
+/// Whether the primary `one` outranks `other`. An operator's latest choice wins, or else the later timeline of the same database system.
 pub fn outranks(one: &Primary, other: &Primary) -> bool {
     match one.timeline.zip(other.timeline) {
         _ if one.chosen_at_ms != other.chosen_at_ms => one.chosen_at_ms > other.chosen_at_ms,

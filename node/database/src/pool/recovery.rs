@@ -125,8 +125,7 @@ async fn roll_back(open: Option<Open>, scope: Scope) -> Option<Open> {
     Some(open)
 }
 
-/// Pings the idle connections after one has stopped responding, and closes those that fail. Otherwise each dead one would cost a caller a
-/// whole timeout.
+/// Pings idle connections after one stops responding, and closes those that fail. Each dead one would otherwise cost a caller a timeout.
 fn probe_idle(pool: &Arc<Pool>, within: Duration) {
     for mut slot in Vec::from_iter(std::iter::from_fn(|| pool.try_take())) {
         let Some(mut open) = slot.open.take_if(|open| open.used.elapsed() > within) else {

@@ -31,9 +31,9 @@ pub trait Callbacks: Send + Sync + 'static {
     fn lag_changed(&self, by_events: i64);
     /// Reports that a match has resumed after waiting for a backup. `pause` counts from when its players were told of the wait.
     fn waited_for_backup(&self, pause: Duration);
-    /// Performs an effect of a match (such as a database write), after its earlier ones. The result arrives through
-    /// [`Executor::answer`](super::Executor::answer) or [`Executor::fenced`](super::Executor::fenced). The number of pending effects is
-    /// bounded by the match's outbox.
+    /// Performs a match's effect (such as a database write), after its earlier ones. The result arrives through
+    /// [`Executor::answer`](super::Executor::answer) or [`Executor::fenced`](super::Executor::fenced). The match's outbox bounds the
+    /// pending effects.
     fn perform(&self, wanted: EffectOf);
     /// Reports that the match's effects before `before` can never be repeated, so their idempotency records may be deleted.
     fn forget_effects(&self, match_id: MatchId, before: EffectId);
@@ -126,8 +126,7 @@ pub struct RecordedPiece {
     pub pieces: Vec<RecordingPiece>,
 }
 
-/// A snapshot of guest memory that is queued for the database. It shares its pages with the match, and is encoded only when it is about to
-/// be written.
+/// A snapshot of guest memory queued for the database. It shares its pages with the match, and is encoded only just before the write.
 #[derive(Debug, Clone)]
 pub struct ImageToSave {
     pub id: MatchId,

@@ -88,8 +88,7 @@ pub(super) enum EachMatch {
     },
     /// Resend all mail that has not been acknowledged.
     ResendMail,
-    /// Save the match if it has changed since its last save, and report that on `begun`. Each match reports once, so the channel is bounded
-    /// by their number.
+    /// Save the match if it changed since its last save, and report that on `begun`. Each match reports once, which bounds the channel.
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
@@ -97,8 +96,7 @@ pub(super) enum EachMatch {
     FindUnsaved {
         found: mpsc::UnboundedSender<MatchId>,
     },
-    /// Keep the seats of absent players, by letting no grace period expire. It is sent when this node drains, since all others may be
-    /// draining too.
+    /// Keep absent players' seats, by letting no grace period expire. Sent when this node drains, since all others may be draining too.
     HoldSeats,
     /// Suspend the match because the node is stopping. If it is to be parked, send its id and the number of people in it on `found`.
     Suspend {
@@ -108,8 +106,7 @@ pub(super) enum EachMatch {
     DoubtSaves,
     /// The current settings of the worlds, for zones to apply.
     Worlds(Arc<WorldRules>),
-    /// Store a snapshot of the match's guest memory, unless the receiver is gone. Nothing is sent on `wanted`: the channel closes when all
-    /// matches are done.
+    /// Store a snapshot of guest memory, unless the receiver is gone. Nothing is sent on `wanted`: it closes when all matches are done.
     SaveImage {
         wanted: mpsc::UnboundedSender<()>,
     },
@@ -158,8 +155,7 @@ pub(super) enum RoomCommand {
 }
 
 impl RoomCommand {
-    /// Whether the command may be dropped, because its sender resends it if it is lost. The number of all other commands is bounded by
-    /// their causes.
+    /// Whether the command may be dropped, because its sender would resend it. All other commands are bounded in number by their causes.
     pub(super) fn is_resent(&self) -> bool {
         matches!(
             self,
@@ -239,8 +235,7 @@ pub(super) enum ControlCommand {
     },
     /// An input for the match's ownership state machine: a reply from its backup, or its database row.
     Ownership(Box<OwnerInput>),
-    /// Replicate the running match to the node `to`, and let that node take over. Once the match has left, reply with how long it was
-    /// paused.
+    /// Replicate the running match to the node `to`, and let it take over. Once the match has left, reply with how long it was paused.
     Move {
         to: NodeLife,
         cause: MoveCause,

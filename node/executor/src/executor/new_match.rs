@@ -44,8 +44,7 @@ pub enum Origin {
     Woken(Box<WokenRoom>),
 }
 
-/// The rebuilt room of a match that wakes from sleep. It is built off the match's thread, so that other matches there do not wait for the
-/// guest's `load`.
+/// The rebuilt room of a waking match. It is built off the match's thread, so other matches there do not wait for the guest's `load`.
 pub struct WokenRoom {
     pub(super) room: Room,
     pub(super) effects: Vec<RoomEffect>,

@@ -19,8 +19,7 @@ impl Executor {
         self.send_all(EachMatch::HoldSeats);
     }
 
-    /// Suspends all matches permanently, including those that come to this node later. Returns the matches to park, each with its number of
-    /// human players.
+    /// Suspends all matches for good, including later arrivals. Returns the matches to park, each with its number of human players.
     pub async fn suspend_all(&self) -> Vec<(MatchId, u32)> {
         self.threads.is_suspended.store(true, Ordering::Release);
         let (found, mut named) = mpsc::unbounded_channel();
@@ -43,8 +42,7 @@ impl Executor {
         all
     }
 
-    /// Takes the state of a suspended match, to park it. `Some(None)` if nothing of the match can be kept, and `None` if the state cannot
-    /// be taken now.
+    /// Takes a suspended match's state, to park it. `Some(None)` if nothing of it can be kept, and `None` if it cannot be taken now.
     pub async fn take_suspended(&self, match_id: MatchId) -> Option<Option<Box<SuspendedMatch>>> {
         self.ask(match_id, |reply| {
             ControlCommand::Parking(ParkingCommand::Take { reply })
@@ -85,8 +83,7 @@ impl Executor {
         self.control(match_id, ControlCommand::Parking(ParkingCommand::Proceed));
     }
 
-    /// Opens a match that was parked, and gives it the `inputs` that were parked with it. If `is_expired`, the match ends before its next
-    /// timer or tick.
+    /// Opens a parked match, and gives it the `inputs` parked with it. If `is_expired`, the match ends before its next timer or tick.
     pub fn open_parked(&self, match_id: MatchId, inputs: Vec<UpBody>, is_expired: bool) {
         self.control(
             match_id,

@@ -23,8 +23,7 @@ use crate::room::SaveHealth;
 use crate::seat_index::SeatIndex;
 use crate::throttle::Throttle;
 
-/// The most commands in one thread's inbox. A full inbox refuses more: a client's input is then resent, and a request is answered
-/// `unavailable`.
+/// The most commands in a thread's inbox. A full one refuses more: a client's input is then resent, and a request gets `unavailable`.
 const INBOX_MAX: usize = 65_536;
 
 /// How many inputs may queue up for the next tick without waking their thread. One more wakes it, because queued inputs are handled before
@@ -68,8 +67,7 @@ pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
-    /// For each match, which inputs may wait for its next tick without waking the thread. The thread wakes for that tick anyway; see
-    /// `worker/steps.rs`.
+    /// Which inputs of each match may wait for its next tick without waking the thread, which wakes then anyway; see `worker/steps.rs`.
     pub(super) waiting: RwLock<IdMap<Waiting>>,
     /// The handle of the worker's thread. `None` before the thread starts, and while a slow thread (started on demand) is not running.
     pub(super) thread: Mutex<Option<Thread>>,
@@ -79,8 +77,7 @@ pub(super) struct Shard {
     pub(super) wake_up: Notify,
     /// The listings of the matches whose home thread this is, including those that currently run on a slow thread.
     listings: Mutex<BTreeMap<MatchId, Listing>>,
-    /// Matches that are over but whose end is not in the database yet, with their epochs. A match is added here before it is removed from
-    /// `listings`.
+    /// Ended matches whose end is not in the database yet, with their epochs. A match is added here before it leaves `listings`.
     ending: Mutex<BTreeMap<MatchId, u64>>,
     /// The number of matches whose home thread this is, including private ones and those that currently run on a slow thread.
     pub(super) owned: AtomicU64,
@@ -159,16 +156,14 @@ impl Shard {
 
 /// The state that all executor threads share: each thread's `Shard`, and the node-wide indexes.
 pub(super) struct Threads {
-    /// The shards of the ordinary threads. Each match has one of them as its fixed home, and every command for the match goes through that
-    /// home's inbox.
+    /// The shards of the ordinary threads. Each match has one as its fixed home, and all its commands go through that home's inbox.
     homes: Vec<Arc<Shard>>,
     /// How many of `homes` run the game's own matches. They come first, followed by the threads for mods.
     game_homes: usize,
     /// The shards of the slow threads, which run matches whose guest calls take long; see `worker/away.rs`.
     pub(super) slow: Vec<Arc<Shard>>,
     pub(super) slow_places: Mutex<SlowPlaces>,
-    /// The final views of recently ended matches, for players who reconnect. Locked only when a match ends, and when a player returns after
-    /// that.
+    /// The final views of recently ended matches, for players who reconnect. Locked only when a match ends or a player returns after that.
     pub(super) last_views: Mutex<LastViews>,
     /// The index of seats by player. Locked only when a seat is taken or freed, and when a player looks for their seat.
     pub(super) seats: Mutex<SeatIndex>,

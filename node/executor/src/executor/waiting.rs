@@ -42,8 +42,7 @@ impl Waiting {
     }
 }
 
-/// Classifies an input that is acknowledged by a frame of synced state. Returns `None` for any other message, since that gets its own
-/// reply.
+/// Classifies an input that a frame of synced state acknowledges. `None` for any other message, since that gets its own reply.
 pub(super) fn kind_of(body: &UpBody) -> Option<Kind> {
     match body {
         UpBody::FrameInput { n: 1.., data, .. } => Some(Kind::of(data)),

@@ -99,8 +99,7 @@ impl Place {
         matches!(self, Self::Slow(_))
     }
 
-    /// The index of the queue (lane) for a match's frames. It is always that of the match's home thread, so frames stay in order wherever
-    /// the match runs.
+    /// The index of the queue (lane) for a match's frames. It is always its home thread's, so frames stay in order wherever the match runs.
     fn lane(self, match_id: MatchId, threads: &Threads) -> usize {
         match self {
             Self::Home(number) => number,
@@ -123,8 +122,7 @@ pub(super) struct Worker {
     shard: Arc<Shard>,
     callbacks: Arc<dyn Callbacks>,
     fence: Fence,
-    /// Whether the node's lease held at the last check of the fence. It is checked once in each loop iteration, and before anything is
-    /// sent.
+    /// Whether the node's lease held at the fence's last check. It is checked once per loop iteration, and before anything is sent.
     lease: Holds,
     /// How many of this thread's rooms may send only while the node's lease holds.
     leased: usize,
@@ -197,8 +195,7 @@ impl Worker {
         }
     }
 
-    /// Whether the worker's thread has a low priority and exists only while it has matches. True for slow threads and for the threads of
-    /// mods.
+    /// Whether the worker's thread has a low priority and exists only while it has matches. True for slow threads and mods' threads.
     fn is_low(&self) -> bool {
         self.place.is_slow() || matches!(self.place, Place::Home(number) if self.threads.is_for_mods(number))
     }
@@ -208,9 +205,8 @@ impl Worker {
         self.clock = self.clock_start.elapsed();
     }
 
-    /// Runs one loop iteration on the caller's thread while the worker's own thread sleeps, since waking it costs more than most guest
-    /// calls. Returns false if that thread must be woken: after a long call or base snapshot, with many commands queued, or if it is a slow
-    /// thread.
+    /// Runs one loop iteration on the caller's thread while the worker's own sleeps, since waking it costs more than most guest calls.
+    /// Returns false if it must be woken: after a long call or base snapshot, with many commands queued, or if it is a slow thread.
     pub(super) fn pass_briefly(&mut self) -> bool {
         let is_brief = !self.is_low()
             && self.clock_start.elapsed() >= self.brief_from
@@ -278,8 +274,7 @@ impl Worker {
         self.clock.saturating_sub(self.turn_began) >= TURN
     }
 
-    /// Marks the worker as asleep, so that the next command wakes it. Returns false, and stays awake, if a command or a stop request has
-    /// already arrived.
+    /// Marks the worker as asleep, so the next command wakes it. Returns false and stays awake if a command or stop request has arrived.
     fn may_sleep(&self) -> bool {
         self.shard.asleep.store(true, Ordering::Release);
         let waits = !self.shard.inbox.lock().is_empty() || self.shard.stop.load(Ordering::Acquire);

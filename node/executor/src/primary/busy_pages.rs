@@ -9,8 +9,7 @@
 /// The most bytes of changed pages that an owner keeps per match. This also bounds the search for each snapshot.
 const BYTES_MAX: usize = 256 << 10;
 
-/// The shortest byte run that is sent as a reference to the previous snapshot. A shorter one saves too little, since a reference takes
-/// about 15 bytes.
+/// The shortest byte run sent as a reference to the previous snapshot. A shorter one saves too little: a reference takes about 15 bytes.
 const STRETCH_BYTES_MIN: usize = 24;
 
 /// Pages are indexed in words of this size.

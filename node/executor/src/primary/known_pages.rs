@@ -47,8 +47,7 @@ pub struct KnownPages {
 }
 
 impl LastSnapshot {
-    /// Records that a snapshot at log position `at` is being sent to `to`. It can be a delta against `last` if that same node has
-    /// acknowledged `last`.
+    /// Records that a snapshot at log position `at` is being sent to `to`. It can be a delta against `last` if `to` acknowledged that.
     pub(super) fn follow(last: Option<Self>, to: &NodeLife, at: u64) -> (Self, KnownPages) {
         let earlier = last.filter(|last| last.is_acknowledged && last.to == *to);
         let known = KnownPages {

@@ -34,15 +34,13 @@ use super::mail::RESEND_AFTER_MS;
 use super::streams::Streams;
 use crate::stream::Stream;
 
-/// How long a join waits for the guest's `start` to finish before it is refused. Its gateway would time out after 15 s, without being able
-/// to name the cause.
+/// How long a join waits for the guest's `start` before it is refused. Its gateway would time out after 15 s, unable to name the cause.
 const WAIT_MAX_MS: u64 = 10_000;
 
 /// The most joins that a room remembers as waiting for `start`. Further ones are handled when their gateways resend them, every 2 s.
 const WAITING_MAX: usize = 1_024;
 
-/// How many joins a room remembers as having lost to a newer connection. Duplicates of such a join arrive only until its gateway has
-/// received the refusal.
+/// How many joins a room remembers as having lost to a newer connection. Duplicates arrive only until the gateway gets the refusal.
 const OVERTAKEN_MAX: usize = 64;
 
 /// A join, named by its gateway, its stream and its number.
@@ -286,8 +284,7 @@ pub(super) fn refused(reason: String) -> Refusal {
     Refusal::new(ErrorCode::MatchRefused, "the match refused the player").with("reason", reason)
 }
 
-/// If a `join` call kicked the joining player, collects what that player is sent: the call's messages for them, and the reason for the
-/// kick.
+/// If a `join` call kicked the joining player, collects what they are sent: the call's messages for them, and the kick's reason.
 fn dismissal_of(applied: &Applied, seat: Seat) -> Option<Dismissal> {
     let mut own = (applied.outputs.iter()).filter(|output| output.audience == Audience::One(seat));
     let seating = own.next()?;

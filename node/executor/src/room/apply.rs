@@ -201,8 +201,7 @@ impl Room {
         }
     }
 
-    /// Charges the last event to the player who caused it, if its call failed. Returns whether the failure should be removed from the
-    /// match's own failure count.
+    /// Charges the last event to the player who caused it, if its call failed. Returns whether to deduct it from the match's failure count.
     fn assign_blame(&mut self, now_ms: u64, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) -> bool {
         let upgrade = self.upgrade_watch.last().map(|last| &last.state);
         let Some(charge) = self.blame.assign(now_ms, &self.game, &self.applied, leaver, upgrade) else {

@@ -183,8 +183,7 @@ impl Rebuilt {
         Ok(rebuilt)
     }
 
-    /// Marks the match as restored, under a new incarnation. Used when it was rebuilt from a journal in the database, which may lack the
-    /// last events.
+    /// Marks the match as restored, under a new incarnation, after a rebuild from a stored journal, which may lack the last events.
     pub fn restored(mut self, incarnation: u32, unix_now_ms: u64) -> Self {
         self.game.reincarnate(incarnation, unix_now_ms);
         self.resumption = Resumption::Restored;

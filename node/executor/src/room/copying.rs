@@ -27,8 +27,7 @@ pub(super) struct Copying {
     is_piece_due: bool,
 }
 
-/// The room state that a backup gets besides the match and its streams: the last save, the end, the last upgrade, and until when seats are
-/// held.
+/// The room state that a backup gets besides the match and its streams: the last save and upgrade, the end, and until when seats are held.
 #[derive(Clone, Copy)]
 pub(super) struct Progress<'a> {
     pub(super) saved_event: u64,

@@ -15,16 +15,14 @@ const WOKEN_FOR_MS: u64 = 1_000;
 /// would lose track of the match.
 const JOINED_WITHIN_MS: u64 = 2_500;
 
-/// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. Further requests
-/// often follow.
+/// How long a match stays awake after a request from somebody not connected, unless `sleepAfterMs` is shorter. Others often follow.
 const AFTER_REQUEST_MS: u64 = 5_000;
 
 /// The initial backoff between two checks of a match that is due to sleep but is still awake. It doubles up to `PAUSE_MAX_MS`.
 const PAUSE_MIN_MS: u64 = 50;
 const PAUSE_MAX_MS: u64 = 5_000;
 
-/// The delay before the next attempt to put a match to sleep if nothing of it can be stored. It is long because each attempt may cause a
-/// failed guest call.
+/// The delay before retrying to put a match to sleep if none of it can be stored. It is long, as each try may cause a failed guest call.
 const UNSTORABLE_PAUSE_MS: u64 = 60_000;
 
 /// What keeps a match awake.

@@ -58,8 +58,7 @@ pub enum RoomEffect {
     Reserved(oneshot::Sender<Result<(), Refusal>>),
     /// A log line, for the author of the module.
     Log { level: LogLevel, line: String },
-    /// Attribute the following log lines and failures to this visitor (a spectator, or a player who got no seat). `None` ends the
-    /// attribution.
+    /// Attribute the following log lines and failures to this visitor (a spectator, or a player who got no seat). `None` ends that.
     LogFor(Option<PlayerId>),
     /// A guest call failed and was aborted.
     Failure(Box<MatchFailure>),
@@ -67,8 +66,7 @@ pub enum RoomEffect {
     Trouble(Box<Occurrence>),
     /// The match has failed permanently. Store this recording of it.
     Keep(Box<MatchCapture>),
-    /// The version that the match was upgraded to keeps failing. The match is throttled until it is rolled back, or it is decided that it
-    /// keeps this version.
+    /// The match keeps failing on its upgraded version. It is throttled until it is rolled back, or it is decided to keep this version.
     RollBack,
     /// The match is ready to fall asleep. The room repeats this, with backoff, until it does.
     Drowsy,
@@ -80,8 +78,7 @@ impl RoomEffect {
     }
 }
 
-/// One database write of a zone: a part of its journal, changes to the rows that say which zone holds a player, and its final mail
-/// receipts.
+/// One database write of a zone: part of its journal, changes to the rows that name each player's zone, and its final mail receipts.
 #[derive(Debug)]
 pub struct LogWrite {
     pub world: String,

@@ -411,8 +411,7 @@ impl Room {
         self.run_follow_ups(now_ms, out);
     }
 
-    /// Handles the end of a gateway node's process (this `generation`): closes its streams, and marks the seats that were connected through
-    /// it as away.
+    /// Handles the end of a gateway node's process (this `generation`): closes its streams, and marks the seats behind them as away.
     pub fn gateway_gone(&mut self, now_ms: u64, node: &NodeName, generation: u64, out: &mut Vec<RoomEffect>) {
         if self.streams.close(node, generation) {
             self.copying.mark_changed();

@@ -111,8 +111,7 @@ impl Grace {
         self.reclaim_by_ms = Some(now_ms + RECLAIMED_WITHIN_MS);
     }
 
-    /// Returns the event for a seat that has lost its connection: it is marked away, or it leaves. `None` if the leave is postponed because
-    /// seats are held.
+    /// Returns the event for a seat that lost its connection: it is marked away, or leaves. `None` if held seats postpone the leave.
     pub(super) fn lose_connection(&mut self, now_ms: u64, game: &Match, seat: Seat) -> Option<Event> {
         let is_spectator = game
             .part()

@@ -51,8 +51,7 @@ impl Inputs {
         self.pacing.as_ref().map(|pacing| pacing.rule())
     }
 
-    /// Adopts the pacing rule of the match's module. If the rule has changed, the buffers are dropped and gateways are asked to resend
-    /// those inputs.
+    /// Adopts the module's pacing rule. If it has changed, the buffers are dropped and gateways are asked to resend those inputs.
     pub(super) fn follow(&mut self, game: &Match, streams: &mut Streams) {
         let (rule, tick_hz) = (game.module().manifest().pace(), game.part().start().tick_hz);
         if (self.pacing.as_ref().zip(rule.as_ref())).is_some_and(|(pacing, rule)| pacing.has_rule(rule, tick_hz)) {
@@ -82,8 +81,7 @@ impl Inputs {
         applied.max(waiting) + 1
     }
 
-    /// Checks an input's sequence number. If it is its seat's next input, returns the index of the gateway's stream. Otherwise answers it
-    /// and returns `None`.
+    /// Returns the index of the gateway's stream if an input is its seat's next in sequence. Otherwise answers it and returns `None`.
     pub(super) fn check_order(
         &mut self,
         part: &HostPart,

@@ -24,8 +24,7 @@ pub const NOT_PARKED: &str = "not_parked";
 /// The failure reason of a parked match that no node resumed within `matches.parked_for`.
 pub const PARKED_TOO_LONG: &str = "parked_too_long";
 
-/// The most answers and signals that are queued until a room opens. It allows for the answers to a full outbox, and as many content
-/// changes.
+/// The most answers and signals queued until a room opens. It allows for the answers to a full outbox, and as many content changes.
 const EARLY_EVENTS_MAX: usize = 512;
 
 /// The longest that players wait to be told of a match's end, in addition to three database round trips: for the last save, the players,
@@ -33,9 +32,8 @@ const EARLY_EVENTS_MAX: usize = 512;
 const END_HELD_FOR_MS: u64 = 1_000;
 const END_TRIPS: u64 = 3;
 
-/// How long an ended match's database row stays live while its last mail is undelivered. The wait is bounded because the row holds the
-/// match's name, and the target may be without a node for much longer. Afterwards the mail is still retried, but no backup would take it
-/// over.
+/// How long an ended match's database row stays live while its last mail is undelivered. It is bounded because the row holds the match's
+/// name, and the target may lack a node for much longer. Afterwards the mail is still retried, but no backup would take it over.
 pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 
 /// How long a match that is over answers gateways that have not confirmed its end.

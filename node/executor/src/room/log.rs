@@ -69,8 +69,7 @@ impl Log {
         }
     }
 
-    /// Records a failed guest call. If the failure ended the match, `why_not_returned` (why the match was not rolled back) is added to the
-    /// record.
+    /// Records a failed guest call. If it ended the match, the record includes `why_not_returned`: why the match was not rolled back.
     pub(super) fn note_failure(
         &mut self,
         now_ms: u64,

@@ -77,8 +77,7 @@ pub(super) enum Fate {
     Settled,
     /// Delivery failed. The match logic gets this error, and a player who was being transferred comes back.
     Failed(&'static str),
-    /// The target refused the message, with this reason if known. The match logic gets the error `refused`, and a player who was being
-    /// transferred comes back.
+    /// The target refused the message, with this reason if known. The match logic gets `refused`, and a player in transfer comes back.
     Refused(Option<String>),
 }
 

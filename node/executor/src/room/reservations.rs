@@ -13,8 +13,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::backfill::{Invitee, Reservation, Vacancy, VacancyMember};
 use rookery_runtime::matches::part::HostPart;
 
-/// The most bytes of matchmaking tickets in one vacancy report. In a very large match, newcomers are therefore compared with only some
-/// players' tickets.
+/// The most bytes of matchmaking tickets in a vacancy report. So in a very large match, newcomers are compared with only some tickets.
 const TICKET_BYTES_MAX: usize = 64 << 10;
 
 /// The expiry times of one match's seat reservations.
@@ -27,8 +26,7 @@ pub(super) struct Reservations {
 }
 
 impl Reservations {
-    /// Starts the expiry time of the existing reservations when the room opens. A match that moves to this node gets the full time again
-    /// for all of them.
+    /// Starts the expiry time of existing reservations when the room opens. After a move to this node, all get the full time again.
     pub(super) fn begin(&mut self, until_ms: u64) {
         self.until_ms = Some(until_ms);
     }

@@ -267,8 +267,7 @@ impl Room {
         }
     }
 
-    /// Fails the match with `reason` because its node is stopping. The guest's final call gets the reason `draining`, which every module
-    /// understands.
+    /// Fails the match with `reason` because its node is stopping. The guest's final call gets `draining`, which every module understands.
     pub(crate) fn end_by_stop(&mut self, now_ms: u64, reason: &'static str, out: &mut Vec<RoomEffect>) {
         if self.life.end().is_none() {
             self.life.set_stop_reason(reason);

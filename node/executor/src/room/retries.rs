@@ -23,8 +23,7 @@ use super::log::Log;
 /// The minimum delay before a timer is retried after its first failure.
 const PAUSE_MS: u64 = 100;
 
-/// How often the retry delay of a failing timer doubles, up to 102 s. A timer that does not set itself again is dropped after this many
-/// tries.
+/// How often a failing timer's retry delay doubles, up to 102 s. A timer that does not set itself again is dropped after this many tries.
 const TRIES_MAX: u32 = 10;
 
 /// The timers that were set again because their calls failed, each with its number of consecutive failures.

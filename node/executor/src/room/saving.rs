@@ -24,15 +24,13 @@ use super::effect::{RoomEffect, SavedImage, SavedState};
 /// The duration above which a guest's `save` counts as slow. It then blocks its match for longer than a memory snapshot of a few MiB does.
 const SLOW_SAVE: Duration = Duration::from_millis(25);
 
-/// A slow `save` that memory snapshots do not replace is followed by a pause of this many times its duration, which limits its share of the
-/// match's time.
+/// A slow `save` that memory snapshots do not replace is followed by a pause this many times as long, to limit its share of match time.
 const TIME_PER_SAVE_TIME: u64 = 10;
 
 /// Memory snapshots replace a slow `save` only if they are small enough for the rate limit to allow one at this interval.
 const IMAGES_FOR_SLOW_SAVE_EVERY_MS: u64 = 4_000;
 
-/// The initial delay before `save` is tried again after memory snapshots have replaced it. The delay grows, because each failed try is
-/// undone and logged.
+/// The first delay before `save` is retried after memory snapshots replaced it. It grows, because each failed try is undone and logged.
 const RETRY_FIRST_MS: u64 = 60_000;
 const RETRY_GROWTH: u64 = 4;
 const RETRY_MAX_MS: u64 = 3_600_000;
@@ -303,8 +301,7 @@ impl Saving {
     }
 }
 
-/// Takes a snapshot of the guest's memory, unless the match is over. It also becomes the base of the match's history, with which it shares
-/// its pages.
+/// Snapshots the guest's memory, unless the match is over. The snapshot also becomes the base of the match's history, sharing its pages.
 pub(super) fn take_image(game: &mut Match) -> Option<Image> {
     if !game.is_running() {
         return None;

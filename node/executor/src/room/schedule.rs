@@ -274,8 +274,7 @@ impl Room {
             || zone.is_some_and(|zone| zone.write_log.lacks_events(&self.game))
     }
 
-    /// Stores a snapshot of guest memory before the node stops, unless the last save was one. Unlike a saved state, it includes what `save`
-    /// leaves out.
+    /// Stores a snapshot of guest memory before the node stops, unless the last save was one. It includes what `save` leaves out.
     pub(crate) fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {
             self.save_image(now_ms, out);

@@ -67,8 +67,7 @@ impl Room {
         self.drowsiness.note(now_ms, is_attended);
     }
 
-    /// Emits `RoomEffect::Drowsy` if the match is ready to fall asleep. Returns whether that happened at the first check since it became
-    /// idle.
+    /// Emits `RoomEffect::Drowsy` if the match is ready to sleep. Returns whether that happened at the first check since it became idle.
     pub(super) fn look_for_sleep(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
         let is_drowsy = self.drowsiness.take_look(now_ms) && self.what_is_under_way().is_none();
         out.extend(is_drowsy.then_some(RoomEffect::Drowsy));

@@ -37,8 +37,7 @@ const ROUTES_MAX: usize = 1_024;
 /// The transfers of one match whose connections have not followed yet.
 #[derive(Debug, Default)]
 pub(super) struct Transfers {
-    /// The seats of players who arrived by transfer, each with the deadline for their connection to follow. Seat numbers rise, so the first
-    /// entry is due first.
+    /// The seats of players who arrived by transfer, each with its connection's deadline. Seat numbers rise, so the first is due first.
     expected: BTreeMap<Seat, u64>,
     /// Players who have arrived from another match and whose connection has not followed yet. `notify_at_ms` is when
     /// their nodes are told next.
@@ -69,8 +68,7 @@ pub(super) struct WaitingConnection {
 }
 
 impl Transfers {
-    /// Starts the deadline for a player's connection to follow them, after they arrived `from` another match or came back from a refused
-    /// transfer.
+    /// Starts the deadline for a player's connection to follow them, after they came `from` another match or back from a refused transfer.
     pub(super) fn expect_connection(&mut self, now_ms: u64, part: &HostPart, player: PlayerId, from: Option<MatchId>) {
         let seat = part.seat_of(player);
         if let Some(seat) = seat.filter(|seat| part.seat(*seat).is_some_and(|seated| seated.is_unclaimed)) {
@@ -99,8 +97,7 @@ impl Transfers {
         self.waiting.remove(&player)
     }
 
-    /// Stores why a player's transfer was refused, until their connection asks. It may never ask, so all reasons are dropped when there are
-    /// too many.
+    /// Stores why a player's transfer was refused, until their connection asks. It may never ask, so all are dropped if there are too many.
     pub(super) fn note_refusal(&mut self, player: PlayerId, reason: String) {
         if self.refusals.len() >= ROUTES_MAX {
             self.refusals.clear();

@@ -128,8 +128,7 @@ impl UpgradeWatch {
         true
     }
 
-    /// Counts an event during the monitoring after an upgrade. Returns a finding if the monitoring should end, or the new version has
-    /// failed.
+    /// Counts an event while an upgrade is monitored. Returns a finding if the monitoring should end, or the new version has failed.
     pub(super) fn note(&mut self, part: &HostPart, applied: &Applied) -> Option<Finding> {
         let watch = self.0.as_mut()?.watch.as_mut()?;
         if let Some(given_up) = &applied.given_up {

@@ -182,8 +182,7 @@ impl WriteLog {
         Some(write)
     }
 
-    /// Handles the database's answer to a write. `lost` lists the players that the zone failed to claim, or is `None` if the write must be
-    /// retried.
+    /// Handles the database's answer to a write. `lost` has the players that the zone failed to claim; `None` means retry the write.
     pub(super) fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         match (lost, &mut self.under_way) {
             (Some(lost), Some(under_way)) => {

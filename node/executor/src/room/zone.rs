@@ -120,8 +120,7 @@ impl Room {
         Some(write)
     }
 
-    /// Handles the database's answer to a zone's write. `lost` lists the players that the zone failed to claim, or is `None` if the write
-    /// failed.
+    /// Handles the database's answer to a zone's write. `lost` has the players that the zone failed to claim; `None` if the write failed.
     pub(crate) fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         if let Some(zone) = &mut self.zone {
             zone.write_log.written(now_ms, lost);

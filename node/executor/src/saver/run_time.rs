@@ -7,8 +7,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::{Progress, Writer};
 
-/// The interval at which the node records that it is still running, as a fraction of `matches.store_every`. The rest is left for the write
-/// itself.
+/// How often the node records that it is still running, as a fraction of `matches.store_every`. The rest is left for the write itself.
 const SHARE_OF_INTERVAL: f64 = 0.75;
 
 pub(super) async fn run<F>(writer: &Writer<F>, progress: &Progress) {

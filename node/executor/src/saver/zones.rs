@@ -90,8 +90,7 @@ impl<F: Fn(MatchId)> Writer<F> {
         lost.err()
     }
 
-    /// Reports the result of a write to its zone. `answer` is `None` if the database did not answer, and `Some(None)` if it refused the
-    /// epoch.
+    /// Reports a write's result to its zone. `answer` is `None` if the database did not answer, and `Some(None)` if it refused the epoch.
     fn report_zone(&self, write: &ZoneWrite, answer: Option<Option<Vec<PlayerId>>>) {
         let outcome = match &answer {
             Some(Some(_)) => SaveOutcome::Written,

@@ -37,8 +37,7 @@ pub(super) enum Verdict {
 /// Tracks WebTransport tickets, and the connections that have not presented one yet. `T` is the value that a ticket redeems.
 #[derive(Debug)]
 pub(super) struct Admission<T> {
-    /// The unredeemed tickets, each with its client's address and its value. They are hashed with a secret key, so look-up timing reveals
-    /// nothing about them.
+    /// The unredeemed tickets, each with its client's address and value. They are hashed with a secret key, so timing reveals nothing.
     tickets: HashMap<u128, (IpAddr, T)>,
     /// All tickets issued in the last [`TICKET_LASTS`], with their expiry times and addresses.
     issued: VecDeque<(Instant, u128, IpAddr)>,
@@ -80,8 +79,7 @@ impl<T> Admission<T> {
         self.remove(ticket)
     }
 
-    /// Decides whether to admit a new connection. `is_proven` means that its source address is validated: the sender has received a packet
-    /// there.
+    /// Decides whether to admit a new connection. `is_proven` means that its sender has received a packet at its source address.
     pub(super) fn arrive(&mut self, now: Instant, peer: IpAddr, is_proven: bool) -> Verdict {
         self.expire(now);
         let Address { places, pending } = *self.addresses.get(&network_of(peer)).unwrap_or(&Address::default());

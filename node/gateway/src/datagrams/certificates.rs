@@ -23,8 +23,7 @@ const DAY_S: u64 = 24 * 60 * 60;
 /// How long each self-signed certificate is served before the next replaces it, in seconds.
 const SHOWN_FOR_S: u64 = 5 * DAY_S;
 
-/// How long a self-signed certificate is valid before and after the period in which it is served, for players whose clocks are wrong. That
-/// makes 13 days in all.
+/// How long a self-signed certificate is valid before and after it is served, for players with wrong clocks. That makes 13 days in all.
 const MARGIN_S: u64 = 4 * DAY_S;
 
 #[derive(Debug)]

@@ -69,8 +69,7 @@ impl Matches {
     }
 }
 
-/// A guard for creating a match. If it is dropped before the match is known to run, it marks the match's row as over, even if the creator's
-/// task was cancelled.
+/// A guard for creating a match. If dropped before the match is known to run, even by cancellation, it marks the match's row as over.
 struct Attempt<'a> {
     matches: &'a Arc<Matches>,
     match_id: MatchId,

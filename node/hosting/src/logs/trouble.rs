@@ -1,5 +1,4 @@
-//! The single entry point for a match's errors and warnings ("trouble"). It updates the trouble counts, the metric, the match's log and the
-//! node's log.
+//! The single entry point for a match's errors and warnings ("trouble"). It updates their counts, the metric, and the match and node logs.
 
 use std::sync::Arc;
 
@@ -12,8 +11,7 @@ use rookery_protocol::{MatchId, PlayerId};
 use super::trouble_counts::example_of;
 use super::{LOOK_EVERY, Logs, Waiting};
 
-/// The kind of the marker entry that records a successful upgrade among a match's errors and warnings. Its count is 0, and it is never
-/// shown.
+/// The kind of the entry that marks a successful upgrade among a match's errors and warnings. Its count is 0, and it is never shown.
 const UPGRADED: &str = "upgraded";
 
 /// Sums a match's error and warning counts, leaving out failed upgrades that a successful one has followed.

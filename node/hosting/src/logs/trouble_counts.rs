@@ -11,13 +11,11 @@ use std::collections::BTreeMap;
 use rookery_protocol::MatchId;
 use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble};
 
-/// The most code locations that are counted separately for one kind of a match's errors. Errors at further ones are counted without a
-/// location.
+/// The most code locations counted separately for one kind of a match's errors. Errors at further ones are counted without a location.
 const MATCH_PLACES_MAX: usize = 8;
 const MODULE_PLACES_MAX: usize = 128;
 
-/// The most modules for which error counts are kept: as many as `limits.modules` allows by default. Without a limit, removed modules would
-/// stay forever.
+/// The most modules with error counts: as many as `limits.modules` allows by default. Without a limit, removed ones would stay forever.
 const MODULES_MAX: usize = 1_000;
 
 const EXAMPLE_BYTES_MAX: usize = 1_000;

@@ -1,5 +1,4 @@
-//! Compiles a mod in a child process, which can be killed and whose memory is freed with it. The compiled code reaches the node through the
-//! cache on disk.
+//! Compiles a mod in a child process, which can be killed and frees its memory on exit. The node gets the code through the disk cache.
 
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -19,8 +18,7 @@ const NICE: i32 = 15;
 
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// The most characters of a compile error in the child's answer. The answer must fit into the pipe, since it is read only after the process
-/// has ended.
+/// The most characters of a compile error in the child's answer, which must fit into the pipe, as it is read only after the child ends.
 const REASON_CHARS_MAX: usize = 900;
 
 /// The settings for the child process that compiles a mod, passed as a JSON argument. The mod itself comes on its standard input.

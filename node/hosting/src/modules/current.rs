@@ -67,16 +67,14 @@ impl Modules {
         self.resolve(name).await.is_ok() && self.inner.serving.lock().awaited(name) == Some(digest)
     }
 
-    /// Whether this node has yet to compile a version that is so large that no new match should wait for it, even if it is the module's
-    /// first version.
+    /// Whether this node has yet to compile a version so large that no new match should wait for it, even if it is the module's first.
     pub(crate) async fn lacks_slow(&self, name: &str, digest: Digest) -> bool {
         !is_mod(name)
             && self.code(digest) == Code::Missing
             && (self.resolve_newest(&format!("{name}@{digest}")).await).is_ok_and(|it| it.row.bytes >= SLOW_BYTES)
     }
 
-    /// Drops the cached version of `name` unless it is `digest`. Another node uses that version, so the announcement of its publication may
-    /// still be on its way.
+    /// Drops the cached version of `name` unless it is `digest`. Another node uses that one, so its announcement may still be on its way.
     pub(crate) fn expect(&self, name: &str, digest: Digest) {
         let mut heads = self.heads();
         if heads.get(name).is_some_and(|(cached, _)| cached.row.digest != digest) {

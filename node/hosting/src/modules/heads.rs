@@ -13,8 +13,7 @@ use super::Modules;
 
 #[boxed]
 impl Modules {
-    /// Keeps the cached versions of module names valid while nothing new is published, if the database is distant. Runs until the node
-    /// stops.
+    /// Keeps the cached versions of module names valid while nothing is published, if the database is distant. Runs until the node stops.
     pub async fn confirm_heads(self) {
         let (store, mut seen) = (&self.inner.store, None);
         loop {

@@ -13,13 +13,11 @@ use rookery_store::{Gate, StoreError};
 
 use super::Modules;
 
-/// How often this node's module copies are compared with the database after a suspected failover or lost writes. At other times
-/// `ANYWAY_EVERY` applies.
+/// How often this node's module copies are compared with the database after a suspected failover or lost writes; otherwise `ANYWAY_EVERY`.
 const SOON: Duration = Duration::from_secs(2);
 const ANYWAY_EVERY: Duration = Duration::from_secs(60);
 
-/// How long after a suspected database failover a new match's row may still name a lost module version, because nodes cache what a name
-/// refers to.
+/// How long after a suspected database failover a new match's row may name a lost module version, as nodes cache what a name refers to.
 const DOUBTED_FOR: Duration = Duration::from_secs(30);
 
 /// How long a module's file is kept after the module has left memory, and after the node has started.
@@ -27,8 +25,7 @@ const KEPT_FOR: Duration = Duration::from_secs(10 * 60);
 
 #[boxed]
 impl Modules {
-    /// Keeps a copy of each module version in this folder from now on. With SQLite none is needed, since that database is only ever rolled
-    /// back as a whole.
+    /// Keeps a copy of each module version in this folder from now on. SQLite needs none, since it is only ever rolled back as a whole.
     pub fn keep_copies_in(&self, dir: PathBuf) {
         if self.inner.store.gate().is_some() {
             self.inner.copies.set_dir(dir);
@@ -66,8 +63,7 @@ impl Modules {
         }
     }
 
-    /// Restores the module versions that live matches use and the database lacks. Returns false if the database cannot tell yet what it
-    /// lacks.
+    /// Restores the module versions that live matches use and the database lacks. Returns false if it cannot tell yet what it lacks.
     async fn rewrite_missing(&self, idle_for: Option<Duration>) -> Result<bool, StoreError> {
         let (store, this) = (&self.inner.store, self.clone());
         let is_in_use = move |digest: &Digest| {

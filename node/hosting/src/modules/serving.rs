@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::Digest;
 
-/// For this long after this node has switched to a new module version, new matches keep using the previous one while another node lacks the
-/// new one.
+/// For this long after this node switches to a new module version, new matches use the previous one while another node lacks the new one.
 const OVERLAP_MS: u64 = 120_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

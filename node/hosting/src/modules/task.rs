@@ -24,8 +24,7 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 /// How often the list of publications is read even if nothing is new, to drop modules that no match uses any more.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 
-/// How many modules a starting node compiles in parallel. No match runs yet, and script modules wait for the one that compiles their shared
-/// engine.
+/// How many modules a starting node compiles at once. No match runs yet, and script modules wait for the one compiling their shared engine.
 const IN_USE_AT_ONCE: usize = 4;
 
 /// Compiles the modules of the cluster's matches that are awake, the most used first, so that this node can be given any of them at once. `progress`
@@ -123,8 +122,7 @@ async fn look(modules: &Modules, ahead: &mut PrecompileQueue) -> Result<(), Erro
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Then {
     Wait,
-    /// Read the list of publications again before compiling more, because something was announced meanwhile, or a version is ready to
-    /// replace another.
+    /// Reread the list of publications before compiling more, because something was announced, or a version is ready to replace another.
     LookAgain,
 }
 

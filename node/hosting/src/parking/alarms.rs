@@ -87,8 +87,7 @@ fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<DueSleeper> {
     due
 }
 
-/// Wakes the due matches and returns how many have woken. The wake-ups are spread over the remaining time, since a burst would delay
-/// running matches.
+/// Wakes the due matches and returns how many woke. They are spread over the remaining time, since a burst would delay running matches.
 async fn wake(matches: &Arc<Matches>, due: &[DueSleeper]) -> usize {
     let is_behind = due.len() > SINGLY_MAX || due.iter().any(|due| due.late_ms > 0);
     let (batches, began) = (due.chunks(if is_behind { BATCH_LEN } else { 1 }), Instant::now());

@@ -61,8 +61,7 @@ impl ParkedRoom {
         }
     }
 
-    /// Drops the match's output streams to the gateways that `keeps` rejects. The seats behind those streams wait for their players to
-    /// return.
+    /// Drops the match's output streams to the gateways that `keeps` rejects. The seats behind them wait for their players to return.
     pub(super) fn keep_gateways(&mut self, keeps: impl Fn(&NodeLife) -> bool) {
         match self {
             Self::Snapshot(snapshot) => {

@@ -41,8 +41,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The backoff between attempts at parked matches that no node manages to resume. Each attempt reads their stored snapshots.
 const TRY_AGAIN: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
 
-/// If claiming a rebuilt match in the database takes longer than this, the match is rebuilt again, because its clock has been running since
-/// the rebuild.
+/// If claiming a rebuilt match in the database takes longer than this, it is rebuilt again, as its clock has run since the rebuild.
 const CLAIMED_WITHIN: Duration = Duration::from_secs(2);
 
 const READY_POLL: Duration = Duration::from_millis(25);
@@ -60,8 +59,7 @@ const STREAMS_KEPT_MS: u64 = 10_000;
 const LISTED_AT_ONCE: u32 = 4_096;
 const DISCARDED_AT_ONCE: usize = 64;
 
-/// The maximum number of parked matches that are resumed early because a request waits for them. Further ones keep their place in the
-/// queue.
+/// The most parked matches that are resumed early because a request waits for them. Further ones keep their place in the queue.
 const AWAITED_MAX: usize = 1_024;
 
 /// Resumes this node's share of the parked matches, until the node stops.

@@ -200,8 +200,7 @@ fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configurat
     })
 }
 
-/// Writes a batch of frozen matches to the database. Each is then dropped if it now sleeps, or continues to run. Returns how many are known
-/// to sleep.
+/// Writes a batch of frozen matches to the database. Each is dropped if it now sleeps, or runs on. Returns how many are known to sleep.
 async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
     if batch.is_empty() {
         return 0;

@@ -107,8 +107,7 @@ impl Matches {
         self.wake_these(&[id], Cause::Request).await.remove(0)
     }
 
-    /// Asks the node that is assigned to a sleeping match to wake it, unless that is this node. Returns whether another node has woken the
-    /// match.
+    /// Asks a sleeping match's assigned node to wake it, unless that is this node. Returns whether another node has woken the match.
     async fn wake_elsewhere(&self, id: MatchId, home: Option<String>) -> Result<bool, Refusal> {
         let (wakers, local) = (wakers(self), &self.context.local().name);
         let region = match home.is_none() && wakers.windows(2).any(|pair| pair[0].region != pair[1].region) {
@@ -220,8 +219,7 @@ impl Matches {
         Err(Refusal::new(ErrorCode::MatchTooMany, message).with("sleeping", count))
     }
 
-    /// Kicks a banned or erased player from this node's matches that keep seats across sessions. Other seats end with the player's
-    /// sessions.
+    /// Kicks a banned or erased player from this node's matches that keep seats across sessions. Other seats end with their sessions.
     pub async fn unseat_barred(&self, change: &PlayerAccess) {
         for seat in self.executor.seats_of(&[change.player]).seats {
             if self
@@ -249,8 +247,7 @@ impl Matches {
         }
     }
 
-    /// Schedules a wake-up for the sleeping matches of those `players` who are banned or erased. A match that was just falling asleep has
-    /// missed their kick.
+    /// Schedules a wake-up for the sleeping matches of banned or erased `players`. A match that was just falling asleep missed their kick.
     pub(super) async fn rouse_for_barred(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         for change in self.context.store().barred_among(players).await? {
             if self.why_barred(&change).is_some() {
@@ -467,8 +464,7 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, ref
     }
 }
 
-/// Applies what was deferred while a match slept: its upgrade, and bans and erasures of its players. The match cannot fall asleep
-/// meanwhile.
+/// Applies what was deferred while a match slept: its upgrade, and its players' bans and erasures. It cannot fall asleep meanwhile.
 async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
     let (matches, id) = (&turn.matches, turn.id);
     if let Some((digest, is_forced)) = upgrade {

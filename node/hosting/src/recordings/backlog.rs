@@ -55,8 +55,7 @@ impl<P: Clone> Backlog<P> {
         }
     }
 
-    /// Queues a piece, or drops it if the queue is full or its recording cannot continue with it. Returns whether a new gap in the
-    /// recording starts here.
+    /// Queues a piece, or drops it if the queue is full or its recording cannot continue with it. Returns whether a new gap starts here.
     pub(super) fn add(&mut self, entry: Entry<P>) -> bool {
         let flow = self.flows.entry(entry.match_id).or_insert(Flow::Taken);
         if *flow == Flow::Closed || *flow == Flow::Broken && !entry.has_base {
@@ -125,8 +124,7 @@ impl<P: Clone> Backlog<P> {
         self.done
     }
 
-    /// The value that `done` will reach once all queued pieces of the matches selected by `is_wanted` have left the queue. 0 if none is
-    /// queued.
+    /// The value that `done` will reach once all queued pieces of the matches that `is_wanted` selects have left. 0 if none is queued.
     pub(super) fn done_after(&self, is_wanted: impl Fn(MatchId) -> bool) -> u64 {
         let last = self.waiting.iter().rposition(|entry| is_wanted(entry.match_id));
         last.map_or(0, |index| self.done + index as u64 + 1)

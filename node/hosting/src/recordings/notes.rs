@@ -1,5 +1,4 @@
-//! Performs a match's `mark` and `keep_recording` requests. The match gets no answer, so failures are reported among its errors and
-//! warnings.
+//! Performs a match's `mark` and `keep_recording` requests. They get no answer, so failures appear among its errors and warnings.
 
 use std::sync::Arc;
 

@@ -19,8 +19,7 @@ use crate::modules::unavailable;
 
 const ASK_WITHIN: Duration = WRITTEN_WITHIN.saturating_add(Duration::from_millis(500));
 
-/// How long after a match's start the first piece of its recording is still expected. Until then, viewers are told to retry after
-/// `FIRST_PIECE_RETRY_MS`.
+/// How long after a match starts its recording's first piece is expected. Until then, viewers must retry after `FIRST_PIECE_RETRY_MS`.
 const FIRST_PIECE_WITHIN_MS: u64 = 30_000;
 const FIRST_PIECE_RETRY_MS: u64 = 300;
 

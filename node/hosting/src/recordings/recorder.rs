@@ -20,8 +20,7 @@ use tokio::sync::{Notify, watch};
 
 use super::backlog::{Backlog, Entry};
 
-/// How often each match's recording buffer is flushed as a piece. A match without a backup loses this much of its recording if its node
-/// dies.
+/// How often each match's recording buffer is flushed as a piece. A match without a backup loses this much of it if its node dies.
 const CUT_EVERY: Duration = Duration::from_secs(2);
 
 /// How long to wait for queued pieces to be written: before reading a recording, writing a match's end or stopping the node.
@@ -98,8 +97,7 @@ impl Recorder {
         self.backlog.lock().forget(match_id);
     }
 
-    /// Flushes this node's unwritten pieces of a match's recording to the database. Stops waiting after a short time; the pieces are then
-    /// written later.
+    /// Flushes this node's unwritten pieces of a match's recording to the database. It waits only briefly; any left are written later.
     pub async fn write_of(&self, match_id: MatchId) {
         self.write_now(&[match_id], |other| other == match_id).await;
     }

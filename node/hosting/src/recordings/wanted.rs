@@ -1,5 +1,4 @@
-//! Decides which matches are recorded whole. The operator's configuration decides first; otherwise a match is recorded if its module
-//! version has the `replay` gate.
+//! Decides which matches are recorded whole: as the operator's configuration says, or else if the module version has the `replay` gate.
 
 use rookery_config::Config;
 use rookery_protocol::MatchId;
@@ -13,8 +12,7 @@ pub(crate) fn is_recorded(config: &Config, module: &Module, match_id: MatchId) -
     selected.unwrap_or_else(|| module.has_replay_gate())
 }
 
-/// Returns a predicate that guesses whether a match is recorded, from the module versions that this node has compiled. It needs no database
-/// access.
+/// Returns a predicate that guesses whether a match is recorded, from the module versions compiled on this node, without the database.
 pub fn guess(config: &Config, modules: &Modules) -> impl Fn(&str, MatchId) -> bool {
     let gated = modules.compiled_with_replays();
     move |module: &str, match_id| {

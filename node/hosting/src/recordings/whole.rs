@@ -175,8 +175,7 @@ pub struct WholeRecording {
 }
 
 impl WholeRecording {
-    /// Assembles a recording from pieces. The pieces of one epoch must be in the order in which they were written; some may be missing or
-    /// duplicated.
+    /// Assembles a recording from pieces. Those of one epoch must be in the order of writing; some may be missing or duplicated.
     pub fn of(pieces: impl IntoIterator<Item = Arc<Piece>>) -> Self {
         let mut pieces: Vec<Arc<Piece>> = pieces.into_iter().collect();
         pieces.sort_by_key(|piece| piece.epoch);

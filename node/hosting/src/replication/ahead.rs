@@ -30,8 +30,7 @@ enum State {
         module: Module,
     },
     Done(Box<Rebuilt>, Reservation),
-    /// The replay's result was taken, or the replay failed. After a failure, the take-over replays again with all versions of the module,
-    /// and reports any error.
+    /// The replay's result was taken, or it failed. After a failure, the take-over replays with all module versions, and reports any error.
     Gone,
 }
 

@@ -171,8 +171,7 @@ impl Copies {
         reserve
     }
 
-    /// Keeps the captured state of a match that this node is handing to `next` as that match's backup copy. The new owner's log starts from
-    /// this state.
+    /// Keeps the captured state of a match being handed to `next` as its backup copy. The new owner's log starts from this state.
     pub(super) fn keep(&mut self, match_id: MatchId, next: NodeLife, epoch: u64, room: CapturedRoom) {
         let (digest, origin_ms) = (
             room.digest(),
@@ -297,8 +296,7 @@ impl Copies {
         })
     }
 
-    /// Prepares speculative replays of the matches of an owner that has most likely crashed. Returns the replays to run, the busiest match
-    /// first.
+    /// Prepares speculative replays of the matches of an owner that has most likely crashed. Returns them, the busiest match first.
     pub(super) fn expect_take_over(&mut self, owner: &NodeLife) -> Vec<Weak<ReplayAhead>> {
         let mut copies: Vec<&mut KeptCopy> = self.by_id.values_mut().collect();
         copies.retain(|copy| copy.machine.owner() == owner && copy.is_named);
@@ -328,8 +326,7 @@ impl Copies {
         }
     }
 
-    /// Compares the copies with `named`: the matches whose rows name this node as the backup, with their epochs. Requests the rows of all
-    /// other copies.
+    /// Compares the copies with `named`: the matches whose rows name this node as backup, with their epochs. Requests other copies' rows.
     pub(super) fn compare(&mut self, named: &BTreeMap<MatchId, u64>) {
         for (match_id, copy) in &mut self.by_id {
             copy.activity /= 2;

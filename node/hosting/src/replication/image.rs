@@ -11,8 +11,7 @@ const ROOM_BYTES: u64 = 64 << 10;
 #[derive(Debug, Clone)]
 pub enum CopyImage {
     Received(Box<Snapshot>),
-    /// The state that this node captured when it handed the match over. It is encoded only on demand, so that the move does not wait for
-    /// that.
+    /// The state that this node captured when it handed the match over. It is encoded only on demand, so that the move does not wait.
     Kept(Box<CapturedRoom>),
 }
 

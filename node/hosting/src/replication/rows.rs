@@ -60,8 +60,7 @@ impl RowQueue {
         self.waiting.lock().claims.iter().copied().collect()
     }
 
-    /// Counts this node's unanswered claims to take over matches, and queues their rows for rereading, since the answer to a
-    /// compare-and-swap may have been lost.
+    /// Counts this node's unanswered take-over claims, and queues their rows for rereading, as a compare-and-swap's answer may be lost.
     pub(super) fn check_claims(&self) -> usize {
         let claims = self.waiting.lock().claims.clone();
         claims

@@ -10,12 +10,10 @@ use crate::matches::Matches;
 /// The backoff between attempts at the final saves while the database is down. A state that is not written in time is lost.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 
-/// The time limit for also storing memory snapshots of matches that already have a saved state. No node can take these matches over
-/// meanwhile.
+/// The time limit for also storing memory snapshots of matches that have a saved state. No node can take them over meanwhile.
 const IMAGES_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long the final saves wait for matches that have only just begun to move to this node. `ARRIVED_SAVES_WITHIN` is the minimum time for
-/// saving those.
+/// How long the final saves wait for matches that have just begun to move here. `ARRIVED_SAVES_WITHIN` is the least time for saving those.
 const ARRIVALS_WITHIN: Duration = Duration::from_secs(2);
 const ARRIVED_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 
@@ -108,8 +106,7 @@ async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     }
 }
 
-/// Stores memory snapshots of the matches that have saved states, as many as the time allows. A match without a snapshot resumes from its
-/// saved state.
+/// Stores memory snapshots of matches that have saved states, as time allows. A match without a snapshot resumes from its saved state.
 pub(super) async fn add_images(matches: &Matches, until: Instant) {
     let writing = async {
         matches.executor.save_all_images().await;

@@ -141,8 +141,7 @@ fn tell_witnesses(matches: &Matches, support: &SharedSupport) {
     }
 }
 
-/// Once the node's shorter database lease has expired, keeps asking its witnesses to vouch for it. That extends the lease of the matches
-/// that have a backup.
+/// Once the node's shorter database lease expires, keeps asking its witnesses to vouch for it, to extend the lease of backed-up matches.
 async fn ask_witnesses(matches: Arc<Matches>, support: SharedSupport) {
     let every = Duration::from_millis(matches.context.config().timing().node.renew_every_ms / 2);
     while !matches.fence.is_sealed() {

@@ -117,8 +117,7 @@ impl<'p> Crowd<'p> {
         self.tell(bots, "playing")
     }
 
-    /// Ends a measurement, and returns each process's counters. Until the next call of `order`, only requests sent before the end are
-    /// counted.
+    /// Ends a measurement, and returns each process's counters. Until the next `order`, only requests sent before the end are counted.
     pub(super) fn close(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
         self.tell(bots, "closing")
     }

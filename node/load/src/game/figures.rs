@@ -34,8 +34,7 @@ pub(super) struct Figures {
     pub(super) online: f64,
     pub(super) seated: u32,
     pub(super) seats: Seats,
-    /// The nodes' CPU microseconds per second and player. Sessions of other generators are assumed to be seated in the same proportion as
-    /// ours.
+    /// The nodes' CPU microseconds per second and player. Other generators' sessions are assumed to be seated in the same ratio as ours.
     pub(super) cpu_us_per_player: Option<f64>,
     /// The bytes per second that the bots received, per player. `bytes_up_per_player` is what they sent.
     pub(super) bytes_down_per_player: f64,
@@ -91,8 +90,7 @@ pub(super) struct DatabaseFigures {
     pub(super) by_operation: BTreeMap<String, f64>,
     /// PostgreSQL's processor time, with `--database-pid`.
     pub(super) cpu: Option<f64>,
-    /// The database's share of the combined CPU time of database and nodes. Without `cpu` it is estimated from `under_way`, which includes
-    /// waiting.
+    /// The database's share of the CPU time of database and nodes. Without `cpu` it is estimated from `under_way`, which includes waiting.
     pub(super) share: f64,
     /// The number of database operations that were refused because a node's queue was full.
     pub(super) refused: u64,
@@ -109,8 +107,7 @@ pub(super) struct GeneratorFigures {
     pub(super) busy: f64,
     /// The 99th percentile of how late the slowest bot process ran its timers.
     pub(super) lag_p99_ms: f64,
-    /// The share of the generator's processors that all programs together used. `machine_memory` is the share of its machine's memory in
-    /// use.
+    /// The share of the generator's CPU that all programs together used. `machine_memory` is the share of its machine's memory in use.
     pub(super) machine_busy: f64,
     pub(super) machine_memory: f64,
     /// The sockets that could not be opened because the generator's machine ran out of file descriptors or ports, by error code.

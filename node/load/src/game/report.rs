@@ -245,8 +245,7 @@ mod tests {
     use crate::game::seats::Seats;
     use crate::game::verdict::Shortage;
 
-    /// Builds the report of a search on two nodes that confirmed 900 bots, after trials with 1,000 in which the resources `ran_out` ran
-    /// out.
+    /// Builds the report of a two-node search that confirmed 900 bots, after trials with 1,000 exhausted the resources `ran_out`.
     fn after(ran_out: &[Resource]) -> Report {
         let trial = |players, ran_out: Option<Resource>| Trial {
             players,

@@ -22,8 +22,7 @@ pub(super) struct Outcomes {
     pub(super) unanswered: u64,
 }
 
-/// Fewer slow requests than this are ignored as noise, unless they are the majority of their kind. A percentile says little about a few
-/// requests.
+/// Fewer slow requests than this count as noise, unless they are most of their kind. A percentile of a few requests says little.
 const SLOW_MIN: u64 = 3;
 
 /// A kind of request counts as broken if this share of it has failed since the run began. Retries during a ramp-up stay below this share,

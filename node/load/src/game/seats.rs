@@ -14,8 +14,7 @@ pub(super) struct Seats {
     /// The number of bots that have ever asked for a seat. `taken` is the number that have one.
     pub(super) wanted: f64,
     pub(super) taken: f64,
-    /// The number of bots that have waited for a seat for longer than `--wait`, not counting the remainder that is too small to fill
-    /// another match.
+    /// How many bots have waited longer than `--wait` for a seat, not counting a remainder too small to fill another match.
     pub(super) overdue: f64,
     /// The number of queued bots that may be left over because they are too few to fill another match.
     #[serde(skip)]

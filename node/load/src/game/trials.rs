@@ -17,8 +17,7 @@ use super::seats::{Seats, arriving};
 use super::trouble::{self, TroubleReading};
 use super::verdict::{Resource, Shortage, cpu_share, fullness, judge, percent};
 
-/// How often the bot processes are polled for their counters. The nodes are scraped only a few times in a trial, since that costs them
-/// time.
+/// How often the bot processes' counters are polled. Nodes are scraped only a few times per trial, since that costs them time.
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
 /// How often a long wait is reported.
@@ -40,8 +39,7 @@ pub(super) struct Trials<'p> {
     began: Instant,
     /// The number of bots that the processes are currently told to run.
     players: u32,
-    /// The number of matches that existed before the run. `peak` is the largest occupancy since the number of matches last fitted the
-    /// number of players.
+    /// The number of matches before the run. `peak` is the largest occupancy since the match count last fitted the player count.
     matches_before: f64,
     peak: Occupancy,
     was_throttled: bool,
@@ -241,8 +239,7 @@ impl<'p> Trials<'p> {
         })
     }
 
-    /// Computes a trial's figures from two readings. `earlier` holds the cluster's error counts from before the ramp-up and from before the
-    /// measurement.
+    /// Computes a trial's figures from two readings. `earlier` has the cluster's error counts before ramp-up and before measuring.
     fn compare(
         &self,
         before: &Reading,

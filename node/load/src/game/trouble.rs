@@ -1,5 +1,4 @@
-//! Computes the errors and warnings ("trouble") of the bots' matches during a trial, from the cluster's own counts (`GET /v1/trouble`). It
-//! does no IO.
+//! Computes the errors and warnings of the bots' matches in a trial from the cluster's counts (`GET /v1/trouble`), without IO.
 
 #![deny(clippy::disallowed_methods)]
 

@@ -24,13 +24,11 @@ const CPU_FULL: f64 = 0.9;
 const MEMORY_FULL: f64 = 0.8;
 const UNPLANNED_BYTES: u64 = 32 << 20;
 
-/// The CPU utilization at which the generator's machine counts as full, and slows whatever runs on it. `MACHINE_MEMORY_FULL` is the
-/// threshold for its memory.
+/// The CPU load at which the generator's machine counts as full and slows all its programs. `MACHINE_MEMORY_FULL` is for memory.
 const MACHINE_FULL: f64 = 0.85;
 const MACHINE_MEMORY_FULL: f64 = 0.95;
 
-/// The share of the players who may be offline or have a request fail in a passing trial. `SKIPPED_MAX` is the share of ticks that may be
-/// skipped.
+/// The share of players who may be offline or have a request fail in a passing trial. `SKIPPED_MAX` is that of skipped ticks.
 const FAILED_MAX: f64 = 0.01;
 const SKIPPED_MAX: f64 = 0.02;
 

@@ -1,5 +1,4 @@
-//! Tracks, on a match's owner, the progress of one node that has or is getting a copy of the match: the backup, or the candidate to replace
-//! it.
+//! Tracks, on a match's owner, the progress of a node that has or is getting a copy: the backup, or the candidate to replace it.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -7,8 +6,7 @@
 /// as slow. So an owner that was suspended also resends before it blames the backup.
 pub(super) const ANSWER_WITHIN_MS: u64 = 250;
 
-/// How long a new backup may take to acknowledge its first snapshot. The snapshot must cross the network, and the module may have to be
-/// compiled.
+/// How long a new backup may take to acknowledge its first snapshot, which must cross the network. The module may need compiling too.
 pub(super) const COPY_WITHIN_MS: u64 = 20_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

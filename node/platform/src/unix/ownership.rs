@@ -1,5 +1,4 @@
-//! Checks and sets the owners and modes of files on Unix. The access control lists of macOS are not read, since only the owner or root can
-//! add one.
+//! Checks and sets file owners and modes on Unix. macOS access control lists are not read, since only the owner or root can add one.
 
 use std::fs::{DirBuilder, File, Permissions};
 use std::io;

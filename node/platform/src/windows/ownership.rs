@@ -211,8 +211,7 @@ fn own_user() -> io::Result<String> {
     }
 }
 
-/// Builds a security descriptor that gives all rights to this user, the system and the administrators. The contents of a directory inherit
-/// it.
+/// Builds a security descriptor that gives all rights to this user, the system and administrators. A directory's contents inherit it.
 fn only_for(user: &str) -> io::Result<Local> {
     let text = wide(format!("D:P(A;OICI;FA;;;{user})(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)"));
     let mut descriptor = Local(null_mut());

@@ -266,8 +266,7 @@ struct Totals {
     modules: Vec<(u64, u64)>,
     /// The indices of the core modules that the component instantiates. Nested modules are counted separately.
     instantiated: Vec<u32>,
-    /// Whether the component imports or aliases core modules. Module indices are then unreliable, so each instance is counted as the
-    /// largest module.
+    /// Whether the component imports or aliases core modules. Indices are then unreliable, so each instance counts as the largest module.
     has_foreign: bool,
     nested_functions: u64,
     nested_globals: u64,

@@ -17,21 +17,18 @@ pub const SPARSE_IMAGE_BYTES_MAX: usize = 40 << 20;
 /// The shortest run of zeros at which the shared memory image may end.
 const GAP_BYTES_MIN: usize = 4 << 20;
 
-/// The assumed number of matches of one module version on a node. A byte that is copied into each instance costs this many bytes of the
-/// shared image.
+/// The assumed number of matches per module version on a node. A byte copied into each instance costs this many shared image bytes.
 const MATCHES: usize = 32;
 
 pub(crate) struct InitialMemory {
     /// The core module that defines and exports the memory, with the data that all instances share.
     pub(crate) mapped: Vec<u8>,
-    /// The core module that imports the memory as [`MEMORY`], and copies the remaining data into each instance. `None` if there is no such
-    /// data.
+    /// The core module that imports the memory as [`MEMORY`] and copies the remaining data into each instance, if any data remains.
     pub(crate) copied: Option<Vec<u8>>,
 }
 
 impl InitialMemory {
-    /// Builds the core modules that initialize an instance with `memory`. Leaves out what lies below `from`, and the blocks that have only
-    /// zeros.
+    /// Builds the core modules that initialize an instance with `memory`. Leaves out all-zero blocks and what lies below `from`.
     pub(crate) fn of(memory: &[u8], from: usize) -> Self {
         let runs = runs_of_data(memory, from.min(memory.len()));
         let (mapped, copied) = runs.split_at(runs_in_image(&runs));

@@ -24,8 +24,7 @@ pub const MEMORY: (&str, &str) = ("preinit", "memory");
 /// A function's name, parameters and results.
 pub type Signature = (&'static str, &'static [ValType], &'static [ValType]);
 
-/// The interfaces that a script may not need. Each comes with the interpreter's export that tells whether it is needed, and with its
-/// functions.
+/// The interfaces that a script may not need, each with the interpreter's export that tells whether it is needed, and its functions.
 pub const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
     use ValType::{F64, I32};
     const STATE: &[Signature] = &[
@@ -180,12 +179,10 @@ fn as_traps(all: &[Signature]) -> Vec<u8> {
     module.finish()
 }
 
-/// Re-encodes a component after one prepended core module and its instance, which hold the memory. Its first core module is replaced by
-/// `code`.
+/// Re-encodes a component after a prepended core module and instance that hold the memory. `code` replaces its first core module.
 struct BehindMemory<'a> {
     code: Option<&'a [u8]>,
-    /// The number of core modules written so far. `instances` counts the core instances, and `code_instance` is the index of the
-    /// interpreter's.
+    /// The number of core modules written so far. `instances` counts core instances, and `code_instance` is the interpreter's index.
     modules: u32,
     instances: u32,
     code_instance: u32,

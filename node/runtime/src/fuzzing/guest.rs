@@ -6,8 +6,7 @@ use crate::examples;
 use crate::wasm::module::{check_imports, is_broken_by_accessor};
 use crate::wasm::{Engine, EngineConfig, Image};
 
-/// The maximum length of a fuzzed component. Longer inputs are not worth their time: the longer example components contain nothing that the
-/// shorter ones lack.
+/// The maximum length of a fuzzed component. Longer inputs waste time: the longer examples have nothing that the shorter ones lack.
 pub const MODULE_LEN_MAX: usize = 64 << 10;
 
 /// One in this many inputs is compiled and played. The others stop after the checks that come before compiling.

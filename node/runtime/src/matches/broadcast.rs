@@ -21,16 +21,14 @@ const SPARE_MS: u64 = 3 * RENEWED_EVERY_MS;
 
 const LOG_BYTES_MAX: usize = 16 << 20;
 
-/// A section of the audience's log ends after this time, once its updates are larger than its snapshot. It also ends at
-/// `SECTION_BYTES_MAX`.
+/// A section of the audience's log ends after this time, once its updates outgrow its snapshot. It also ends at `SECTION_BYTES_MAX`.
 const SECTION_MS: u64 = 5_000;
 const SECTION_BYTES_MAX: usize = 2 << 20;
 
 /// A frame for an audience gets no further updates once it has this size, because players' frames wait behind it.
 const FRAME_BYTES: usize = 512 << 10;
 
-/// The pause between frames for a gateway that is more than one frame behind. It keeps the audience's log from crowding out players'
-/// frames.
+/// The pause between frames for a gateway more than one frame behind. It keeps the audience's log from crowding out players' frames.
 const CATCH_UP_EVERY_MS: u64 = 100;
 
 #[derive(Debug, Default)]
@@ -93,8 +91,7 @@ impl Broadcast {
         (self.gateways.iter()).fold(0, |sum, gateway| sum.saturating_add(gateway.watchers))
     }
 
-    /// Appends the next update to the audience's log. `scene` builds a full snapshot of the match after it, and is called when a new
-    /// section starts.
+    /// Appends an update to the audience's log. When a new section starts, `scene` builds a full snapshot as of after the update.
     pub fn note(&mut self, beat: Beat, scene: impl FnOnce() -> Beat) {
         self.now_ms = self.now_ms.max(beat.at_ms);
         let seats_somebody = |body: &Body| matches!(body, Body::Players { joined, .. } if !joined.is_empty());

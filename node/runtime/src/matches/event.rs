@@ -189,8 +189,7 @@ pub struct Amendment {
     /// Whether to advance the random generator past all numbers that a failed call may have drawn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_random: bool,
-    /// Sets whether a row of the synced state that is deleted and set again counts as a new row. Matches stored by 0.2.0 begin with this
-    /// off.
+    /// Sets whether a synced-state row that is deleted and set again counts as new. Matches stored by 0.2.0 begin with this off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tells_rows_apart: Option<bool>,
     /// Sets whether the guest may put patches, ask for the past of several rows at once, and get inputs as records. Matches stored by 0.3.0

@@ -40,8 +40,7 @@ const TICK_BYTES_MAX: usize = 16;
 /// a long journal.
 const EVENT_TIME_PER_BASE_TIME: u32 = 10;
 
-/// Events that take at least this long count as slow. The history keeps them past the next snapshot, so that they can be profiled from a
-/// recording.
+/// Events that take at least this long are slow. The history keeps them past the next snapshot, for profiling from a recording.
 const TELLING: Duration = Duration::from_millis(2);
 
 /// A snapshot of a match (the base) and the records of the events since, from which the match can be rebuilt.
@@ -98,8 +97,7 @@ impl History {
         self.journal.push(record, sum.value());
     }
 
-    /// Returns the history to put into a recording. It starts at the previous base snapshot if that was kept, and otherwise at the current
-    /// one.
+    /// Returns the history for a recording. It starts at the previous base snapshot if that was kept, or else at the current one.
     pub(super) fn for_recording(&self) -> Cow<'_, History> {
         let Some(earlier) = &self.earlier else {
             return Cow::Borrowed(self);

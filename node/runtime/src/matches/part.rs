@@ -73,8 +73,7 @@ const ENCODING_VERSION: u8 = 1;
 /// The first byte of an encoded `HostPart` of a match with a password. The encoding is otherwise that of `ENCODING_VERSION`.
 const ENCODING_LOCKED: u8 = 2;
 
-/// The largest time that a decoded `HostPart` may contain. No match reaches this limit or those below, and sums of values within them do
-/// not overflow.
+/// The largest time in a decoded `HostPart`. No match reaches this limit or those below, and sums within them do not overflow.
 pub(crate) const TIME_MS_MAX: u64 = 1 << 53;
 const INCARNATION_MAX: u32 = 1 << 22;
 pub(crate) const SEAT_MAX: Seat = 1 << 31;
@@ -133,8 +132,7 @@ pub(crate) enum Finishing {
     Stopped { reason: EndReason },
 }
 
-/// Everything that the host keeps for a match outside the guest's memory: seats, timers, published values, pending effects and recent
-/// outputs.
+/// All that the host keeps for a match outside guest memory: seats, timers, published values, pending effects and recent outputs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct HostPart {
     pub(crate) start: StartRecord,
@@ -197,8 +195,7 @@ pub struct HostPart {
     /// Whether the guest has run since it last put its synced tables, so that `state` may be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_state_stale: bool,
-    /// Whether a row of the synced state that was deleted and set again counts as a new row, with its own history. False in matches stored
-    /// by 0.2.0.
+    /// Whether a synced-state row that is deleted and set again counts as new, with its own history. False in matches stored by 0.2.0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tells_rows_apart: bool,
     /// Whether the guest may put patches and ask for the past of several rows at once, and gets its inputs as records. False in matches
@@ -207,8 +204,7 @@ pub struct HostPart {
     pub(crate) takes_short_forms: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nap: Option<Box<Nap>>,
-    /// The match time until which the next owner lets no seat's grace period end. It is set only in an encoded part: see
-    /// [`HostPart::take_seat_hold`].
+    /// The match time until which the next owner ends no seat's grace period. Only encoded parts have it: [`HostPart::take_seat_hold`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seats_held_until_ms: Option<NonZeroU64>,
 }
@@ -311,8 +307,7 @@ impl HostPart {
         }
     }
 
-    /// Describes the first value in this part that no real match can have, if any. Parts come from other nodes, and our arithmetic relies
-    /// on these bounds.
+    /// Describes the part's first value that no real match can have. Parts come from other nodes, and our arithmetic needs these bounds.
     fn find_impossible(&self) -> Option<&'static str> {
         let times = [self.now_ms, self.last_tick_ms, self.start.unix_start_ms];
         let away = self.seats.iter().filter_map(|(_, state)| state.away_since_ms);
@@ -666,8 +661,7 @@ impl HostPart {
             .map(|(_, id)| id)
     }
 
-    /// The tick that is due at `now_ms`, if any. Missed ticks are skipped: the tick after this one is at the next point of the fixed
-    /// schedule.
+    /// The tick due at `now_ms`, if any. Missed ticks are skipped: the following tick is at the next point of the fixed schedule.
     pub fn due_tick(&self, now_ms: u64) -> Option<DueTick> {
         let due_ms = self.next_tick_ms().filter(|due_ms| *due_ms <= now_ms)?;
         let elapsed_ms = u32::try_from(now_ms.saturating_sub(self.last_tick_ms)).unwrap_or(u32::MAX);

@@ -29,8 +29,7 @@ pub fn split(sender: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Removes the module name from `sender` unless `receiver` opts in to it, because that receiver would read the name as part of the match
-/// id.
+/// Removes the module name from `sender` unless `receiver` opts in to it. Other receivers would read it as part of the match id.
 pub fn withhold_module(sender: &mut String, receiver: &Manifest) {
     if !is_asked_for(receiver) {
         sender.truncate(split(sender).0.len());

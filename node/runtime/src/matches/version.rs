@@ -36,8 +36,7 @@ impl StartRecord {
 }
 
 impl HostPart {
-    /// Returns this state adapted to run under `module`, which may be a different version than before. Unchanged if the version is the
-    /// same.
+    /// Adapts this state to run under `module`, which may be a different version. The state is unchanged if the version is the same.
     pub(crate) fn under(mut self, module: &Module) -> HostPart {
         if self.start.digest == module.digest() {
             return self;

@@ -126,8 +126,7 @@ impl MemoryNames {
     }
 }
 
-/// The name of the accessor function that sets the address of the next write to memory. Like `READ` and `WRITE`, it exists once, not per
-/// memory.
+/// The name of the accessor function that sets the next memory write's address. Like `READ` and `WRITE`, one serves all memories.
 pub(super) const SEEK: &str = "seek";
 pub(super) const READ: &str = "read";
 pub(super) const WRITE: &str = "write";
@@ -595,8 +594,7 @@ impl<'a> Appendix<'a> {
         body.instructions().i64_const(0);
     }
 
-    /// Emits the body of the accessor's `write`, which stores its second parameter in the 64-bit word of the globals whose index is its
-    /// first.
+    /// Emits the body of the accessor's `write`. Its parameters are the index of a 64-bit word of the globals, and the value to store.
     fn write_word(&self, body: &mut Function) {
         self.switch(body, |body, global, word, lane| {
             let mut body = body.instructions();

@@ -159,8 +159,7 @@ impl HostState {
         }
     }
 
-    /// Reports an output to a seat that nobody ever had, which is the author's mistake. An output to a player who has left is normal, and
-    /// is not reported.
+    /// Reports an output to a seat that nobody ever had, an author's mistake. Outputs to players who left are normal and not reported.
     fn check_seat(&mut self, seat: Seat) {
         if seat == 0 || seat >= self.part.next_seat {
             let example = format!("an output for seat {seat} is dropped: nobody has had that seat");

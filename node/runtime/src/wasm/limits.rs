@@ -10,8 +10,7 @@ use super::manifest::Manifest;
 /// The size of the guest's stack. An executor thread needs this much, plus about 256 KiB for the host's own frames.
 pub(crate) const WASM_STACK_BYTES: usize = 512 << 10;
 
-/// The largest initial memory that a script's match can have. CLI commands allow any module this much, since they do not know the
-/// operator's limit.
+/// The largest initial memory of a script's match. CLI commands allow any module this much, as they do not know the operator's limit.
 pub const INITIAL_MEMORY_BYTES_MAX: u64 = 1 << 30;
 
 /// Suggests a value of `limits.match_memory` that leaves headroom for a match whose initial memory is `initial_bytes`.
@@ -51,8 +50,7 @@ pub struct Limits {
     /// The CPU time limit for a call of `start`, `save` or `load`, in microseconds. `None` if they get the same as other calls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_cpu_us: Option<u64>,
-    /// The most CPU time per call that a manifest may request instead of `call_cpu_us` or `state_cpu_us`. `None` if it may only request
-    /// less than those.
+    /// The most CPU time per call that a manifest may request instead of `call_cpu_us` or `state_cpu_us`. `None` if it may only lower them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_max_us: Option<u64>,
     /// The most bytes in all linear memories of the match together.
@@ -80,8 +78,7 @@ pub struct Limits {
     pub outbox_bytes: u64,
     /// The most timers that may be set at one time.
     pub timers: u32,
-    /// The match fails once this many calls have been aborted within `traps_window_ms`. Below that, an aborted call is undone and the match
-    /// continues.
+    /// The match fails once this many calls are aborted within `traps_window_ms`. Until then, an aborted call is only undone.
     pub traps_max: u32,
     /// The window in which aborted calls are counted against `traps_max`, in match time.
     pub traps_window_ms: u64,
@@ -129,8 +126,7 @@ impl Limits {
         (self.call_cpu_us, self.state_cpu_us, self.cpu_max_us) = (cpu_us, None, None);
     }
 
-    /// Computes a module's CPU budgets: what its manifest requests, capped at the allowed maximum, or these limits' own values if it
-    /// requests nothing.
+    /// Computes a module's CPU budgets: its manifest's request, capped at the allowed maximum, or else these limits' own values.
     pub(crate) fn cpu(&self, manifest: &Manifest) -> CpuBudgets {
         let granted = |asked_ms: Option<u32>, usual_us: u64| {
             let max_us = self.cpu_max_us.unwrap_or(0).max(usual_us);
@@ -170,8 +166,7 @@ mod tests {
         assert_eq!(granted(&earlier, "5", "500"), (5, 10));
     }
 
-    /// Checks that the reference page for authors lists the default limits. The SDK checks the same page against the budgets of its mock
-    /// host.
+    /// Checks that the authors' reference page lists the default limits. The SDK checks that page against its mock host's budgets.
     #[test]
     fn the_page_for_authors_has_these_figures() {
         let page = include_str!("../../../../docs/reference/matches.md");

@@ -147,8 +147,7 @@ impl Manifest {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
     }
 
-    /// The schema of the module's inputs, if it declares one. If this version of Rookery cannot parse the schema, returns `None` and the
-    /// module gets JSON.
+    /// The schema of the module's inputs. `None` if it declares none, or if this Rookery cannot parse it; the module then gets JSON.
     pub(super) fn inputs(&self) -> Option<InputSchema> {
         let text = self
             .value(inputs::MANIFEST_KEY)
@@ -207,8 +206,7 @@ impl Manifest {
         long.and_then(|ms| ms.parse().ok()).unwrap_or(self.grace_ms.into())
     }
 
-    /// Whether quick play and matchmaking queues return a player to a seat that they already hold. Otherwise a search finds them another
-    /// match.
+    /// Whether quick play and matchmaking queues return a player to a seat they already hold, instead of finding them another match.
     pub fn leads_back(&self) -> bool {
         self.comes_back() || self.grace_ms <= SHORT_GRACE_MS_MAX
     }

@@ -22,8 +22,7 @@ impl<T> Memo<T> {
         Self(Mutex::default())
     }
 
-    /// Returns the cached value for `key`, or computes it with `make` and caches it. Errors are not cached, and two threads that ask at
-    /// once may both call `make`.
+    /// Returns the cached value for `key`, or caches the result of `make`. Errors are not cached. Racing threads may both call `make`.
     pub(super) fn get_or_make<E>(&self, key: &[u8], make: impl FnOnce() -> Result<T, E>) -> Result<Arc<T>, E> {
         if let Some(value) = self.get(key) {
             return Ok(value);

@@ -241,8 +241,7 @@ impl Module {
         self.inner.capture.as_ref().map(|_| ())
     }
 
-    /// A warning about what happens when a node dies, for a module whose durability calls for a backup but whose memory cannot be
-    /// snapshotted. Otherwise `None`.
+    /// A warning about node failures, if the module's durability calls for a backup but its memory cannot be snapshotted.
     pub fn without_backup(&self) -> Option<&'static str> {
         self.captures().err()?;
         match self.manifest().durability {

@@ -120,8 +120,7 @@ impl Engine {
         self.run_input(interpreter, input, budget, log, Purpose::Compiled, None)
     }
 
-    /// Evaluates a script that runs tests. In tests `clock.now` returns the CPU time, so that they can check calls against a node's
-    /// budgets.
+    /// Evaluates a script that runs tests. There `clock.now` returns CPU time, so tests can check calls against a node's budgets.
     pub fn run_tests(
         &self,
         interpreter: &[u8],

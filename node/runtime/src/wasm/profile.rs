@@ -32,8 +32,7 @@ impl Samples {
         })
     }
 
-    /// Aggregates the samples into a profile by function. For a script, the interpreter is asked for the function names, which can take a
-    /// second.
+    /// Aggregates the samples into a profile by function. For a script, asking the interpreter for the names can take a second.
     pub fn profile(self) -> MatchProfile {
         let names = self.names();
         let elsewhere = (ELSEWHERE.to_owned(), None);

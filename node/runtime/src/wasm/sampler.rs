@@ -21,8 +21,7 @@ pub(crate) struct Sampler {
     /// A counter that the timer thread increments whenever a sample is due.
     moments: Arc<AtomicU64>,
     seen: u64,
-    /// How often each stack was sampled. A stack lists its frames innermost first, as an interpreter's code positions or as indices from
-    /// `compiled`.
+    /// How often each stack was sampled. Frames are innermost first, as an interpreter's code positions or indices from `compiled`.
     pub(super) stacks: HashMap<Vec<u32>, u64>,
     pub(super) compiled: BTreeMap<String, u32>,
     pub(super) calls: u64,

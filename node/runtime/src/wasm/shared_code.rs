@@ -30,8 +30,7 @@ use super::module::digest_of;
 /// with the component.
 const OFFERED_MAX: usize = 17;
 
-/// The most compiled shared modules that are kept in memory for later components. There is one for each version of an engine or a package
-/// in use.
+/// The most compiled shared modules kept in memory for later components. Each version of an engine or package in use has one.
 const KEPT_MAX: usize = 24;
 
 /// The import name that replaces a component's `nth` shared module. Authors cannot import it themselves: see `module::check_imports`.
@@ -58,8 +57,7 @@ struct Examined {
     digest: Digest,
 }
 
-/// A component ready for wasmtime to compile: the accessor is appended if possible, and its shared modules (`codes`) are replaced by
-/// imports.
+/// A component ready for wasmtime to compile: the accessor is appended if possible, and imports replace its shared modules (`codes`).
 pub(super) struct Prepared {
     pub(super) component: Vec<u8>,
     pub(super) codes: Vec<wasmtime::Module>,
@@ -83,8 +81,7 @@ impl SharedCode {
         bounds::check_knowing(whole, |module| Some(self.examine(module)?.code))
     }
 
-    /// Appends the accessor to a component, and compiles its shareable core modules separately. The component must already have passed
-    /// `check_bounds`.
+    /// Appends the accessor to a component, and compiles its shareable core modules separately. It must have passed `check_bounds`.
     pub(super) fn prepare(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Prepared {
         let mut left_out = Vec::new();
         let accessor = accessor::append_without(whole, |module| {

@@ -85,8 +85,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Parses a source location from a line that the interpreter logged. `None` if the interpreter does not know the position, or if it is
-    /// inside the SDK.
+    /// Parses a source location from an interpreter's log line. `None` if the position is unknown to the interpreter or inside the SDK.
     pub(super) fn parse(line: &str) -> Option<Place> {
         let mut fields = line.splitn(5, '\t');
         Some(Place {

@@ -244,8 +244,7 @@ impl Channels {
     // Joining and leaving
 
     /// Begins a join: opens the channel, and subscribes to it at the other nodes if it was not open. Returns the subscription's sequence
-    /// number, or `None` if the session is already in `joined_max` other channels. [`Channels::join`] or [`Channels::end_join`] must
-    /// follow.
+    /// number, or `None` if the session is in `joined_max` other channels. [`Channels::join`] or [`Channels::end_join`] must follow.
     pub(super) fn begin_join(
         &mut self,
         now_ms: u64,

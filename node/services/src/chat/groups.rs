@@ -52,8 +52,7 @@ impl Chat {
             .add(players.iter().copied().filter(is_in_one).collect::<Vec<_>>());
     }
 
-    /// Checks queued players' group memberships against the database, and removes former members from the groups' channels. Runs until the
-    /// node stops.
+    /// Checks queued players' group memberships in the database and removes former members from group channels, until the node stops.
     pub(super) async fn check_groups(self: Arc<Self>) {
         loop {
             self.unchecked.changed().await;

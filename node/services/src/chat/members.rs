@@ -11,8 +11,7 @@ use rookery_protocol::{NodeName, PlayerId};
 /// The most channel members that one node reports to another, and that a client gets when it joins.
 pub(super) const LISTED_MAX: usize = 1_000;
 
-/// The largest channel in which clients are notified of joins and leaves. Larger channels get no notifications, because each one goes to
-/// every member.
+/// The largest channel in which clients are notified of joins and leaves. It is limited because each notification goes to every member.
 pub(super) const NOTIFIED_MAX: usize = 200;
 
 /// Players who joined and players who left.

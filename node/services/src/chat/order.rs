@@ -21,8 +21,7 @@ pub(super) const AGAIN_MS: u64 = 500;
 /// The most out-of-order lines that are buffered behind a gap. Further lines are dropped, and read from the database later.
 const HELD_MAX: usize = 1_024;
 
-/// How many recently delivered lines are kept. A joining session needs the lines that were delivered while its database read was in
-/// progress.
+/// How many recently delivered lines are kept. A joining session needs the lines delivered during its database read.
 const RECENT_MAX: usize = 128;
 
 /// The reorder buffer of one chat channel, which delivers its lines once each and in order.
@@ -101,8 +100,7 @@ impl Order {
         self.advance(now_ms, out);
     }
 
-    /// Records that the database has lines up to `last`. Missing ones may still arrive, so they are read only after the usual delay for a
-    /// gap.
+    /// Records that the database has lines up to `last`. Missing ones may still arrive, so they are read only after the usual gap delay.
     pub(super) fn set_last_known(&mut self, now_ms: u64, last: u64) {
         self.last_known = self.last_known.max(last);
         self.settle(now_ms);

@@ -1,6 +1,5 @@
-//! Chat's background tasks: reading missing lines, sending who joined and left, comparing this node's channels with the database, sending
-//! new nodes this node's subscriptions, and deleting old lines. It also reads the lines that precede the first one to arrive in a direct
-//! conversation.
+//! Chat's background tasks: reading missing lines, sending joins and leaves, comparing this node's channels with the database, sending its
+//! subscriptions to new nodes, and deleting old lines. It also reads the lines before the first to arrive in a direct conversation.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -22,8 +22,7 @@ use super::{COMPARE_EVERY_MS, Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
 /// The name of the broadcast group, joined by all nodes, to which content writes are announced.
 pub const GROUP: &str = "content";
 
-/// How long a content write waits for this node's own replica to catch up with it. After that it returns anyway, since the value is
-/// written.
+/// How long a content write waits for this node's replica to catch up. It then returns anyway, since the value is written.
 const OWN_REPLICA_WITHIN: Duration = Duration::from_secs(2);
 
 /// How often old records of deleted content are purged from the database. A node that was suspended for longer than `DELETIONS_KEPT`

@@ -88,8 +88,7 @@ impl Effects {
         sender
     }
 
-    /// Validates a mod's effect as [`Effects::item`] does, and also checks it against the table of what mods may do and against the
-    /// modder's quotas.
+    /// Validates a mod's effect as [`Effects::item`] does, and also checks it against the mods' permissions and the modder's quotas.
     async fn admit(&self, of: &Mod, mut wanted: EffectOf) -> queue::Item<Work> {
         let match_id = wanted.match_id;
         let row = match &mut wanted.effect {

@@ -151,8 +151,7 @@ impl<T> Queue<T> {
         self.len
     }
 
-    /// Queues a match's next effect. An effect with a later epoch discards the match's earlier ones, since the match reissues those that it
-    /// still needs.
+    /// Queues a match's next effect. A later epoch discards the match's earlier effects, since it reissues those it still needs.
     pub(super) fn push(&mut self, match_id: MatchId, epoch: u64, item: Item<T>) {
         match self.lanes.get_mut(&match_id) {
             Some(lane) if lane.epoch > epoch => return,

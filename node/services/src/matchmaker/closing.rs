@@ -17,8 +17,7 @@ use super::{Matchmaker, Queue};
 /// The pause between two checks for remaining tickets of a removed queue.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// How many rounds beyond `queues.reserve` a removed queue is checked for tickets, to cover requests and match starts that were in
-/// progress.
+/// How many rounds beyond `queues.reserve` a removed queue is checked for tickets, to cover requests and match starts in progress.
 const EXTRA_ROUNDS: u64 = 5;
 
 /// The most tickets of a removed queue that are expired in one round.

@@ -12,8 +12,7 @@ use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow
 use super::Matchmaker;
 
 impl Matchmaker {
-    /// Builds the answer to `player.current`: the player's seats and tickets. Tickets are read first, because a ticket can turn into a seat
-    /// meanwhile.
+    /// Answers `player.current` with the player's seats and tickets. Tickets are read first, as one can turn into a seat meanwhile.
     pub(crate) async fn places(&self, session: &Session) -> Result<PlayerMessage, Refusal> {
         let player = session.player();
         let rows = match self.is_serving() {
@@ -67,9 +66,8 @@ impl Matchmaker {
         })
     }
 
-    /// Answers a `queue.join` with `resume` if the player already has a ticket in that queue, or a match from it that is not in `held`.
-    /// Returns whether it answered. Tickets are read first, because another client of the player may turn the ticket into a seat at any
-    /// moment.
+    /// Answers a `queue.join` with `resume` if the player has a ticket in that queue, or a match from it that is not in `held`. Returns
+    /// whether it answered. Tickets are read first, because another client of the player may turn one into a seat at any moment.
     pub(crate) async fn lead_back(
         &self,
         session: &Session,
@@ -125,8 +123,7 @@ impl Matchmaker {
         }))
     }
 
-    /// Answers a session's pending `queue.join` with the ticket that its player already has, and subscribes the session to that ticket's
-    /// updates.
+    /// Answers a session's pending `queue.join` with its player's existing ticket, and subscribes the session to the ticket's updates.
     pub(super) fn resume_ticket(&self, session: &Session, id: Option<i64>, ticket: TicketId) {
         session.refuse(id, has_ticket(ticket));
         self.notifications().resumed(session.player(), session.id(), ticket);
@@ -150,8 +147,7 @@ impl Matchmaker {
         store.join_queue(new).await
     }
 
-    /// If a ticket is used up and its row only awaits deletion, returns its match. That is so once its player has taken the seat, or the
-    /// match has ended.
+    /// Returns the match of a ticket that is used up and only awaits deletion, because its player took the seat or the match ended.
     fn spent_on(&self, row: &TicketRow) -> Option<MatchId> {
         let TicketStatus::Matched { match_id, status, .. } = row.standing else {
             return None;

@@ -300,8 +300,7 @@ impl<'a> Search<'a> {
         self.groups[place].members.len()
     }
 
-    /// Lists the groups that could share a match with the group `anchor`: nearest in skill first, or oldest first if the queue has no
-    /// skills.
+    /// Lists the groups that could share a match with `anchor`: nearest in skill first, or oldest first if the queue has no skills.
     fn candidates(&self, region: &Region, anchor: usize, window: Option<f64>) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut comparisons = self.comparisons;

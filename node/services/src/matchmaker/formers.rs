@@ -148,8 +148,7 @@ impl Matchmaker {
         }
     }
 
-    /// Renews this node's queue leases, releases those that it should not hold, and tries to acquire free ones. `asked` has the time of the
-    /// last attempt for each lease.
+    /// Renews this node's queue leases, releases those it should not hold, and tries for free ones. `asked` has each one's last try.
     async fn renew_and_acquire(&self, asked: &mut BTreeMap<String, u64>) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         let nearer = self.member.nearer_to_store();

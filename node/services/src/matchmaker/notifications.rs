@@ -120,8 +120,7 @@ impl Notifications {
         }
     }
 
-    /// Records that a session's `queue.join` was answered with the player's existing ticket. The session is then notified about it as if it
-    /// were new.
+    /// Records that a session's `queue.join` got the player's existing ticket. The session is then notified of it as if it were new.
     pub(super) fn resumed(&mut self, player: PlayerId, session: SessionId, ticket: TicketId) {
         if let Some(connection) = self.connection(player, session) {
             connection.notified.remove(&ticket);
@@ -145,8 +144,7 @@ impl Notifications {
         }
     }
 
-    /// Records that a player has taken a seat in a match. Returns whether that match was formed with one of their tickets, which is now
-    /// used up.
+    /// Records that a player took a seat in a match. Returns whether the match was formed with a ticket of theirs, now used up.
     pub(crate) fn seated(&mut self, player: PlayerId, match_id: MatchId) -> bool {
         let Some(known) = self.players.get_mut(&player) else {
             return false;
@@ -186,8 +184,7 @@ impl Notifications {
         self.players.iter_mut().map(doubt).collect()
     }
 
-    /// Updates these players' tickets from `rows`, which are all their rows as just read. Appends the resulting notifications and deletions
-    /// to `out`.
+    /// Updates these players' tickets from `rows`, all their rows as just read. Appends the notifications and deletions to `out`.
     pub(crate) fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
         let mut of: BTreeMap<PlayerId, Vec<&TicketRow>> = BTreeMap::new();
         for row in rows {

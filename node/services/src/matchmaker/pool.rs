@@ -171,8 +171,7 @@ impl Matchmaker {
         Ok(pairs.into_iter().collect())
     }
 
-    /// Adds each player's rating to their ticket's properties, if the queue has a leaderboard. Returns false if that leaderboard does not
-    /// exist.
+    /// Adds each player's rating to their ticket's properties, if the queue has a leaderboard. False if that board does not exist.
     pub(super) async fn rate(
         &self,
         queue: &Queue,
@@ -203,8 +202,7 @@ impl Matchmaker {
         Ok(true)
     }
 
-    /// Returns these players' properties with their ratings added, or unchanged if the queue has no leaderboard. `None` if its leaderboard
-    /// does not exist.
+    /// Returns the players' properties, with their ratings added if the queue has a leaderboard. `None` if that board does not exist.
     pub(super) async fn with_ratings(
         &self,
         queue: &Queue,

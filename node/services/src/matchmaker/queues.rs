@@ -67,8 +67,7 @@ impl Matchmaker {
         self.queues.lock().shared.is_some()
     }
 
-    /// Checks that the queue named by a `queue.join` exists. If it is unknown, first catches up with the active game release, which may
-    /// have added it.
+    /// Checks that a `queue.join` names an existing queue. If unknown, first catches up with the active game release, which may add it.
     pub(crate) async fn check_queue(self: &Arc<Self>, request: &QueueRequest) -> Result<(), Refusal> {
         let QueueRequest::Join { queue, .. } = request else {
             return Ok(());

@@ -40,8 +40,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// Builds a position from the round-trip times that a client reports. Unknown regions are dropped, since the client's list may be older
-    /// than the cluster's.
+    /// Builds a position from a client's reported round-trip times. Unknown regions are dropped, since its list may be outdated.
     pub(crate) fn stated(home: Option<&str>, rtt: &[(String, u32)], exists: impl Fn(&str) -> bool) -> Self {
         let known = rtt.iter().filter_map(|(region, ms)| {
             let region = zone_fact(Some(region)).filter(|region| exists(region))?;

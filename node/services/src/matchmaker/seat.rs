@@ -17,8 +17,7 @@ const ASKED_MAX: usize = 40;
 /// How long one request waits for its answer.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-/// Asks the match's owner to free the player's reserved seat, with retries. Returns when the seat is freed, the match is over, or the
-/// retries are used up.
+/// Asks the match's owner to free the player's reserved seat. Retries until it is freed, the match is over, or the retries run out.
 pub(super) async fn free(context: Arc<NodeContext>, peers: Peers, match_id: MatchId, player: PlayerId) {
     for _ in 0..ASKED_MAX {
         match context.store().read_match(match_id).await {

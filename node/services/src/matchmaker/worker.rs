@@ -27,8 +27,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// The most tickets that are read in one matchmaking pass. Further tickets wait until older ones are matched.
 const POOL_MAX: u32 = 10_000;
 
-/// The most new matches whose tickets are claimed in one transaction. That many lock a SQLite file for about 10 ms, while other writers
-/// wait.
+/// The most new matches whose tickets one transaction claims. That many lock a SQLite file for about 10 ms, while other writers wait.
 const CLAIMS_MAX: usize = 64;
 
 /// The most matches of one queue that may be starting at once.
@@ -255,8 +254,7 @@ impl Matchmaker {
         }
     }
 
-    /// Starts a match whose tickets have been claimed, and announces it. If a node dies meanwhile, the match's database row shows what is
-    /// left to do.
+    /// Starts and announces a match whose tickets are claimed. If a node dies meanwhile, the match's row shows what is left to do.
     async fn start_match(
         self: &Arc<Self>,
         queue: &Arc<Queue>,
@@ -307,8 +305,7 @@ fn is_fault_of_module(refusal: &Refusal) -> bool {
     !matches!(refusal.code, ErrorCode::Unavailable | ErrorCode::MatchClosed)
 }
 
-/// The backoff after `failed` consecutive failures to start a match. Without it, a module that cannot start a match would be tried a
-/// thousand times a second.
+/// The backoff after `failed` failed match starts in a row. Without it, a broken module would be tried a thousand times a second.
 fn pause_after(failed: u32) -> Duration {
     match failed {
         0 => Duration::ZERO,

@@ -1,5 +1,4 @@
-//! The driver of presence: applies the tracker's decisions to the directory and to sessions, and serves clients' requests. It contains no
-//! rules.
+//! Drives presence: applies the tracker's decisions to the directory and sessions, and serves clients' requests. It has no rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,15 +19,13 @@ use tokio::sync::Notify;
 
 use super::{Effect, PlayerStatus, PresenceTracker, STATUS_LEN_MAX};
 
-/// How long a watch request waits for all directory replicas of the players' entries to answer. After that, one answer per player is
-/// enough.
+/// How long a watch request waits for all directory replicas of the players' entries. After that, one answer per player is enough.
 const ALL_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 
 /// How long a watch request waits for at least one directory replica to answer for each player, after `ALL_ANSWERS_WITHIN` has passed.
 const ANY_ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long a watch request waits for its player's blocks to be read. If the database is unavailable it proceeds, and the blocks take
-/// effect later.
+/// How long a watch request waits for its player's blocks to be read. If the database is down it proceeds, and blocks apply later.
 const BLOCKS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Presence on this node.
@@ -53,8 +50,7 @@ struct State {
 }
 
 impl State {
-    /// Adds or removes a player's directory key in `players`, depending on whether the player still has an entry from this node or is
-    /// watched.
+    /// Adds or removes a player's directory key in `players`, by whether they still have an entry from this node or are watched.
     fn update_key(&mut self, player: PlayerId) {
         if self.held.contains(&player) || self.watched.contains(&player) {
             self.players.insert(player_key(player), player);

@@ -37,8 +37,7 @@ pub(super) struct Deliveries {
 
 #[derive(Debug)]
 struct Recipient {
-    /// The player's sessions, each with the number of the last notification that it has. The number is `None` before the inbox is first
-    /// read.
+    /// The player's sessions, each with the number of its last notification. The number is `None` before the inbox is first read.
     sessions: Vec<(SessionId, Option<u64>)>,
     opened_ms: u64,
     /// The number of the last relation change that was sent. `None` before the inbox is first read.
@@ -141,8 +140,7 @@ impl Deliveries {
         players.take(count).map(|(player, _)| *player).collect()
     }
 
-    /// Invalidates what was read of a player's blocks, because a new block was announced. Returns whether the player has a session on this
-    /// node.
+    /// Invalidates a player's cached blocks, because a new block was announced. Returns whether they have a session on this node.
     pub(super) fn doubt_access(&mut self, player: PlayerId) -> bool {
         self.last_stamp += 1;
         let Some(recipient) = self.players.get_mut(&player) else {
@@ -152,8 +150,7 @@ impl Deliveries {
         true
     }
 
-    /// Invalidates all players' blocks after the database has lost writes. Returns the highest inbox numbers sent to each player who was
-    /// sent any.
+    /// Invalidates all players' blocks after the database lost writes. Returns the highest inbox numbers sent to each player, if any.
     pub(super) fn doubt_all(&mut self) -> Vec<(PlayerId, Inbox)> {
         self.last_stamp += 1;
         let mut sent = Vec::new();

@@ -1,5 +1,4 @@
-//! Serves clients' requests about friends, blocks, groups and notifications: parses them, calls the database, and turns refusals into
-//! client errors.
+//! Serves clients' requests on friends, blocks, groups and notifications: parses them, calls the database, and maps refusals to errors.
 
 use std::sync::Arc;
 

@@ -35,8 +35,7 @@ const COMPARE_ON_AFTER: Duration = Duration::from_millis(200);
 const SWEEP_EVERY: Duration = Duration::from_secs(30);
 const SWEEP_ON_AFTER: Duration = Duration::from_millis(100);
 
-/// The most frames that may be queued for a session's socket before its notifications are postponed, so that they cannot make it a slow
-/// consumer.
+/// The most frames queued for a session's socket before its notifications are postponed, so that they cannot make it a slow consumer.
 const WAITING_MAX: usize = 64;
 
 pub(super) fn start(social: &Arc<Social>) {
@@ -220,8 +219,7 @@ impl Social {
         }
     }
 
-    /// Periodically deletes old notifications and relations. The nodes take turns, and a node that finds more to delete continues after a
-    /// short pause.
+    /// Periodically deletes old notifications and relations. Nodes take turns, and one that finds more continues after a short pause.
     async fn sweep(self: Arc<Self>) {
         let (mut pause, mut turns) = (SWEEP_EVERY, Turns::new(SWEEP_EVERY));
         loop {

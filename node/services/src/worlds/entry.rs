@@ -27,8 +27,7 @@ use tokio::sync::oneshot;
 use super::overview::name;
 use super::{CACHED_FOR, RETRY_MS, Worlds, not_online};
 
-/// How long entering a world is retried while the player's previous zone or the target zone is not ready. Clients wait longer than this for
-/// an answer.
+/// How long entering a world is retried while the player's previous or target zone is not ready. Clients wait longer for an answer.
 const ENTERED_WITHIN: Duration = Duration::from_secs(8);
 
 /// The first pause before retrying to enter a world, about the time of a `leave` with its database write. It doubles up to `PAUSE_MAX`.
@@ -223,8 +222,7 @@ impl Worlds {
         Err(not_yet(format!("the player {why} zone {zone}")))
     }
 
-    /// Finds the match of the zone in which a new player is seated. An on-demand zone is created only if the world's gate function has
-    /// `named` it.
+    /// Finds the match of the zone that seats a new player. An on-demand zone is created only if the world's gate has `named` it.
     async fn target_of(&self, entry: &Entry<'_>, rules: &World, named: Option<&str>) -> Result<MatchId, Unseated> {
         if let Some(joined) = entry.joined.filter(|_| named.is_none()) {
             return Ok(joined);

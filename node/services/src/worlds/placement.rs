@@ -54,8 +54,7 @@ pub struct Host {
     pub generation: u64,
     /// Whether the node may be given zones: it is ready, and in the region chosen for zones. Zones are moved away from other nodes.
     pub takes_zones: bool,
-    /// The number of matches that the node owns, as last reported. Of two nodes with equally many zones, the one with less load gets the
-    /// next.
+    /// How many matches the node owns, as last reported. Of two nodes with equally many zones, the less loaded gets the next.
     pub load: u64,
 }
 

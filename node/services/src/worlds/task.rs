@@ -167,8 +167,7 @@ async fn next_round(
     change_poll.is_some_and(|change_poll| change_poll.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
 }
 
-/// Gathers the state of zones and nodes for placement, reading the zones' rows unless they are cached in `known`. `None` if the database
-/// does not answer.
+/// Gathers zone and node state for placement, reading the zones' rows unless `known` has them. `None` if the database does not answer.
 async fn situation(worlds: &Arc<Worlds>, settings: &GameSettings, known: &mut Option<Rows>) -> Option<Situation> {
     let context = &worlds.context;
     let wanted: usize = settings

@@ -25,8 +25,7 @@ use crate::listener::Listener;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 
-/// How long the notification of a match's end is delayed to fetch the state that a client missed. A silent owner is usually declared dead
-/// sooner.
+/// How long the notice of a match's end is delayed to fetch the state that a client missed. A silent owner is usually declared dead sooner.
 const FETCHED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Names what one player has missed of a match: all after the output `since`.

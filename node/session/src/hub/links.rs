@@ -217,8 +217,7 @@ impl Hub {
         }
     }
 
-    /// Resends the unanswered requests of all matches that `node` owns, because the connection to it was lost and they may not have
-    /// arrived.
+    /// Resends the unanswered requests of all matches that `node` owns. The connection to it was lost, so they may not have arrived.
     pub fn uplink_lost(self: &Arc<Self>, node: &NodeName) {
         let now_ms = self.context().now_ms();
         for link in self.all_links() {
@@ -229,8 +228,7 @@ impl Hub {
         }
     }
 
-    /// Tells the links of all matches that `node` owns that there is a new connection to it, and that nothing more will arrive over the old
-    /// one.
+    /// Tells the links of all matches that `node` owns that it has a new connection, and that nothing more arrives over the old one.
     pub fn link_connected(self: &Arc<Self>, node: &NodeName) {
         let now_ms = self.context().now_ms();
         for link in self.all_links() {

@@ -15,8 +15,7 @@ use super::Hub;
 
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 
-/// How far each read of renames overlaps the previous one. A rename is timestamped by its statement, but becomes visible only after its
-/// commit.
+/// How far each read of renames overlaps the last. A rename is timestamped by its statement, but is visible only after its commit.
 const OVERLAP_MS: u64 = 10_000;
 
 const READ_AT_ONCE: u32 = 1_000;
@@ -28,12 +27,10 @@ const ACCESS_STALE_FOR: Duration = Duration::from_secs(ACCESS_LIFETIME.as_secs()
 /// How long a new session waits for its current name from the database. A resume must not depend on the database.
 const NAME_WITHIN: Duration = Duration::from_millis(500);
 
-/// The number of slots in the table of recent renames, which takes one megabyte. With 10,000 renames a day, one resume in 27 queries the
-/// database needlessly.
+/// The slots in the one-megabyte table of recent renames. With 10,000 renames a day, one resume in 27 queries the database needlessly.
 const SLOTS: usize = 1 << 18;
 
-/// A hash table of when players were last renamed, in Unix seconds. Players share slots, so a slot can only prove that a name has not
-/// changed.
+/// A hash table of players' last rename times, in Unix seconds. Players share slots, so a slot can only prove a name unchanged.
 pub(super) struct RecentRenames(Box<[AtomicU32]>);
 
 impl Default for RecentRenames {

@@ -24,8 +24,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_millis(400);
 
 #[boxed]
 impl Hub {
-    /// Finds a player's current match by following their transfers from the match `first`. At the deadline `by`, returns what is known so
-    /// far.
+    /// Finds a player's current match by following their transfers from `first`. At the deadline `by`, returns what is known so far.
     pub(crate) async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {
         let mut search = PlayerSearch::new(first);
         let following = async {

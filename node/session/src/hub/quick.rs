@@ -91,8 +91,7 @@ struct QueuedCall {
 }
 
 impl QueuedCall {
-    /// Sends the waiting request its assignment. If the request has ended, the assignment is dropped and the seat stays free for another
-    /// player.
+    /// Sends the waiting request its assignment. If the request has ended, it is dropped and the seat stays free for another player.
     fn answer(self, answer: Assignment) {
         let _ = self.answer.send(answer);
     }

@@ -9,8 +9,7 @@ use rookery_protocol::{MatchId, PlayerId};
 
 use super::Hub;
 
-/// The characters of a room code. No two look alike: 0, O, 1, I and L are left out, and so are 2, 5, 6, 8 and U, which resemble Z, S, G, B
-/// and V.
+/// The characters of a room code. No two look alike: it omits 0, O, 1, I and L, and also 2, 5, 6, 8 and U (like Z, S, G, B and V).
 const ALPHABET: &[u8; 26] = b"ABCDEFGHJKMNPQRSTVWXYZ3479";
 
 /// The length of a room code, which gives 2 × 10¹¹ codes. With 1,000 live rooms, a session that guesses at the default rate of
@@ -58,8 +57,7 @@ fn draw() -> String {
     (0..LEN).map(letter).collect()
 }
 
-/// Normalizes a room code as a person typed it: in any letter case, with spaces and dashes, or in full-width letters. `None` if it is not a
-/// valid code.
+/// Normalizes a typed room code, which may have any letter case, spaces, dashes or full-width letters. `None` if it is invalid.
 pub(super) fn read(typed: &str) -> Option<String> {
     let is_filler = |c: char| c.is_whitespace() || matches!(c, '-' | '\u{200b}'..='\u{2015}' | '\u{2212}' | '\u{feff}');
     let narrow = |c: char| match c {

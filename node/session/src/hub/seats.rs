@@ -67,8 +67,7 @@ impl Hub {
         }
     }
 
-    /// This node's answer to a cluster-wide search for these players' seats: their seats in its matches, and the matches that their
-    /// sessions here are in.
+    /// This node's answer to a cluster-wide search for players' seats: their seats in its matches, and their local sessions' matches.
     pub fn seats_here(&self, players: &[PlayerId]) -> SeatSurvey {
         let mut survey = self.matches().executor().seats_of(players);
         for session in players.iter().flat_map(|player| self.sessions().of_player(*player)) {

@@ -96,8 +96,7 @@ impl Hub {
         Ok(())
     }
 
-    /// The sessions that are waiting for the outcome of a match's result. Empty while the match's row is missing but may still be
-    /// rewritten.
+    /// The sessions waiting for the outcome of a match's result. Empty while the match's row is missing but may still be rewritten.
     fn due(&self, match_id: MatchId, row: Option<&MatchRow>) -> BTreeMap<SessionId, Claim> {
         let mut unsettled = self.unsettled.lock();
         let Awaited {

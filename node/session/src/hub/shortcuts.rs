@@ -20,8 +20,7 @@ use crate::shortcut::{Habit, Shortcut, came_directly};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
-/// The most clients that are invited to reconnect to their matches' owner in one round. Each costs the owner a handshake and a full view of
-/// the state.
+/// The most clients invited to reconnect to their matches' owner per round. Each costs the owner a handshake and a full state view.
 const OFFERS_MAX: usize = 250;
 
 /// The largest match whose clients are invited to connect directly to its owner. The sockets of a larger match stay spread over the

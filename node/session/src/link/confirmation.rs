@@ -29,8 +29,7 @@ pub(super) struct Confirmation {
 }
 
 impl Confirmation {
-    /// Accounts for an item received from the owner: adds up its payload bytes, or makes the next confirmation urgent if it concerns a
-    /// seat.
+    /// Accounts for an item from the owner: adds up its payload bytes, or makes the next confirmation urgent if it concerns a seat.
     pub(super) fn note(&mut self, item: &Item) {
         match item {
             Item::Output(output) => match &output.body {

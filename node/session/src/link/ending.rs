@@ -23,8 +23,7 @@ use crate::settlement::receipt_of;
 pub(super) enum EndSource<'a> {
     /// The end came in this owner's stream, after all outputs for the seats that the stream serves.
     Stream(&'a NodeLife),
-    /// The end was read from the database, so any seat may have missed outputs. Holds the node on which the match ended, or `None` if the
-    /// match was lost.
+    /// The end was read from the database, so any seat may have missed outputs. Holds the match's last node, or `None` if it was lost.
     Row(Option<&'a NodeLife>),
 }
 
@@ -47,8 +46,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Ends the match for this gateway's sessions: everyone is told how it ended, and leaves. `seq` is the end's sequence number. A
-    /// connection that is following a transferred player keeps waiting for the owner's answer, because the transfer may have happened
-    /// before the end.
+    /// connection following a transferred player keeps waiting for the owner's answer, as the transfer may have preceded the end.
     pub(super) fn end(&mut self, over: &Over, seq: u64, source: EndSource<'_>) {
         if self.ending.is_some() {
             return;
@@ -115,8 +113,7 @@ impl<L: Listener> MatchLink<L> {
         self.ending = Some(message);
     }
 
-    /// Ends the link because the match cannot be found anywhere: joins are refused, and players who had a seat are told that the match is
-    /// lost.
+    /// Ends the link because the match is nowhere to be found: joins are refused, and seated players are told that it is lost.
     pub(crate) fn not_found(&mut self) {
         for (_, pending) in std::mem::take(&mut self.pending) {
             pending.refuse(

@@ -24,8 +24,7 @@ const REPEATS_MAX: usize = 8;
 /// How many failed inputs are remembered, to answer requests that repeat them. It is as many as our clients have in flight.
 const FAILURES_MAX: usize = 128;
 
-/// The most unacknowledged inputs that are resent to a new owner all at once. If there are more, only the first is sent until it is
-/// acknowledged.
+/// The most unacknowledged inputs resent to a new owner at once. If there are more, only the first is sent until it is acknowledged.
 const RESENT_AT_ONCE: usize = 3;
 
 /// An input that is not acknowledged yet.

@@ -67,8 +67,7 @@ impl<L: Listener> EndingSeat<L> {
     }
 }
 
-/// Queues what a resuming client missed of an ended match after the output `since`, and then `end`. Returns the match's entry for
-/// `session.opened`.
+/// Queues what a resuming client missed of an ended match after output `since`, then `end`. Returns its entry for `session.opened`.
 pub(crate) fn resume(
     session: &impl Listener,
     target: MatchId,

@@ -5,8 +5,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::MatchStatus;
 
-/// The retry delay that a client is given for a dropped input. Clients hold back all inputs for this long, while a paced match takes a few
-/// steps.
+/// The retry delay given to a client for a dropped input. Clients hold back all inputs this long, while a paced match takes a few steps.
 const DROPPED_RETRY_MS: u64 = 100;
 const SLOWED_RETRY_MS: u64 = 1_000;
 

@@ -34,8 +34,7 @@ pub(super) struct LocalSeat<L> {
     pub(super) sent_at_ms: u64,
     /// From which number inputs were last resent at the request of the owner, and when.
     pub(super) last_resent: Option<(u64, u64)>,
-    /// Whether the client still needs a `match.reset` that tells it from which input to continue, because the match was restored from an
-    /// older state.
+    /// Whether the client still needs a `match.reset` with the input to continue from, as the match was restored from an older state.
     pub(super) awaits_reset: bool,
     /// Whether the owner's current stream does not cover this seat, because the owner had given the seat up and opened the stream for other
     /// seats. Its outputs would follow a gap, so the client gets nothing until its reset.

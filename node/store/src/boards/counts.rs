@@ -34,8 +34,7 @@ const STRETCH: i64 = 1_000;
 const STRETCH_MIN: i64 = STRETCH / 4;
 const STRETCH_MAX: i64 = STRETCH * 2;
 
-/// The most logged score changes (moves) that one transaction folds into the stored counts. On SQLite that transaction blocks all other
-/// writers.
+/// The most logged score changes (moves) that one transaction folds into the stored counts. On SQLite it blocks all other writers.
 const FOLDED_AT_ONCE: u32 = 1_000;
 const SPLITS_AT_ONCE: usize = 4;
 
@@ -97,8 +96,7 @@ const LOCK: Sql = Sql {
     postgres: "select 1 from board_marks where place = $1 for update skip locked",
 };
 
-/// Deletes at most $2 moves (logged score changes), starting at the sort key $1. Returns each with the mark of the counted range that it
-/// falls in.
+/// Deletes at most $2 moves (logged score changes), from the sort key $1 on. Returns each with the mark of its counted range.
 const TAKE_MOVES: Sql = Sql {
     sqlite: "delete from board_moves where (place, tag) in (select place, tag from board_moves where place >= $1 order by place limit $2)
              returning place, change,
@@ -150,8 +148,7 @@ impl Store {
         Ok(self.board_work().await?.has_moves)
     }
 
-    /// Folds a bounded batch of logged score changes into the stored rank counts, starting at the sort key `from`. An empty `from` starts
-    /// at the beginning.
+    /// Folds a bounded batch of logged score changes into the stored rank counts, from the sort key `from`, or the start if it is empty.
     #[near]
     pub async fn fold_moves(&self, from: &[u8]) -> Result<Folded, StoreError> {
         self.write("fold_scores", async |transaction| fold(transaction, from).await)

@@ -36,8 +36,7 @@ macro_rules! entry {
     };
 }
 
-/// Selects a leaderboard page: at most $4 entries, starting at the sort key (`place`) $3. $1 and $2 are the bounds of the ranking's sort
-/// keys.
+/// Selects a leaderboard page: at most $4 entries, from the sort key (`place`) $3 on. $1 and $2 bound the ranking's sort keys.
 const TOP: Sql = Sql::both(concat!(
     counting!("select $3 as place"),
     entry!(),
@@ -65,8 +64,7 @@ const AROUND: Sql = Sql::both(concat!(
      order by s.place"
 ));
 
-/// Builds a statement over the scores (aliased as `s`) of the owners in the JSON list $3. The `limit 1` makes PostgreSQL do one look-up per
-/// owner.
+/// Builds a statement over the scores (alias `s`) of the owners in JSON list $3. `limit 1` makes PostgreSQL do one look-up per owner.
 macro_rules! of_owners {
     ($select:expr, $rest:literal) => {
         Sql {
@@ -87,8 +85,7 @@ macro_rules! of_owners {
     };
 }
 
-/// Selects the best $6 leaderboard entries of the listed owners whose sort key (`place`) is below $7. Player names are looked up only for
-/// those entries.
+/// Selects the listed owners' best $6 leaderboard entries with a sort key (`place`) below $7. Names are looked up only for those.
 const AMONG: Sql = of_owners!(
     concat!(entry!(), " from (select s.*"),
     "and s.place < $7 order by s.place limit $6) as s order by s.place"
@@ -142,8 +139,7 @@ impl Store {
         page(ranking, shown, rows.first().map_or(Ok(0), ahead)?, !more.is_empty())
     }
 
-    /// Returns `limit` entries centered on the owner's entry, as far as the ends of the ranking allow. The page is empty if the owner has
-    /// no score.
+    /// Returns `limit` entries centered on the owner's, as far as the ranking's ends allow. The page is empty if the owner has no score.
     pub async fn scores_around(
         &self,
         ranking: &Ranking<'_>,

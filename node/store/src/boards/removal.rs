@@ -58,8 +58,7 @@ const ANY_OF_OWNER: Sql = Sql::both(concat!(
 
 #[boxed]
 impl Store {
-    /// Removes a batch of an owner's scores from a leaderboard. `period` and `bucket` narrow the removal, and `None` means all periods or
-    /// all buckets.
+    /// Removes a batch of an owner's scores from a leaderboard. `period` and `bucket` narrow the removal, and `None` means all.
     pub async fn remove_scores(
         &self,
         board: &Board,
@@ -123,8 +122,7 @@ fn bounds(places: Range<Vec<u8>>) -> Vec<Arg> {
     args![places.start, places.end]
 }
 
-/// Runs `statement` to delete one batch of scores, and `any_left` to check whether more remain. The batch limit is passed as the last
-/// argument of `statement`.
+/// Runs `statement` to delete a batch of scores, with the batch limit as its last argument, and `any_left` to check for more.
 async fn remove(
     transaction: &mut Transaction,
     statement: &Sql,

@@ -22,8 +22,7 @@ pub enum Watched {
     Parked,
     /// Watches when the next sleeping match is due to wake. The poll reports that time plus 1 ms.
     Alarm,
-    /// Watches a number that changes when a zone falls asleep, wakes, begins or ends. The query's cost grows with the number of zones that
-    /// are awake.
+    /// Watches a number that changes when a zone sleeps, wakes, begins or ends. The query's cost grows with the zones that are awake.
     OwnedZones,
     /// When a token was last revoked, a password changed, or a player banned, unbanned or erased.
     Access,
@@ -31,8 +30,7 @@ pub enum Watched {
     Renames,
     /// Watches a number that changes whenever the stored state of ACME certificates changes.
     Acme,
-    /// Watches for changes to operator tokens. The poll reports the sum of [`OperatorRow::mark`](crate::OperatorRow::mark) over all of
-    /// them.
+    /// Watches for changes to operator tokens. The poll reports the sum of their [`OperatorRow::mark`](crate::OperatorRow::mark).
     Operators,
     /// Watches a number that changes whenever a module name gets another version or is removed.
     Publications,

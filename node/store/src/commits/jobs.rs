@@ -13,8 +13,7 @@ use crate::jobs::{self, Entry, NewJob};
 use crate::sql::{Arg, Sql, Transaction};
 use crate::tombstones::{Excluded, ID_LEN};
 
-/// The maximum number of ids in a job's data that are checked to find the player it belongs to. Data with more ids is not attributed to any
-/// single player.
+/// The most ids in a job's data that are checked to find its player. Data with more ids is not attributed to any single player.
 const NAMED_MAX: usize = 8;
 
 /// The character in a job id that separates the part derived from the commit from a random suffix.
@@ -37,8 +36,7 @@ pub(super) struct Jobs {
 struct Origin {
     /// The player whose call made the commit. `None` if a job made it.
     caller: Option<PlayerId>,
-    /// If a job made the commit, the player that job belongs to. A new job inherits this player, unless its data names exactly one other
-    /// player.
+    /// The player of the job that made the commit, if any. A new job inherits this player, unless its data names exactly one other.
     inherited: Option<PlayerId>,
 }
 
@@ -80,8 +78,7 @@ impl Jobs {
         }
     }
 
-    /// Inserts the collected jobs. A job that was not made by a player's call is attributed to a player if its data names that player and
-    /// no other.
+    /// Inserts the collected jobs. One not made by a player's call is attributed to a player if its data names them and no other.
     pub(super) async fn write(self, transaction: &mut Transaction) -> Result<(), StoreError> {
         let mut named = Vec::new();
         for (_, job, Origin { caller, .. }) in &self.jobs {

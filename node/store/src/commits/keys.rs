@@ -1,5 +1,4 @@
-//! Stores the idempotency keys of commits. A key is locked by inserting its row, so if two transactions use the same key, the second waits
-//! for the first.
+//! Stores commits' idempotency keys. Inserting a key's row locks it, so a second transaction with the same key waits for the first.
 
 use std::collections::BTreeMap;
 

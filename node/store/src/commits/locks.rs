@@ -9,15 +9,13 @@ use super::{Commit, Committed, News, Purpose, apply, lock_for};
 use crate::sql::{Sql, Transaction};
 use crate::{Store, StoreError};
 
-/// Sets a lock timeout far shorter than PostgreSQL's deadlock detection. In a deadlock this transaction then fails, rather than a whole
-/// batch of commits.
+/// Sets a lock timeout far shorter than PostgreSQL's deadlock detection, so a deadlock fails this transaction, not a batch of commits.
 const WAIT_BRIEFLY: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local lock_timeout = '100ms'",
 };
 
-/// An open transaction that holds the row locks for one commit. Hold it only briefly: other commits wait for its rows, and on SQLite all
-/// writes wait.
+/// An open transaction with the row locks for one commit. Hold it briefly: other commits wait for its rows, and on SQLite all writes do.
 pub struct CommitLocks {
     store: Store,
     transaction: Transaction,

@@ -141,8 +141,7 @@ async fn lock_scores(
     Ok(stored)
 }
 
-/// Moves scores out of their rankings or back into them, according to whether their owners are banned. A commit does the same for the
-/// scores that it changes.
+/// Moves scores out of or back into their rankings, by whether their owners are banned. A commit does so for the scores it changes.
 pub(crate) async fn settle(transaction: &mut Transaction, keys: Vec<Key>, news: &mut News) -> Result<(), StoreError> {
     let owners = keys.iter().map(|(_, _, owner, ..)| owner.clone()).collect();
     let erased = Excluded::erased(transaction, owners).await?;

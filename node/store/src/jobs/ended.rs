@@ -31,8 +31,7 @@ macro_rules! ended {
     };
 }
 
-/// Reads matches and their players for the `match.ended` webhook. For a zone that has had more than 1,000 players, it returns the first
-/// 1,000.
+/// Reads matches and their players for the `match.ended` webhook. For a zone, it returns at most the first 1,000 players.
 const ENDED: Sql = Sql {
     sqlite: ended!("json_each($1) as r"),
     postgres: ended!("jsonb_array_elements_text($1::jsonb) as r (value)"),

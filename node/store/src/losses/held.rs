@@ -13,8 +13,7 @@ use rookery_protocol::{Digest, MatchId, PlayerId};
 
 use crate::matches::row::{MatchRow, MatchStatus};
 
-/// How long a match's end is kept in memory, to be rewritten if a database failover loses it. A standby that lags by more than this is
-/// seldom promoted.
+/// How long a match's end stays in memory, to be rewritten if a database failover loses it. A standby lagging more is seldom promoted.
 const ENDS_FOR: Duration = Duration::from_secs(5 * 60);
 
 /// The memory limit for the match ends that are kept for rewriting. It holds about 10,000 ends with one prize each.
@@ -163,8 +162,7 @@ impl Held {
         self.forget_ends_after(now_ms, ENDS_FOR.min(self.ends_valid_for));
     }
 
-    /// Returns the remembered match ends that are still safe to rewrite. They can be older than [`ENDS_FOR`], because an outage may have
-    /// lasted much longer.
+    /// Returns the remembered match ends that are still safe to rewrite. After a long outage they can be older than [`ENDS_FOR`].
     pub(super) fn valid_ends(&mut self, now_ms: u64) -> VecDeque<Arc<HeldEnd>> {
         self.forget_ends_after(now_ms, self.ends_valid_for);
         self.ends.clone()

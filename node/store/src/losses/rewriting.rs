@@ -238,8 +238,7 @@ impl Store {
         Ok(())
     }
 
-    /// Checks whether `fact` is still true of a remembered match. The match keeps running during the rewrite, and may claim and release
-    /// names.
+    /// Whether `fact` is still true of a remembered match. The match keeps running during the rewrite, and may claim and release names.
     fn still_holds(&self, id: MatchId, fact: impl FnOnce(&HeldMatch) -> bool) -> bool {
         self.with_held(|held| held.live.get(&id).is_some_and(|held| fact(held))) == Some(true)
     }

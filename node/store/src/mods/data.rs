@@ -1,5 +1,4 @@
-//! Manages a mod's data in the database, apart from its versions: records which players have joined the mod, measures the data's size, and
-//! erases it.
+//! Manages a mod's stored data other than its versions: records which players have joined it, measures the data, and erases it.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -19,8 +18,7 @@ pub struct ModBytes {
     pub recorded: u64,
 }
 
-/// Measures the size of a mod's data. Each row is charged 128 bytes for its other columns and its indexes, and a match's record is charged
-/// 512.
+/// Measures a mod's data. Each row is charged 128 bytes for its other columns and indexes, and a match's record is charged 512.
 const MEASURE: Sql = Sql::both(
     "select cast(
          (select coalesce(sum(128 + length(collection) + length(key) + length(value)), 0) from storage where module = $1)

@@ -1,5 +1,4 @@
-//! Records when players were last seen, and erases guests who have been absent for too long. A guest is a player whose only credentials are
-//! devices.
+//! Records when players were last seen, and erases guests (players with only device credentials) who have been absent too long.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -54,8 +53,7 @@ impl Store {
         .await
     }
 
-    /// Scans a batch of players whose ids follow `after`. Returns the guests among them who have been absent for `away_ms`, and the id
-    /// after which to continue.
+    /// Scans a batch of players with ids after `after`. Returns the guests absent for `away_ms`, and the id after which to continue.
     pub async fn absent_guests(
         &self,
         after: Option<PlayerId>,

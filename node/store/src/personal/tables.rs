@@ -17,16 +17,13 @@ pub struct Table {
     pub(super) erase: &'static [Step],
 }
 
-/// One step of a player's erasure. In each variant, `find` takes the player and selects the remaining work. The step is repeated until
-/// `find` returns nothing.
+/// One step of a player's erasure. In each variant, `find` selects the player's remaining work, and the step repeats until none is left.
 pub(super) enum Step {
     /// An erasure step that runs once, in the transaction that writes the tombstone. The statement takes the player's id.
     Account(Sql),
-    /// An erasure step that deletes or updates a player's rows in batches. `change` takes the player's id, and handles a bounded number of
-    /// rows.
+    /// An erasure step that deletes or updates a player's rows in batches. `change` takes the player's id, and handles a bounded batch.
     Rows { find: Sql, change: Sql },
-    /// An erasure step that removes a player's scores in batches, like `Rows`. `change` returns the sort keys (`place`) of the removed
-    /// scores.
+    /// An erasure step that removes a player's scores in batches, like `Rows`. `change` returns their sort keys (`place`).
     Scores { find: Sql, change: Sql },
     /// An erasure step that removes the player from their party. The leader is then chosen as when any member leaves.
     Party { find: Sql },
@@ -275,8 +272,7 @@ pub const SIGN_INS: Listing = listing(
     &[Number("refreshed_at"), Number("expires_at")],
 );
 
-/// Lists a player's credentials for the data export. `account` is the registered name, or the provider or issuer followed by a space and
-/// the subject.
+/// Lists a player's credentials for the data export. `account` is the registered name, or the provider or issuer, a space and the subject.
 pub const CREDENTIALS: Listing = listing(
     "credentials",
     "select kind, key, created_at, case when kind <> 'device' then replace(replace(key, 'provider\n', ''), '\n', ' ') end as account
@@ -423,8 +419,7 @@ const ANSWERS: Listing = large(listing(
     &[Json("answer"), Number("expires_at")],
 ));
 
-/// Lists a player's jobs for the data export, without their payload. The payload is meant for the game's own code, and may hold what
-/// players must not know.
+/// Lists a player's jobs for the data export. Their payload is omitted: it is for the game's code, and may hold what players must not know.
 const JOBS: Listing = listing(
     "jobs",
     "select id as job, kind, module, created_at, due_at from jobs where player = $1 and id > $3 order by id limit $2",

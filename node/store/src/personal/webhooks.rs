@@ -91,8 +91,7 @@ pub(crate) async fn empty_marked(transaction: &mut Transaction, matches: Arg) ->
     Ok(())
 }
 
-/// Prepares the queued webhooks of matches whose records are about to be deleted, so that a later erasure of a player can still find and
-/// empty them.
+/// Prepares the queued webhooks of matches whose records are about to be deleted, so a later player erasure can find and empty them.
 pub(crate) async fn outlive_records(transaction: &mut Transaction, matches: &[MatchId]) -> Result<(), StoreError> {
     let mut waiting: Vec<(String, String)> = Vec::new();
     for webhook in transaction.rows(&OF_ALL, vec![Arg::list(matches)]).await? {

@@ -18,8 +18,7 @@ use crate::sql::{Arg, Sql, Transaction, args};
 use crate::text::hex;
 use crate::{Store, StoreError, transact};
 
-/// The overhead in bytes that is charged for each piece's row. It counts against the size limits, which therefore also bound the number of
-/// rows.
+/// The overhead in bytes charged for each piece's row. It counts against the size limits, so they also bound the number of rows.
 const ROW_BYTES: u64 = 128;
 
 /// The largest piece that is inserted hex-encoded in a batch. A larger piece gets its own statement, and is passed as raw bytes.

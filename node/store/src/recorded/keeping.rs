@@ -12,8 +12,7 @@ use crate::personal::marks::in_list;
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{Fenced, Store, StoreError};
 
-/// An offset later than any real time. It is added to `written_at` of a recording that its match asked to keep, so that it sorts after all
-/// others.
+/// An offset later than any real time. It is added to `written_at` of a recording that its match asked to keep, so that it sorts last.
 pub(super) const KEPT: u64 = 1 << 52;
 
 const IS_KEPT: Sql =

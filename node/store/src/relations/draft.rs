@@ -122,8 +122,7 @@ const DELETE_GROUPS: Sql = Sql {
     postgres: "delete from player_groups where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
 };
 
-/// Inserts the relation changes that players are to be sent. Each input row is `[player, number, subject, kind, target, state, role,
-/// answered, at]`.
+/// Inserts relation changes to send to players. Each input row is `[player, number, subject, kind, target, state, role, answered, at]`.
 const INSERT_CHANGES: Sql = Sql {
     sqlite: "insert into relation_changes (player, number, subject, kind, target, state, role, answered, at)
              select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7, value ->> 8
@@ -216,8 +215,7 @@ impl SocialDraft {
         self.load_links(transaction, &LINKS, Arg::list(&pairs)).await
     }
 
-    /// Reads the relation counts that are needed to check limits: for each change that adds a relation, how many of that kind the affected
-    /// players already have.
+    /// Reads the counts for limit checks: for each change that adds a relation, how many of that kind the affected players have.
     async fn read_counts(&mut self, transaction: &mut Transaction, changes: &[&Relate]) -> Result<(), StoreError> {
         let mut limited = BTreeSet::new();
         let adding = changes.iter().filter(|change| !change.only_ends());

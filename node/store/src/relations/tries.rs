@@ -45,8 +45,7 @@ pub(super) fn read(row: &Row, link: &Link) -> Result<Tries, StoreError> {
     Ok(times.into_iter().collect())
 }
 
-/// Builds the input row of [`PUT_TRIES`] for a relation. `None` if the relation's own row already implies the times of its invitation
-/// attempts.
+/// Builds the input row of [`PUT_TRIES`] for a relation. `None` if its own row already implies the times of its invitation attempts.
 pub(super) fn row(player: PlayerId, target: Target, link: &Link) -> Option<Value> {
     let times = Vec::from_iter(link.tries.until_ms());
     (link.tries != implied(link, times.len())).then(|| {

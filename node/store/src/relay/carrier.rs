@@ -6,8 +6,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rookery_database::StoreError;
 
-/// A future for the encoded result of an operation that was relayed to another node. It yields `None` if this node must run the operation
-/// itself.
+/// A future for the encoded result of an operation relayed to another node. It yields `None` if this node must run it itself.
 pub type Asking = BoxFuture<'static, Result<Option<Bytes>, StoreError>>;
 
 /// The transport that relays store operations to a node closer to the database.

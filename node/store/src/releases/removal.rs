@@ -75,8 +75,7 @@ impl Store {
         .await
     }
 
-    /// Returns the module versions that only game releases have published, that are not the current version of any name, and that no
-    /// recording needs.
+    /// Returns the module versions that only game releases published, that are current for no name, and that no recording needs.
     pub async fn idle_released_modules(&self) -> Result<Vec<Digest>, StoreError> {
         let rows = self.read("read_releases", &IDLE_MODULES, args![]).await?;
         rows.iter().map(|row| row.parse("digest")).collect()

@@ -93,8 +93,7 @@ impl Store {
     }
 }
 
-/// Locks the state of the game releases if its version number equals `mark`, and returns whether it does. No other transaction can then
-/// change it until this one ends.
+/// Locks the game releases' state until this transaction ends, if its version number equals `mark`. Returns whether it does.
 pub(super) async fn lock(transaction: &mut Transaction, mark: u64) -> Result<bool, StoreError> {
     Ok(transaction.row(&LOCK, args![mark]).await?.is_some())
 }

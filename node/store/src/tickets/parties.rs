@@ -66,8 +66,7 @@ pub(super) async fn lock_changed(
     Ok(changed.flat_map(|new| &new.players).map(|ticket| ticket.id).collect())
 }
 
-/// The tickets that parties have waiting in other queues. Each is paired with a ticket of the same party that this transaction is about to
-/// claim.
+/// The tickets that parties have waiting in other queues, each with the same party's ticket that this transaction is about to claim.
 pub(super) struct Elsewhere(Vec<(TicketId, TicketId)>);
 
 impl Elsewhere {

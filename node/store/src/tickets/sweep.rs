@@ -59,8 +59,7 @@ const DUE: Sql = Sql {
     postgres: concat!(due!(), " for update of t skip locked"),
 };
 
-/// Puts matched tickets back into their queue. Each input row is `[ticket, party size]`. The time spent matched does not count towards the
-/// ticket's expiry.
+/// Requeues matched tickets. Each input row is `[ticket, party size]`. The time spent matched does not count towards their expiry.
 const RETURN: Sql = Sql {
     sqlite: "update tickets set state = 'waiting', match_id = null, team = null, party_size = r.value ->> 1,
                  expires_at = expires_at + (select now_ms from clock) - matched_at, matched_at = null

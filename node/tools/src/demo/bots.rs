@@ -298,8 +298,7 @@ fn unit((dx, dy): (i32, i32)) -> [i8; 2] {
     [dx, dy].map(|part| (part / length * 127.0) as i8)
 }
 
-/// The positions from the arena's state (examples/arena) that a bot needs. A client that does not ask for state frames receives them as
-/// published values.
+/// The positions that a bot needs from the state of examples/arena. A client without state frames gets them as published values.
 #[derive(Debug, Default)]
 struct Places {
     own: Option<(i32, i32)>,

@@ -1,5 +1,4 @@
-//! Assembles a game release on the author's machine: its manifest, and the location of each chunk. Files stay on disk, and are read again
-//! when they are sent.
+//! Assembles a game release on the author's machine: its manifest and each chunk's location. Files stay on disk, and are reread to send.
 
 use std::collections::BTreeMap;
 use std::fs::File;

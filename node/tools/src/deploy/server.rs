@@ -1,5 +1,4 @@
-//! The HTTP client for the server's game release routes. A request that activates a game release has an id, so it can be retried until its
-//! outcome is known.
+//! The HTTP client for the game release routes. A request to activate a release has an id, so it can be retried until its outcome is known.
 
 use anyhow::{Context, bail};
 use rookery_protocol::ErrorCode;

@@ -1,5 +1,4 @@
-//! Rebuilds the modules and the web page whenever their files change. If a build fails, the error is shown and the last good version stays
-//! live.
+//! Rebuilds the modules and web page whenever their files change. If a build fails, its error is shown and the last good one stays live.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -254,8 +253,7 @@ impl Builder {
         Ok(())
     }
 
-    /// Keeps the generated classes of a Godot project up to date. If several modules share a directory, only the first main module's
-    /// classes are written.
+    /// Updates a Godot project's generated classes. If modules share a directory, only the first main module's classes are written.
     fn write_classes(&self, index: usize, manifest: &Manifest) {
         let root = self.sources[index].root();
         let is_main_here = |source: &Source| {

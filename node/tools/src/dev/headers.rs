@@ -1,5 +1,4 @@
-//! Watches the HTTP headers that `rookery deploy` would ship with the project, and decides which of them the development view and its
-//! iframes get.
+//! Watches the HTTP headers that `rookery deploy` would ship with the project, and picks those for the development view and its iframes.
 
 use std::path::PathBuf;
 

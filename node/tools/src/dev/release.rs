@@ -8,8 +8,7 @@ use rookery_protocol::Digest;
 
 use crate::operator::{OpsClient, segment};
 
-/// Publishes a component, upgrades all matches of its module, and returns the module's name. `tell` is called with each message and whether
-/// it is an error.
+/// Publishes a component, upgrades all its module's matches, and returns the module's name. `tell` gets each message and an error flag.
 pub(super) fn release(
     client: &OpsClient,
     component: &[u8],

@@ -26,8 +26,7 @@ impl Settings {
         self.taken.as_ref().map(|(file, _)| file.clone())
     }
 
-    /// Checks whether the file has changed. A change counts only once two checks in a row see the same new content, because an editor may
-    /// write in several steps.
+    /// Whether the file has changed. Two checks in a row must see the same new content, because an editor may write in several steps.
     pub(super) fn has_changed(&mut self) -> bool {
         let before = std::mem::replace(&mut self.seen, read(&self.candidates));
         let has_changed = before == self.seen && before != self.taken;

@@ -44,8 +44,7 @@ const FILES: &[(&str, &str)] = files! {
     "node/assets": "style.css", "favicon.svg", "msgpack.js";
 };
 
-/// The import paths that are rewritten in the development view's files, each with its replacement. This is needed because all the files are
-/// served from one folder.
+/// The import paths that are rewritten in the development view's files, with their replacements, since one folder serves all files.
 const IMPORTS: [(&str, &str); 4] = [
     ("../../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
     ("../../../clients/typescript/src/datagrams/", "./"),
@@ -128,8 +127,7 @@ pub(super) fn frame_routes(
         .with_state(Parts { board, nodes, outside })
 }
 
-/// Builds the routes for the game's page: from an external server, a bundler's server or Rookery's own build. HTML documents are
-/// transformed by `change`.
+/// Builds the routes for the game's page, from an external server, a bundler's server or Rookery's build. `change` transforms the HTML.
 fn page_routes(outside: Option<OutsidePage>, bundled: Option<BundledPage>, change: Change) -> Router<Parts> {
     let routes = Router::new();
     match (outside, bundled) {
@@ -242,8 +240,7 @@ impl Parts {
         Ok(matches)
     }
 
-    /// Lists the live matches, but returns none while a node is down, because listing would wait for a node that has just been killed.
-    /// Blocks the calling thread.
+    /// Lists the live matches, or none while a node is down, since listing would wait for a just killed node. Blocks the thread.
     fn matches_at_once(&self) -> Vec<MatchView> {
         let is_whole = self.nodes.ready().len() == self.nodes.ports.len();
         is_whole.then(|| self.matches().ok()).flatten().unwrap_or_default()
@@ -276,8 +273,7 @@ async fn figures(State(parts): State<Parts>) -> Json<Value> {
     ))))
 }
 
-/// Serves a match's synced state. Responds with 204 No Content while the match, its node or the seat is gone, because a browser would log
-/// an error status.
+/// Serves a match's synced state. Responds with 204 while the match, its node or the seat is gone, as a browser would log an error status.
 async fn synced_state(
     State(parts): State<Parts>,
     Path(id): Path<MatchId>,

@@ -181,8 +181,7 @@ fn schema(schemas: &Schemas) -> String {
 struct Writer<'a> {
     schemas: &'a Schemas,
     taken: BTreeSet<String>,
-    /// The generated wrapper structs for rows that have their own visibility rule. They are needed because a rule can only be attached to a
-    /// field.
+    /// The generated wrapper structs for rows with their own visibility rule, since a rule can only be attached to a field.
     wrappers: Vec<String>,
 }
 
@@ -216,8 +215,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Generates the field declarations of a Rust struct. `is_at_top` is whether the struct is the root type `State`, and `None` if it is
-    /// part of an input.
+    /// Generates a Rust struct's field declarations. `is_at_top` is whether it is the root type `State`, and `None` within an input.
     fn fields(&mut self, members: &Members, is_at_top: Option<bool>, visibility: &str) -> String {
         let mut fields = String::new();
         for ((_, member), (own, rename)) in members.iter().zip(names_of(members)) {
@@ -301,8 +299,7 @@ fn has_rule(row: &Declared) -> bool {
         .any(|attribute| matches!(attribute, Attribute::Seen(..)))
 }
 
-/// Formats a number as a Rust literal that needs no type suffix. A large whole number is written as a float, because it would otherwise be
-/// taken as an `i32`.
+/// Formats a number as a Rust literal without a type suffix. A large whole number becomes a float, or it would be taken as an `i32`.
 fn number(value: f64) -> String {
     match value.abs() < f64::from(i32::MAX) && value.fract() == 0.0 {
         true => value.to_string(),

@@ -97,8 +97,7 @@ enum Part<'a> {
     Table(&'a TableSchema),
 }
 
-/// An input type, or one of its fields, as read from the input schema. Numbers are kept as text, because serde_json may parse a float one
-/// ULP off.
+/// An input type or one of its fields, as read from the input schema. Numbers stay text, as serde_json may parse a float one ULP off.
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Sent {
@@ -311,8 +310,7 @@ impl Schemas {
         members
     }
 
-    /// Adds a named type, and returns a reference to it. Identical enums become one type, so that a value from an input can be stored in
-    /// the state.
+    /// Adds a named type, and returns a reference to it. Identical enums become one type, so an input's value can be stored in the state.
     fn define(&mut self, name: &str, definition: Definition, mark: fn(&mut Named)) -> Kind {
         let is_same = |named: &Named| matches!(definition, Definition::Enum(_)) && named.definition == definition;
         let at = self.named.iter().position(is_same).unwrap_or_else(|| {
@@ -390,8 +388,7 @@ fn members_of<'a>(schema: &'a Schema, table: &'a TableSchema) -> Vec<Member<'a>>
     members.map(|(path, part)| Member { path, part }).collect()
 }
 
-/// Converts a numeric input field into a declaration. The schema also lists the natural bounds of the number's type, which the declaration
-/// omits.
+/// Converts a numeric input field into a declaration. It omits the natural bounds of the number's type, which the schema lists.
 fn sent_number(field: &Sent) -> Declared {
     let read = |given: &Option<Box<RawValue>>| given.as_ref().and_then(|text| text.get().parse::<f64>().ok());
     let (min, max, scale) = (read(&field.min), read(&field.max), read(&field.scale));

@@ -15,8 +15,7 @@ pub(super) struct Address {
     pub(super) login: Option<Login>,
 }
 
-/// An SSH account on a server, and the operators' listener as seen from that server. Parts that are not given are left to the configuration
-/// of `ssh`.
+/// An SSH account on a server, and the operators' listener as seen from there. Omitted parts are left to the configuration of `ssh`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Login {
     pub(super) user: Option<String>,

@@ -118,8 +118,7 @@ fn remedy(url: &str, error: &ureq::Error) -> &'static str {
     }
 }
 
-/// Formats a refusal for people, with the reason that a module gave and when to retry. It may quote a player, so terminal control
-/// characters are neutralized.
+/// Formats a refusal for people, with a module's reason and when to retry. It may quote a player, so control characters are neutralized.
 fn explained(refusal: &Refusal) -> String {
     let detail = |(key, value): (&String, &Value)| match value {
         Value::String(text) => format!("\n  {key}: {}", text.replace('\n', "\n    ")),

@@ -48,8 +48,7 @@ pub(super) enum SshError {
     NoNode(String),
     #[error("the login works, but {0} cannot be reached there: no node listens, or the server forbids forwarding")]
     NotForwarded(String),
-    /// Forwarding failed on a route through a jump host or proxy. It is unknown which host failed, because OpenSSH reports both with the
-    /// same words.
+    /// Forwarding failed on a route through a jump host or proxy. Either host may have failed, since OpenSSH reports both alike.
     #[error(
         "{listener} cannot be reached: the jump host or proxy does not reach the server, the server forbids forwarding, or no node listens there; try `ssh` itself, and check the operators' port as in ssh://HOST/7712"
     )]
@@ -79,8 +78,7 @@ impl SshError {
         )
     }
 
-    /// Turns a forwarding error into `NotJumped` if the login goes through a jump host or proxy, because it is then unknown which host
-    /// failed.
+    /// Turns a forwarding error into `NotJumped` if the login goes through a jump host or proxy, as either host may then have failed.
     fn on_way_to(self, login: &Login) -> Self {
         let is_forbidden = matches!(self, Self::Forbidden(_));
         match self {
@@ -235,8 +233,7 @@ impl Drop for Tunnel {
     }
 }
 
-/// Starts a thread that writes to the standard input of `ssh`. Returns a channel for the bytes to write, and a channel that confirms each
-/// write.
+/// Starts a thread that writes to the standard input of `ssh`. Returns a channel for the bytes, and one that confirms each write.
 fn write_to(mut pipe: ChildStdin) -> (SyncSender<Vec<u8>>, Receiver<()>) {
     let ((output, pieces), (confirm, written)) = (mpsc::sync_channel::<Vec<u8>>(1), mpsc::sync_channel(1));
     std::thread::spawn(move || {
@@ -256,8 +253,7 @@ fn read_from(mut pipe: ChildStdout) -> Receiver<Vec<u8>> {
     input
 }
 
-/// Finds the first cause of a failure in the messages of `ssh`. Other lines are shown at once, since they may ask the user to touch a
-/// security key.
+/// Finds the first cause of a failure in the messages of `ssh`. Other lines are shown at once, as they may ask to touch a security key.
 fn cause_in(pipe: ChildStderr, listener: String, prompts: Prompts) -> Receiver<SshError> {
     let (found, cause) = mpsc::sync_channel(1);
     std::thread::spawn(move || {

@@ -252,8 +252,7 @@ impl<'a> Writer<'a> {
         &found.expect("every named type is defined").1
     }
 
-    /// Generates the GDScript function that builds an input, with its optional fields last. `taken` holds the names of the outer class's
-    /// members.
+    /// Generates the GDScript function that builds an input, with optional fields last. `taken` has the outer class's member names.
     fn input_function(&mut self, function: &str, (tag, name): &(Value, String), taken: &BTreeSet<String>) -> String {
         let Definition::Struct(fields) = self.definition(name) else {
             unreachable!("an input is a struct")

@@ -8,9 +8,8 @@ use std::collections::BTreeSet;
 use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
 
-/// Returns the part of a name from which its identifier is made. That is only its ASCII characters, if those include a letter and
-/// distinguish it from the `others`, and otherwise the whole name. A character that no identifier can contain, such as an emoji, is
-/// replaced by its code point.
+/// Returns the part of a name that its identifier is made from: its ASCII characters, if they include a letter and distinguish it from the
+/// `others`, or else the whole name. A character that no identifier can contain, such as an emoji, becomes its code point.
 pub(crate) fn spelled<'a>(name: &str, others: impl IntoIterator<Item = &'a String>) -> String {
     let ascii = |name: &str| name.replace(|c: char| !c.is_ascii(), " ");
     let own = pascal_case(&ascii(name));

@@ -23,8 +23,7 @@ use crate::stage::Stage;
 pub(super) const EVERY_MS_MIN: u64 = 25;
 const EVERY_MS_MAX: u64 = 200;
 
-/// The number of clips (batches of updates) queued for a watcher's socket at which the watcher starts to skip clips. Skipping ends when the
-/// queue is empty.
+/// A watcher starts to skip clips (batches of updates) when this many are queued for their socket, and stops when the queue is empty.
 const WAITING_CLIPS_MAX: usize = 64;
 const WAITING_BYTES_MAX: usize = 1 << 20;
 
@@ -143,8 +142,7 @@ impl Crowd {
         Some(ServerMessage::MatchWaiting { target, why })
     }
 
-    /// Sends each watcher their pending updates, or a full snapshot if they are new or have fallen behind. `audience` is the number of
-    /// watchers on all nodes.
+    /// Sends each watcher their pending updates, or a full snapshot if they are new or behind. `audience` counts all nodes' watchers.
     pub(super) fn send(&mut self, now_ms: u64, audience: u32, metrics: &Metrics) {
         let (link, watchers, every_ms) = (self.stage.link, audience.max(self.size()), self.every_ms());
         let message = |data| {

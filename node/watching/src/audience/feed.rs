@@ -18,8 +18,7 @@ const SILENT_AFTER_MS: u64 = 2 * RENEWED_EVERY_MS;
 
 const HELD_BYTES_MAX: usize = 64 << 20;
 
-/// The memory budget for the delayed events of all watched matches on this node. If they hold more in total, each is limited to an equal
-/// share.
+/// The memory budget for the delayed events of all watched matches on this node. Above it, each match is limited to an equal share.
 const SHARED_BYTES: usize = 1 << 30;
 
 pub(super) struct Feed {

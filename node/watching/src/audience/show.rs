@@ -1,5 +1,4 @@
-//! Holds one watched match on this node (a show). It subscribes to the owner's stream, passes that on to the watchers, and admits new
-//! watchers.
+//! Holds one watched match on this node (a show). It subscribes to the owner's stream, relays it to watchers, and admits new ones.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -115,8 +114,7 @@ impl Show {
         }
     }
 
-    /// Adds a watcher if they may take the requested view. It checks against the current roster, which may be newer than the one that the
-    /// game's gate saw.
+    /// Adds a watcher if they may take the requested view, by the current roster. That may be newer than the one the game's gate saw.
     pub(super) fn admit(&mut self, entrant: Entrant) -> Result<(), Refusal> {
         let Entrant {
             session,

@@ -18,8 +18,7 @@ use crate::camera::{self, Camera};
 use crate::link::link_of;
 use crate::stage::Stage;
 
-/// The step of match time by which a replay clip is extended, until it has `CLIP_BYTES` or has taken `CLIP_TIME` to compute. Other requests
-/// wait meanwhile.
+/// The step of match time by which a replay clip grows until it has `CLIP_BYTES` or took `CLIP_TIME` to compute. Other requests wait.
 const STRIDE_MS: u64 = 100;
 const CLIP_BYTES: usize = 256 << 10;
 const CLIP_TIME: Duration = Duration::from_millis(50);

@@ -40,8 +40,7 @@ pub(super) struct Film {
 pub(super) struct Reel {
     /// The full state at the chapter's start, stamped with the time of its first event.
     pub(super) scene: Beat,
-    /// The visible changes of each event replayed so far. They may go past the chapter's end, if a later owner of the match has cut the
-    /// chapter short.
+    /// The visible changes of each event replayed so far. They may pass the chapter's end, if a later match owner cut it short.
     pub(super) beats: Vec<Beat>,
     /// The match's roster after the last event that was replayed.
     pub(super) roster: Roster,
@@ -165,8 +164,7 @@ impl Reel {
         })
     }
 
-    /// Replays further events until one is later than `until_ms`. They are read from `film`, because a running match's last chapter keeps
-    /// growing.
+    /// Replays events until one is later than `until_ms`. They come from `film`, because a running match's last chapter keeps growing.
     fn extend(&mut self, film: &Film, chapter: &Chapter, until_ms: u64) -> Result<(), Refusal> {
         let Some(mut playback) = self.playback.take() else {
             return Ok(());

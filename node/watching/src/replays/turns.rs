@@ -14,8 +14,7 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::PlayerId;
 
-/// The half-life of a viewer's debt of compute time while they are idle. After a second, even the cost of an uncached seek no longer
-/// counts.
+/// The half-life of an idle viewer's debt of compute time. After a second, even the cost of an uncached seek no longer counts.
 const HALVED_AFTER_MS: f32 = 250.0;
 
 /// The debt of compute time below which viewers are ranked as if they had none.
@@ -78,8 +77,7 @@ impl<T> Turns<T> {
         self.waiting.remove(&number)
     }
 
-    /// Records that a request was answered after `took_ms` of computing. That time is added to its viewer's debt, which starts to decay
-    /// now.
+    /// Records that a request was answered after `took_ms` of computing. That adds to its viewer's debt, which starts to decay now.
     pub(super) fn served(&mut self, now_ms: u64, debt: Debt, took_ms: f32) {
         self.resting
             .retain(|_, (_, since_ms)| now_ms < *since_ms + FORGOTTEN_AFTER_MS);

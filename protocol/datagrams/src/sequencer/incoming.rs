@@ -11,8 +11,7 @@ use bytes::Bytes;
 
 use crate::envelope::Damaged;
 
-/// The size of the reordering window: how many frames past the last delivered one can be buffered. Later frames are dropped, and the peer
-/// resends them.
+/// The reordering window: how many frames past the last delivered one can be buffered. Later ones are dropped, and the peer resends them.
 pub(super) const WINDOW: usize = 128;
 
 #[derive(Debug, Default)]

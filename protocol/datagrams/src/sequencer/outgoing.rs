@@ -14,8 +14,7 @@ use super::Wires;
 use super::incoming::WINDOW;
 use crate::envelope::{self, Damaged, FRAMES_ROOM, room_for};
 
-/// The maximum bytes of new frames that one flush sends in datagrams. More is a burst, for which TCP's pacing and congestion control are
-/// better.
+/// The most bytes of new frames that one flush sends in datagrams. More is a burst, which suits TCP's pacing and congestion control.
 const FRESH_BYTES_MAX: usize = 3 * FRAMES_ROOM;
 
 /// The maximum bytes of unacknowledged frames. At a round trip of 150 ms it allows about 1 Mbit/s.
@@ -26,8 +25,7 @@ const KEPT_BYTES_MAX: usize = 32 << 10;
 pub(super) enum Repeats {
     /// Resends the frames that were new in the previous send, as far as there is room. A single lost datagram then causes no delay.
     Last,
-    /// Resends all unacknowledged frames, using up to two extra datagrams: one with the newest of the remaining frames, and one with the
-    /// oldest.
+    /// Resends all unacknowledged frames, using up to two extra datagrams: one for the newest remaining frames, and one for the oldest.
     All,
     /// Resends all frames that were new in the previous send. Used when there are no new frames.
     Copy,

@@ -11,8 +11,7 @@ use std::collections::VecDeque;
 use super::Transport;
 use crate::envelope::Header;
 
-/// The maximum delay before a datagram with frames is acknowledged. Usually a frame in the other direction is sent sooner, and carries the
-/// acknowledgement.
+/// The longest delay before a datagram with frames is acknowledged. Usually a frame going the other way carries the acknowledgement sooner.
 const CONFIRM_MS: u64 = 100;
 
 /// After a missed datagram the path counts as lossy for so long.
@@ -55,8 +54,7 @@ pub(super) struct Path {
     /// The sequence number of the last datagram that was sent. `echoed` is the last one that the peer has echoed.
     sent: u8,
     echoed: u8,
-    /// The sequence number of the peer's datagram that arrived last. `newest_heard` is that of its newest one, which differs after
-    /// reordering.
+    /// The sequence number of the peer's last datagram to arrive. `newest_heard` is that of its newest, which differs after reordering.
     last_heard: u8,
     newest_heard: Option<u8>,
     /// When an acknowledgement must be sent to the peer, if one is pending.

@@ -1,5 +1,4 @@
-//! Creates a quinn endpoint whose packets have as little overhead as possible. A game's frames are so small that every byte of overhead
-//! counts.
+//! Creates a quinn endpoint with the least possible overhead per packet. A game's frames are so small that every byte counts.
 
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;

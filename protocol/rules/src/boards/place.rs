@@ -35,8 +35,7 @@ impl Board {
         Some(start..end)
     }
 
-    /// Returns the ranking that a cursor belongs to, and the first sort key (place) after it. A cursor stays in its period even after the
-    /// next period has begun.
+    /// Returns a cursor's ranking, and the first sort key (place) after it. A cursor stays in its period even after the next begins.
     pub fn after_cursor<'a>(&'a self, bucket: &'a str, cursor: &str) -> Option<(Ranking<'a>, Vec<u8>)> {
         if cursor.len() > 2 * CURSOR_BYTES_MAX {
             return None;

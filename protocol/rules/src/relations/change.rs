@@ -1,5 +1,4 @@
-//! Defines the changes of relations that players, modules and operators can request, and the reasons for refusing them. `rules` applies the
-//! changes.
+//! Defines the relation changes that players, modules and operators can request, and the reasons for refusal. `rules` applies them.
 
 use std::fmt;
 
@@ -74,8 +73,7 @@ pub enum Relate {
         group: GroupId,
         role: Option<GroupRole>,
     },
-    /// Ends a membership, an invitation or a request to join. `by` is `None` when a module does it, and equals `player` when the player
-    /// leaves.
+    /// Ends a membership, an invitation or a request to join. `by` is `None` when a module does it, and `player` when they leave.
     Remove {
         by: Option<PlayerId>,
         player: PlayerId,
@@ -206,8 +204,7 @@ impl Target {
         }
     }
 
-    /// Returns the player to show to clients for this relation of `player`: the other player of a friendship or block, or `player` for a
-    /// group membership.
+    /// Returns whom to show clients for this relation of `player`: the other player of a friendship or block, or `player` for a group.
     pub fn shown(self, player: PlayerId) -> PlayerId {
         self.other().unwrap_or(player)
     }

@@ -1,5 +1,4 @@
-//! Parses the commit operation `relate`, by which a module changes relations. A module needs no invitation or role, but limits and blocks
-//! still apply.
+//! Parses the commit operation `relate`, by which a module changes relations. It needs no invitation or role, but limits and blocks apply.
 
 use rookery_protocol::GroupId;
 use rookery_protocol::client::{GroupRole, RelationKind};

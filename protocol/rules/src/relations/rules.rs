@@ -14,8 +14,7 @@ use super::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target
 use super::graph::{Graph, Link};
 use super::tries::Tries;
 
-/// The maximum number of pending invitations of one kind for a player. It also limits a group's pending invitations, and separately its
-/// requests to join.
+/// The most pending invitations of one kind for a player. It also limits a group's pending invitations, and separately its join requests.
 pub const INVITATIONS_MAX: u32 = 100;
 
 /// The daily limit on unaccepted invitations of any kind from one player to another, and on a player's requests to join one group.
@@ -109,8 +108,7 @@ impl Rules<'_> {
         self.end(other, Target::Friend(player));
     }
 
-    /// Makes `player` block `other`, which ends their friendship and invitations. The blocked player sees only what they would see after a
-    /// plain removal.
+    /// Makes `player` block `other`, which ends their friendship and invitations. To the blocked player it looks like a plain removal.
     fn block(&mut self, player: PlayerId, other: PlayerId) -> Verdict {
         if player == other {
             return Err(RelateRefusal::Oneself);
@@ -237,8 +235,7 @@ impl Rules<'_> {
         self.place(player, group, Some(role))
     }
 
-    /// Deletes a group and ends all its memberships. The group is deleted first, so that each player is notified only of their own
-    /// membership.
+    /// Deletes a group and ends all its memberships. The group goes first, so each player is notified only of their own membership.
     fn dissolve(&mut self, group: GroupId) -> Verdict {
         self.graph.group(group).ok_or(RelateRefusal::NoGroup)?;
         self.graph.set_group(group, None);
@@ -319,8 +316,7 @@ impl Rules<'_> {
 
     // Limits
 
-    /// Checks that this relation fits within the player's limit. A pending request by the player already counts towards the limit, so it
-    /// passes.
+    /// Checks that this relation fits within the player's limit. A pending request by the player is already counted, so it passes.
     fn check_room(&self, player: PlayerId, target: Target) -> Result<(), Limit> {
         if matches!(self.graph.link(player, target).state, Active | Asked) {
             return Ok(());

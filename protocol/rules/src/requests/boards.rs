@@ -1,5 +1,4 @@
-//! Parses and validates leaderboard reads: the modules' requests `leaderboard` and `scores`, and the page query that clients and operators
-//! also use.
+//! Parses and validates leaderboard reads: modules' `leaderboard` and `scores` requests, and the page query clients and operators share.
 
 use rookery_protocol::PlayerId;
 use serde::Deserialize;
@@ -10,8 +9,7 @@ use crate::boards::{self, Board, Ranking};
 use crate::commit::Seen;
 use crate::op::{self, ReadPlayer, Rejection};
 
-/// The default and the maximum number of entries in a page. The database's ranks are exact for pages of up to 100 entries around a score's
-/// owner.
+/// The default and maximum number of entries in a page. The database's ranks are exact for up to 100 entries around a score's owner.
 const PAGE_LEN: u32 = 10;
 pub const PAGE_LEN_MAX: u32 = 100;
 
@@ -121,8 +119,7 @@ impl ScoresQuery {
         Ok(asked)
     }
 
-    /// Returns the ranking (bucket and period) of `board` that the query refers to. In a job, past periods are counted back from its due
-    /// time, `due_ms`.
+    /// Returns the query's ranking (bucket and period) of `board`. In a job, past periods count back from its due time, `due_ms`.
     pub fn ranking<'a>(&'a self, board: &'a Board, due_ms: Option<u64>) -> Result<Ranking<'a>, Rejection> {
         let period = board.period_for(self.period.unwrap_or(0), due_ms);
         let ranking = board.ranking(self.bucket.as_deref().unwrap_or_default(), period);

@@ -3,8 +3,7 @@
 use super::{InputSchema, NUMBER_LIMIT};
 use crate::bits::{Damaged, Reader, Writer};
 
-/// The tag of a number that is encoded as an `f32`. Tag 0 means a multiple of the field's grid, and tags 1 to 5 mean that many decimal
-/// places.
+/// The tag of a number encoded as an `f32`. Tag 0 means a multiple of the field's grid, and tags 1 to 5 that many decimal places.
 const FLOAT: u64 = 6;
 const DOUBLE: u64 = 7;
 const DECIMALS: [f64; FLOAT as usize] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5];

@@ -1,5 +1,4 @@
-//! Parses the input schema from a module's manifest, and enforces its limits. wasm-sdk/typescript/sdk/input-schema.ts stays within these
-//! limits.
+//! Parses the input schema from a module's manifest, and enforces its limits, which wasm-sdk/typescript/sdk/input-schema.ts also keeps.
 
 use serde::Deserialize;
 use serde_json::Value;

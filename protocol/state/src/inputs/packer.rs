@@ -1,5 +1,4 @@
-//! Packs a client's inputs into binary frames for one channel. Each frame is delta-encoded against the previous one, so every frame that is
-//! made must be sent.
+//! Packs a client's inputs into binary frames for one channel. Each is delta-encoded against the last, so every frame must be sent.
 
 use super::codes::{Previous, write_counter, write_value};
 use super::{Field, InputSchema, Kind, Values, json};
@@ -35,8 +34,7 @@ impl Packer {
         }))
     }
 
-    /// Packs an input into a frame, which also acknowledges `received` frames. Returns `None` if the input does not have the shape of its
-    /// type.
+    /// Packs an input into a frame, which also acknowledges `received` frames. `None` if the input does not have its type's shape.
     pub fn pack(&mut self, received: u64, input: Input<'_>) -> Option<Vec<u8>> {
         let read = json::read(&self.schema, input.payload)?;
         let (mut out, previous) = (Writer::with_capacity(32), &mut self.previous);

@@ -261,8 +261,7 @@ impl<'a> TableDiff<'a> {
         }
     }
 
-    /// Updates the written rows that already exist in the table, and collects the new ones. `before` has the slots in the order of the
-    /// previous write.
+    /// Updates the written rows that the table already has, and collects the new ones. `before` has the slots in the last write's order.
     fn compare(&mut self, rows: &mut PutRows<'a>, before: &[Slot], room: &mut Room) -> Comparison<'a> {
         let (mut comparison, mut guess) = (Comparison::default(), 0);
         for position in 0..rows.remaining as usize {

@@ -16,8 +16,7 @@ use crate::table::{Key, Table};
 /// The maximum number of samples in a table's history: two seconds at the highest tick rate, plus as many syncs between ticks.
 const SAMPLES_MAX: usize = 512;
 
-/// The maximum number of keys and 32-bit values in the histories of all tables together. It holds one second of 10,000 rows with three
-/// smooth fields at 20 Hz.
+/// The most keys and 32-bit values in all tables' histories together: one second of 10,000 rows with three smooth fields at 20 Hz.
 const WORDS_MAX: usize = 1 << 20;
 
 /// The maximum number of keys in one call of [`Replica::past_of_many`].
@@ -163,8 +162,7 @@ fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at
     (from, to, (1.0 - (to_ms as f64 - at_ms) / span_ms).max(0.0))
 }
 
-/// Infers each row's age (the time since its last change) by comparing its smooth fields with the previous sample. Snapshots of 0.2.0 store
-/// no ages.
+/// Infers each row's age (time since its last change) by comparing its smooth fields with the previous sample. 0.2.0 stored no ages.
 fn ages_by_words(before: Option<&Sample>, at_ms: u64, keys: &Arc<[Key]>, words: &[u32]) -> Vec<Age> {
     let age = |index| {
         let (before, at, width) = (before?, before?.find(keys, index)?, words.len() / keys.len());
@@ -193,8 +191,7 @@ impl Replica {
         (self.blended((table, key), at_ms, tick_hz, History::by_row)).map_or_else(Vec::new, Vec::from_iter)
     }
 
-    /// Returns the concatenated results of [`Replica::past`] for up to 64 keys that are 32-bit integers. A row that did not exist yields a
-    /// single NaN.
+    /// Concatenates the results of [`Replica::past`] for up to 64 keys that are 32-bit integers. A missing row yields a single NaN.
     pub fn past_of_many(&self, table: usize, keys: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
         let mut all = Vec::with_capacity(4 * KEYS_MAX);
         for key in keys.chunks(4).take(KEYS_MAX) {

@@ -22,8 +22,7 @@ pub struct Puts {
 }
 
 impl Puts {
-    /// Stores the rows that the guest wrote for a table, replacing any that it wrote earlier in the call. Bytes beyond what any state could
-    /// hold are dropped.
+    /// Stores the guest's rows for a table, replacing any from earlier in the call. Bytes beyond what any state could hold are dropped.
     pub fn put(&mut self, table: u32, mut rows: Vec<u8>) {
         let table = (table as usize).min(TABLES_MAX);
         if self.tables.len() <= table {
@@ -220,8 +219,7 @@ impl<'a> PutRows<'a> {
         }
     }
 
-    /// Coerces the current row's values into the valid ranges of their types. Returns whether it made a repair that the author should be
-    /// told about.
+    /// Coerces the current row's values into their types' valid ranges. Returns whether the author should be told about a repair.
     #[inline]
     pub(super) fn repair(&mut self) -> bool {
         let mut is_repaired = false;

@@ -104,8 +104,7 @@ impl Sample {
         Sample::new(at_ms, keys, &words, &ages)
     }
 
-    /// Builds the next sample from this one, given that only the rows in `changed` differ. Returns `None` if this sample lacks one of those
-    /// rows.
+    /// Builds the next sample from this one, given that only the rows in `changed` differ. `None` if this sample lacks one of them.
     fn followed(&self, schema: &TableSchema, table: &Table, at_ms: u64, changed: &[Slot]) -> Option<Sample> {
         let (mut chunks, passed_ms) = (self.chunks.to_vec(), at_ms.saturating_sub(self.at_ms));
         for chunk in &mut chunks {

@@ -1,5 +1,4 @@
-//! The JSON form of a state schema in a manifest. Unknown keys are rejected, because a misspelt visibility rule would otherwise show a
-//! secret to everyone.
+//! The JSON form of a manifest's state schema. Unknown keys are rejected, or a misspelt visibility rule would show a secret to everyone.
 
 use serde::Deserialize;
 

@@ -112,8 +112,7 @@ impl Eye {
 }
 
 impl Sight {
-    /// Returns and resets the work done for frames since the last call: one unit for each row examined, and one for each 32-bit word
-    /// written.
+    /// Returns and resets the work done for frames since the last call: one unit per row examined, and one per 32-bit word written.
     pub fn take_work(&mut self) -> usize {
         std::mem::take(&mut self.work)
     }
@@ -178,8 +177,7 @@ impl Sight {
         self.tables[table].sees(slot)
     }
 
-    /// Finds the visible rows that the client does not have, and returns their number. They get the positions after the `place` rows that
-    /// the client keeps.
+    /// Finds the visible rows that the client lacks, and returns their number. They are placed after the `place` rows that it keeps.
     pub(super) fn take_new(&mut self, replica: &Replica, index: usize, place: usize) -> usize {
         let (schema, table, own) = (
             &replica.schema.tables()[index],

@@ -18,14 +18,12 @@ impl Schema {
 }
 
 impl Viewer {
-    /// Like [`Viewer::frame`], but builds the frame for what `seat` sees, and acknowledges no inputs. With no `seat`, the frame has only
-    /// what everyone sees.
+    /// Like [`Viewer::frame`], but for what `seat` sees, or with no `seat` only what everyone sees. It acknowledges no inputs.
     pub fn frame_of<'a>(&mut self, seat: Option<Seat>, replica: &Replica, sight: &'a mut Sight) -> Option<&'a [u8]> {
         (self.step != replica.step).then(|| self.write(seat, replica, sight, 0))?
     }
 
-    /// Builds a full view for an additional client, which can then follow this viewer's frames. The viewer must be up to date with the
-    /// replica.
+    /// Builds a full view for another client, which can then follow this viewer's frames. The viewer must be current with the replica.
     pub fn restate<'a>(&mut self, replica: &Replica, sight: &'a mut Sight) -> &'a [u8] {
         self.pause(replica);
         // The new client knows no movements, so the next frame has the others forget theirs.

@@ -17,8 +17,7 @@ pub(crate) enum Binding {
     Constant(u64),
 }
 
-/// Returns the bindings of each function's outer variables. `steps` has the decoded bytecode of each function in `description`, in the same
-/// order.
+/// Returns the bindings of each function's outer variables. `steps` has the decoded bytecode of `description`'s functions, in order.
 pub(crate) fn of(memory: &[u8], description: &Description, steps: &[Vec<Step>]) -> Vec<Vec<Binding>> {
     let functions = &description.functions;
     let index_of: BTreeMap<u32, usize> = functions.iter().map(|function| function.at).zip(0..).collect();

@@ -149,8 +149,7 @@ impl Body {
         self.checkpoint = None;
     }
 
-    /// Ends a bypass (a speculative fast path), and restores the checkpoint and the register allocation of `mark`, which was taken before
-    /// the bypass.
+    /// Ends a bypass (a speculative fast path), and restores the checkpoint and register allocation of `mark`, taken before it.
     pub(crate) fn end_bypass(&mut self, mark: &Mark) {
         self.code([Code::End]);
         self.checkpoint = mark.checkpoint;
@@ -188,8 +187,7 @@ impl Body {
         });
     }
 
-    /// Emits code that runs `miss` if any condition in `misses` is true, and `hit` otherwise. The conditions are tested in order, and are
-    /// hinted as unlikely.
+    /// Emits code that runs `miss` if any of `misses` is true, and `hit` otherwise. They are tested in order, and hinted as unlikely.
     pub(crate) fn unless(&mut self, misses: Vec<Expr>, hit: impl FnOnce(&mut Self), miss: impl FnOnce(&mut Self)) {
         self.emit(Expr(vec![Code::Block(BlockType::Empty); 2]));
         for condition in misses {
@@ -243,8 +241,7 @@ impl Body {
         self.registers.iter_mut().for_each(|register| register.1 = false);
     }
 
-    /// Records a checkpoint: the frame now matches what the interpreter would have at bytecode offset `at`, with `depth` values on the
-    /// stack.
+    /// Records a checkpoint: the frame now matches the interpreter's at bytecode offset `at`, with `depth` values on the stack.
     pub(crate) fn checkpoint(&mut self, at: u32, depth: usize) {
         let bits = u64::from(at) | (depth as u64) << 16 | (self.entries.len() as u64 - 1) << 32;
         self.checkpoint = Some(self.items.len());
@@ -306,8 +303,7 @@ impl Body {
         }
     }
 
-    /// Assembles the WebAssembly function. `index` is its own function index: after a fallback to the interpreter, it resumes by
-    /// tail-calling itself.
+    /// Assembles the WebAssembly function. `index` is its own index: after falling back to the interpreter, it tail-calls itself to resume.
     pub(crate) fn finish(mut self, index: u32, prologue: Vec<Item>, epilogue: Vec<Item>) -> Translated {
         let begin = self.aside(|body| {
             let resume = |body: &mut Self| {

@@ -1,5 +1,4 @@
-//! Decodes QuickJS bytecode into the few operations that the compiler distinguishes. Opcodes are identified by the names that the engine
-//! reports.
+//! Decodes QuickJS bytecode into the few operations that the compiler distinguishes. It identifies opcodes by the engine's names.
 
 use crate::description::{Atom, Description, Function, Opcode};
 use crate::image::read;
@@ -8,8 +7,7 @@ use crate::layout::{self, NULL, UNDEFINED, float, tag, value};
 /// Atoms (ids of property names) from this value up stand for array indices.
 const FIRST_INDEX: Atom = 1 << 31;
 
-/// One decoded operation. The bytecode instruction from offset `at` to `next` may decode into several steps, of which only the last has a
-/// side effect.
+/// One decoded operation. The instruction from offset `at` to `next` may decode into several steps; only the last has a side effect.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Step {
     pub(crate) at: u32,
@@ -132,8 +130,7 @@ pub(crate) enum Op {
     Branch(bool, u32),
     Catch(u32),
     Return,
-    /// Calls the `finally` block at this offset. This operation and all the variants after it, from `EndFinally` to `Dynamic`, are left to
-    /// the interpreter.
+    /// Calls the `finally` block at this offset. This and all later variants, `EndFinally` to `Dynamic`, are left to the interpreter.
     Finally(u32),
     EndFinally,
     LeaveTry,

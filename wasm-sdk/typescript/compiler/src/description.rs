@@ -1,5 +1,4 @@
-//! The engine's description of an evaluated script, which the compiler takes as input. Fields named `at` are addresses in the engine's
-//! memory.
+//! The engine's description of an evaluated script, which is the compiler's input. Fields named `at` are addresses in engine memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,8 +101,7 @@ pub(crate) struct Function {
     pub(crate) constants: Vec<u64>,
     /// For each outer variable: its index among the enclosing function's outer variables. `None` if it is not one of those.
     pub(crate) inherited: Vec<Option<u16>>,
-    /// For each outer variable: the argument or variable of the enclosing function that it refers to. `None` if it is not a local of that
-    /// function.
+    /// The enclosing function's argument or variable that each outer variable refers to. `None` if it is not a local of that function.
     borrowed: Vec<Option<Borrowed>>,
 }
 
@@ -114,8 +112,7 @@ enum Borrowed {
 }
 
 impl Function {
-    /// Maps this function's outer variable `outer` to the same variable as the enclosing function `parent` sees it: a local, or an outer
-    /// variable.
+    /// Maps this function's outer variable `outer` to what it is in the enclosing function `parent`: a local, or an outer variable.
     pub(crate) fn source(&self, outer: u16, parent: &Self) -> Option<Variable> {
         match self.borrowed.get(usize::from(outer))? {
             Some(Borrowed::Argument(index)) => Some(Variable::Local(*index)),

@@ -1,5 +1,4 @@
-//! Translates one function's bytecode step by step, and chooses its entry points: where jumps land and where the interpreter can return to
-//! compiled code.
+//! Translates a function's bytecode step by step, and chooses its entry points: where jumps land and the interpreter can reenter it.
 
 mod calls;
 mod inlining;
@@ -24,8 +23,7 @@ use crate::patterns::Pattern;
 use crate::script::{Script, Unit};
 use crate::translator::{Origin, Translator};
 
-/// After this many bytes of bytecode without an entry point, the next statement gets one. The interpreter then has little to run after a
-/// failed guard.
+/// After this many bytecode bytes without an entry point, the next statement gets one, so a failed guard leaves little to interpret.
 const RUN_BYTES: u32 = 160;
 
 /// With more registers than this in use, a new entry point is started, which frees them all. The time to generate machine code grows with
@@ -42,8 +40,7 @@ enum After {
     Gone,
 }
 
-/// Translates the script's function `number` to WebAssembly. Adds the number of steps that it inlines to `inlined_steps`, the script's
-/// running total.
+/// Translates the script's function `number` to WebAssembly. Adds its inlined steps to `inlined_steps`, the script's running total.
 pub(crate) fn translate(
     script: &Script,
     number: u32,

@@ -14,8 +14,7 @@ use wasm_encoder::{BlockType, BranchHint, Function};
 use crate::body::ENTRY;
 use crate::code::{Build, Code, Expr};
 
-/// How many entry points in the middle of a loop get a direct test before the loop's branch table. `for … of` and destructuring enter loops
-/// in the middle.
+/// How many entry points in mid-loop get a direct test before the loop's branch table. `for … of` and destructuring enter loops there.
 const TESTED_MAX: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,8 +134,7 @@ impl Writer {
         self.expr(entry.then(Code::LocalSet(ENTRY.0)));
     }
 
-    /// Opens the blocks of the entry points from `first` to `last`, and emits a jump to the one whose number is in [`ENTRY`], or to `first`
-    /// if that is 0.
+    /// Opens the blocks of entry points `first` to `last`, and emits a jump to the one numbered in [`ENTRY`], or to `first` if that is 0.
     pub(crate) fn open_entries(&mut self, first: u32, last: u32) {
         let is_loop = self.heights.contains_key(&Label::Loop(first));
         let (mut labels, mut next) = (Vec::new(), first);

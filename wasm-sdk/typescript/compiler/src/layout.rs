@@ -117,8 +117,7 @@ pub(crate) const SHAPE_COUNT: u32 = 28;
 pub(crate) mod array_loops {
     pub(crate) const EPOCH: u32 = 0;
     pub(crate) const SHAPE: u32 = 4;
-    /// The offset of the addresses of the two methods that array iteration relies on. `METHODS` is the offset of the values that they must
-    /// have.
+    /// The offset of the addresses of the two methods that array iteration relies on. `METHODS` is the offset of their required values.
     pub(crate) const PLACES: u32 = 8;
     pub(crate) const METHODS: u32 = 16;
 }

@@ -1,5 +1,4 @@
-//! Finds array destructuring patterns that only assign locals, such as `[key, value]`. Where the values are already available, no array is
-//! created for them.
+//! Finds array destructuring patterns that only assign locals, such as `[key, value]`. If the values are at hand, no array is created.
 
 use crate::bytecode::{DROP, DUP, Op, Step, Variable};
 use crate::flow::Flow;

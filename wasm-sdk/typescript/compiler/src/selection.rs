@@ -7,8 +7,7 @@ use crate::bytecode::{Op, Step};
 use crate::description::{Description, Function};
 use crate::layout::{tag, value};
 
-/// The largest function that is compiled, in bytes of bytecode. Larger ones are mostly tables that are built once. Bytecode offsets must
-/// also fit in 16 bits.
+/// The largest function to compile, in bytecode bytes. Larger ones are mostly tables built once. Offsets must also fit in 16 bits.
 const CODE_BYTES_MAX: u32 = 16_000;
 
 /// The most values that the frame of a compiled function may hold: its locals plus its operand stack.

@@ -90,8 +90,7 @@ pub(crate) struct Translator<'a> {
     pub(crate) values: Values,
     /// The step that is being translated.
     pub(crate) index: usize,
-    /// The operand stack as the compiler knows it. A value of `None` means that the operand is still in its frame slot, and has not been
-    /// loaded.
+    /// The operand stack as the compiler knows it. `None` means that the operand is still in its frame slot, and not yet loaded.
     stack: Vec<(Option<Value>, Origin)>,
     /// The operand stack as it is stored in the frame. Each slot owns a reference to its value.
     slots: Vec<Option<Value>>,
@@ -159,8 +158,7 @@ impl<'a> Translator<'a> {
         self.fields.clear();
     }
 
-    /// Runs `translate`, and returns whether it succeeded. A failed attempt is rolled back, so it must not have committed anything to the
-    /// frame.
+    /// Runs `translate`, and returns whether it succeeded. A failure is rolled back, so it must have committed nothing to the frame.
     pub(crate) fn attempt(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) -> bool {
         let (mark, first_cache) = (self.body.mark(), self.additions.mark());
         let (known, stack, slots) = (self.knowledge(), self.stack.clone(), self.slots.clone());
@@ -347,8 +345,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Ends a side effect whose helper has returned a new reference or an exception. Pushes the result, and falls back to the interpreter
-    /// on an exception.
+    /// Ends a side effect whose helper returned a new reference or an exception. Pushes the result; on an exception the interpreter runs.
     pub(crate) fn complete_with(&mut self, result: Expr, origin: Origin, spare: Vec<Value>) -> Value {
         let result = self.body.bind(I64, result);
         self.body
@@ -365,8 +362,7 @@ impl<'a> Translator<'a> {
         FRAME.store32(frame::PC, self.unit.function.code_at + self.step().next)
     }
 
-    /// Prepares for a helper that may run JavaScript: stores the current position in the frame, and forgets what other functions can
-    /// change.
+    /// Prepares for a helper that may run JavaScript: stores the position in the frame, and forgets what other functions can change.
     pub(crate) fn let_others_run(&mut self) {
         self.body.emit(self.place());
         self.forget_shared();

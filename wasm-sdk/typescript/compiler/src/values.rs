@@ -118,8 +118,7 @@ impl Values {
         }
     }
 
-    /// Puts the result of arithmetic into a register. The result must be NaN whenever one of `operands` is, because its NaN guard replaces
-    /// theirs.
+    /// Puts an arithmetic result into a register. It must be NaN whenever one of `operands` is, because its NaN guard replaces theirs.
     pub(crate) fn derive(&mut self, body: &mut Body, operands: &[Value], result: Expr) -> Value {
         self.cover(operands);
         let result = body.bind(F64, result);
@@ -190,8 +189,7 @@ impl Values {
         })
     }
 
-    /// Converts a value to the engine's boxed 64-bit form. A float that is a 32-bit integer gets the `INT` tag, which the engine's fast
-    /// paths need.
+    /// Boxes a value in the engine's 64-bit form. A float that is a 32-bit integer gets the `INT` tag, which the engine's fast paths need.
     pub(crate) fn boxed(&mut self, body: &mut Body, value: Value) -> Expr {
         match value {
             Value::Constant(bits) => bits.expr(),
@@ -264,8 +262,7 @@ impl Values {
         self.if_counted(body, value, |body, boxed| count_up(body, boxed.payload()));
     }
 
-    /// Emits code that drops a reference to `value`. With `is_inline` it is faster than a call of the helper, but takes three times the
-    /// code.
+    /// Emits code that drops a reference to `value`. With `is_inline` it is faster than calling the helper, but three times as large.
     pub(crate) fn release(&self, body: &mut Body, value: Value, is_inline: bool) {
         self.if_counted(body, value, |body, boxed| {
             if is_inline {

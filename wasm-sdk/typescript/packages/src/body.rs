@@ -60,8 +60,7 @@ impl Rewriter<'_> {
         Ok(function)
     }
 
-    /// Writes the replacement for the instruction at offset `at`. Returns false, and writes nothing, for loads, stores and instructions
-    /// that stay unchanged.
+    /// Writes the replacement for the instruction at `at`. Returns false and writes nothing for loads, stores and unchanged instructions.
     fn replace(
         &mut self,
         code: &mut InstructionSink<'_>,

@@ -59,8 +59,7 @@ pub(crate) fn import(ty: &FuncType, number: u32, added: Added) -> Function {
     function
 }
 
-/// `ENTRY` and `SLOTS` are the indices of the dispatcher's parameters: the entry to run, and the address of the slots for arguments and
-/// results.
+/// `ENTRY` and `SLOTS` index the dispatcher's parameters: the entry to run, and the address of the slots for arguments and results.
 const ENTRY: u32 = 0;
 const SLOTS: u32 = 1;
 

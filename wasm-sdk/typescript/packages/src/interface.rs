@@ -29,8 +29,7 @@ pub struct Interface {
     imports: Vec<Import>,
     exports: Vec<Export>,
     tables: Vec<Table>,
-    /// The instructions that the SDK performs for the module. Their import numbers follow those of the module's own imports and of
-    /// `memory.grow`.
+    /// The instructions that the SDK performs for the module. Their import numbers follow the module's own imports and `memory.grow`.
     services: Vec<UsedService>,
     /// Whether JavaScript exceptions can propagate through the module's functions.
     unwinds: bool,

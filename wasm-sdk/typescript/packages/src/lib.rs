@@ -36,8 +36,7 @@ pub const ENGINE: &str = "engine";
 /// The name of the engine's export that every import of a package calls, with the address of the argument slots and the import's number.
 pub const IMPORT: &str = "package_import";
 
-/// The name of the only function that a rewritten module exports. It takes the number of an entry to run, and the address of the argument
-/// slots.
+/// The name of a rewritten module's only exported function. It takes the number of an entry to run, and the argument slots' address.
 pub const DISPATCHER: &str = "dispatch";
 
 /// The size of the padding after a window (the package's memory). An access with a smaller offset is bounds-checked by its pointer alone,

@@ -14,8 +14,7 @@ use crate::{references, unwinding};
 /// The WebAssembly features that a package may use. `accesses.rs` must know each of their instructions that touches memory.
 const SUPPORTED: WasmFeatures = WasmFeatures::WASM2.union(WasmFeatures::TAIL_CALL);
 
-/// The unsupported features that compilers are known to use, each with advice for the author. The error names the first one that a module
-/// needs.
+/// The unsupported features that compilers are known to use, each with advice for the author. The error names the first one needed.
 const REFUSED: [(WasmFeatures, &str); 6] = [
     (
         WasmFeatures::THREADS,

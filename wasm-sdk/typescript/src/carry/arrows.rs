@@ -238,8 +238,7 @@ impl<'a> Visit<'a> for Search<'_> {
     }
 }
 
-/// A visitor that checks whether an arrow function uses anything that would break if it were moved to the top level, such as an outer local
-/// variable or `super`.
+/// A visitor that checks if an arrow function uses anything that would break at the top level, such as an outer local or `super`.
 struct Captures<'s> {
     scoping: &'s Scoping,
     within: Span,

@@ -61,8 +61,7 @@ pub(super) struct Unit {
 pub(super) struct Member {
     pub(super) name: String,
     pub(super) mentions: BTreeSet<Path>,
-    /// The calls that this member makes, each with whether an `await` precedes it. `refusals` has the same for its `new Refusal`
-    /// expressions.
+    /// The calls that this member makes, each with whether an `await` precedes it. `refusals` has the same for each `new Refusal`.
     pub(super) calls: Vec<(Callee, bool)>,
     pub(super) refusals: Vec<(Place, bool)>,
     pub(super) timers: Vec<(Place, &'static str)>,

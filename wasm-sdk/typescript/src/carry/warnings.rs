@@ -64,8 +64,7 @@ struct Review<'o> {
     outlines: &'o [Outline],
     /// The warnings found so far, by kind and then by file and position.
     found: BTreeMap<&'static str, BTreeMap<(&'o str, Place), String>>,
-    /// The constructors and functions whose results end up in the match's fields, each with the indices of its parameters that end up there
-    /// too.
+    /// The constructors and functions whose results end up in the match's fields, each with the indices of the parameters that do too.
     kept: BTreeMap<MemberId, BTreeSet<usize>>,
     /// For each call whose result ends up in the match's fields, the indices of the calling function's parameters that end up there with
     /// it. The key is the index of the outline and that of the call.
@@ -111,8 +110,7 @@ impl<'o> Review<'o> {
         )
     }
 
-    /// Resolves a path in `module` to the top-level declaration that it starts with, following imports. Also returns the next property of
-    /// the path.
+    /// Resolves a path in `module` to the top-level declaration it starts with, following imports. Also returns the path's next property.
     fn resolve<'p>(&self, module: usize, path: &'p Path) -> Option<(UnitId, Option<&'p str>)> {
         let within = |module: usize, name: &str| Some((module, *self.outlines[module].named.get(name)?));
         let after = |index: usize| path.get(index + 1).map(String::as_str);
@@ -348,8 +346,7 @@ impl<'o> Review<'o> {
         parameters
     }
 
-    /// Traces everything that objects of `class` store, and warns about what cannot be saved. Returns the indices of the constructor's
-    /// parameters that are stored.
+    /// Traces all that objects of `class` store, and warns of what cannot be saved. Returns the stored constructor parameters' indices.
     fn keep_object(&mut self, class: UnitId) -> BTreeSet<usize> {
         let mut parameters = BTreeSet::new();
         if self.has_defined_save(class) {
@@ -401,8 +398,7 @@ impl<'o> Review<'o> {
         parameters
     }
 
-    /// Returns the indices of the parameters that every method of this name in the author's code stores, as `on(name, listener)` stores its
-    /// listener.
+    /// Returns the indices of the parameters that all the author's methods of this name store, as `on(name, listener)` does its listener.
     fn stored_by_every(&self, name: &str) -> BTreeSet<usize> {
         let members = self.units().flat_map(|unit| &self.unit(unit).members);
         let stored = members.filter(|member| member.name == name).map(|member| {

@@ -82,8 +82,7 @@ impl Json {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// Finds the key pattern that best matches `name`, which is the one with the longest prefix. Returns its value, and the text that its
-    /// `*` matched.
+    /// Finds the key pattern with the longest prefix that matches `name`. Returns its value, and the text that its `*` matched.
     pub(super) fn matching<'n>(&self, name: &'n str, tie: Tie) -> Option<(&Self, &'n str)> {
         let fitting = self
             .fields()

@@ -81,8 +81,7 @@ impl Config {
 }
 
 impl Resolver<'_> {
-    /// Returns the options that affect the meaning of a TypeScript file. If its configuration cannot be read, it warns and returns the
-    /// defaults.
+    /// Returns the options that affect a TypeScript file's meaning. If its configuration is unreadable, it warns and returns defaults.
     pub(crate) fn meaning(&mut self, file: &Path) -> Meaning {
         let config = match self.configs_of(file).as_deref() {
             Ok([config, ..]) => Rc::clone(config),
@@ -155,8 +154,7 @@ impl Resolver<'_> {
         roots.iter().filter_map(|root| Some(root.join(rest?))).collect()
     }
 
-    /// Builds the error message for a specifier that was not found, using what the `tsconfig.json` says about it. `otherwise` is the
-    /// message if it is not an alias.
+    /// Builds the error for a specifier that was not found, using the `tsconfig.json`. `otherwise` is the message if it is no alias.
     pub(super) fn explain_alias(&mut self, from: &Path, name: &str, otherwise: String) -> String {
         let configs = self.configs_of(from).unwrap_or_default();
         let aliased = configs.iter().find_map(|config| {

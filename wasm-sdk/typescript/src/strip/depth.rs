@@ -60,8 +60,7 @@ struct Scanner<'a> {
     is_new_line: bool,
 }
 
-/// Checks the text's nesting depth. Returns the highest nesting cost and its offset, or an offset and a message if the text is nested too
-/// deeply.
+/// Checks the text's nesting depth. Returns the highest nesting cost and its offset, or an offset and a message if it is too deep.
 pub(super) fn check(text: &str) -> Result<(usize, usize), (usize, String)> {
     let mut deepest = (0, 0);
     let mut scanner = Scanner {

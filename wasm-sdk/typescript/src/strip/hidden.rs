@@ -1,6 +1,5 @@
-//! Looks for state that a package's file keeps in variables of its own, where no save reaches it: a counter of ids, a `WeakMap` of private
-//! data, an object that others are compared with. `sdk/classes.ts` refuses to save objects of such a package's classes, unless the author
-//! allows it.
+//! Looks for state that a package's file keeps in its own variables, which no save reaches: an id counter, a `WeakMap` of private data, an
+//! object that others are compared with. `sdk/classes.ts` refuses to save such a package's objects unless the author allows it.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! Finds the uses of `Intl`, and the calls of locale methods that have a locale or options. `sdk/locale.ts` decides which of them need a
-//! warning.
+//! Finds uses of `Intl`, and calls of locale methods with a locale or options. `sdk/locale.ts` decides which of them need a warning.
 
 use oxc_ast::ast::{
     Argument, ArrowFunctionExpression, CallExpression, Expression, Function, IdentifierReference, Program,

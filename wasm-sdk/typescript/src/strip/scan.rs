@@ -71,8 +71,7 @@ pub(super) struct Found {
     pub(super) returns_at: Option<usize>,
 }
 
-/// The pass that does a bundler's work on a program whose types are stripped: it finds imports and globals, and replaces
-/// `process.env.NODE_ENV`.
+/// The pass that does a bundler's work on a type-stripped program: it finds imports and globals, and replaces `process.env.NODE_ENV`.
 pub(super) struct Scan<'a, 's> {
     pub(super) allocator: &'a Allocator,
     pub(super) ast: AstBuilder<'a>,
@@ -87,8 +86,7 @@ pub(super) struct Scan<'a, 's> {
     pub(super) conditions: usize,
 }
 
-/// Evaluates a comparison of two string literals, such as `process.env.NODE_ENV === "production"` after substitution. `None` for any other
-/// expression.
+/// Evaluates a comparison of two string literals, such as `process.env.NODE_ENV === "production"` after substitution. Otherwise `None`.
 fn constant(test: &Expression<'_>) -> Option<bool> {
     let Expression::BinaryExpression(test) = test.without_parentheses() else {
         return None;
@@ -164,8 +162,7 @@ impl Scan<'_, '_> {
         self.is_path(expression, &["exports"]) || self.is_path(expression, &["module", "exports"])
     }
 
-    /// Visits code that always runs (`Some(true)`), never runs (`Some(false)`) or may run (`None`). Code that never runs is skipped, so it
-    /// imports nothing.
+    /// Visits code that always runs (`Some(true)`) or may run (`None`). Dead code (`Some(false)`) is skipped, so it imports nothing.
     fn branch(&mut self, runs: Option<bool>, visit: impl FnOnce(&mut Self)) {
         match runs {
             Some(true) => visit(self),

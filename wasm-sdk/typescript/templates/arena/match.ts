@@ -24,10 +24,7 @@ export const BOTS = 30;
 export const DAMAGE = 20;
 export const WRECK_MS = 2000;
 
-/**
- * The distance from which a ship picks up an orb. Orbs are at least this far from the edges of their cell, so a ship needs to check only
- * its own cell.
- */
+/** The distance from which a ship picks up an orb. Orbs are at least this far from their cell's edges, so a ship checks only its cell. */
 const REACH = 45;
 const SHOT_MS = 200;
 const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];

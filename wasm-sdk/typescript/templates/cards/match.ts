@@ -159,10 +159,7 @@ export default class Eights implements Match<Types> {
     this.reward(ctx, winner);
   }
 
-  /**
-   * Commits the winner's gold, the scores and the webhook in one transaction. Its key makes it apply once per round, even if the node dies
-   * in between.
-   */
+  /** Commits the winner's gold, the scores and the webhook in one transaction. Its key applies it once per round, even if the node dies. */
   private reward(ctx: Context<Types>, winner: Seated): void {
     const commit = ctx.commit(`round/${this.round}`);
     commit.add(winner.id, "gold", PRIZE, { reason: "won" }).submit("wins", winner.id, 1);

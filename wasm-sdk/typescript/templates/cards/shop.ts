@@ -1,5 +1,4 @@
-// The game's backend functions: the shop, which the page calls with `game.call`, and a public list of the best players. They run on the
-// server, outside any match.
+// The game's backend functions, run on the server outside any match: the shop, called with `game.call`, and a public list of top players.
 
 import { type FunctionContext, type Functions, Refusal } from "rookery";
 import { BACKS, type Back, type Look, PRICES } from "./shared/backs.ts";

@@ -129,9 +129,7 @@ export default class Zone implements Match<Types> {
     else ctx.mail.transfer(seat, seat, `${this.world}/${hero.zone}`, hero);
   }
 
-  /**
-   * Returns the name of the dungeon zone to enter now. Players who go down in the same half minute get the same name, and so meet there.
-   */
+  /** Returns the name of the dungeon zone to enter now. Players who go down in the same half minute get the same one, and meet there. */
   protected dungeon(ctx: Context<Types>): string {
     return `dungeon-${Math.floor(ctx.unixMs / PARTY_MS)}`;
   }
@@ -140,9 +138,7 @@ export default class Zone implements Match<Types> {
     if (has(walker, kind)) this.state.ground.push({ x, y, thing: takeFrom(walker, kind) });
   }
 
-  /**
-   * Trades with another player who has the matching offer, if there is one. Both bags change in one call, so a trade is never half done.
-   */
+  /** Trades with a player who has the matching offer, if there is one. Both bags change in one call, so a trade is never half done. */
   protected trade(walker: Walker, { give, take }: Offer): boolean {
     walker.offer = undefined;
     if (!has(walker, give)) return false;
@@ -183,10 +179,7 @@ export default class Zone implements Match<Types> {
     ctx.send(seat, { news: `You have sold a ${kind} for ${PRICES[kind]} gold` });
   }
 
-  /**
-   * Puts an item into a player's bag. If the bag is full, or the player left while the shop waited, the item is put on the counter
-   * instead.
-   */
+  /** Puts an item into a player's bag, or on the counter if the bag is full or the player left while the shop waited. */
   private handOver(seat: Seat, thing: Thing): void {
     const bag = this.state.walkers.get(seat)?.bag;
     if (bag && bag.length < BAG_MAX) bag.push(thing);

@@ -34,8 +34,7 @@ func _notification(what: int) -> void:
 		IP.erase_resolve_item(_query)
 
 
-## Advances the search. Returns, once, the address that connected first, unless the engine tries that one first anyway. Otherwise returns
-## an empty string.
+## Advances the search. Returns, once, the address that connected first, unless the engine tries it first anyway; otherwise "".
 func poll() -> String:
 	if _is_over:
 		return ""

@@ -207,8 +207,7 @@ func _perform(effect: Dictionary) -> void:
 			_news.append(effect)
 
 
-## Emits the events that are queued so far. Events that the handlers cause wait for the next call, so that a call that keeps failing cannot
-## loop forever.
+## Emits the events queued so far. Those that handlers cause wait for the next call, so a call that keeps failing cannot loop forever.
 func _tell() -> void:
 	for _each in _news.size():
 		if _news.is_empty():

@@ -356,8 +356,7 @@ func _renew() -> Dictionary:
 	return answer
 
 
-## Returns the stored account if it is this player's, since another process may have renewed its tokens. Otherwise returns the one in
-## memory.
+## Returns the stored account if it is this player's, as another process may have renewed its tokens, or else the one in memory.
 func _newest() -> Dictionary:
 	var kept := store.read()
 	return kept if kept.get("player") == account.player else account

@@ -57,8 +57,7 @@ static func write(value: Variant) -> String:
 	return "[" + ",".join(parts) + "]" if typeof(value) in LISTS else "null"
 
 
-## Returns why a payload cannot be sent, or an empty string if it can. A byte array is allowed as the whole payload, but not nested inside
-## one.
+## Returns why a payload cannot be sent, or an empty string. A byte array may be the whole payload, but not nested inside one.
 static func objection(value: Variant, depth := 0) -> String:
 	var type := typeof(value)
 	if type in _SCALARS or (type == TYPE_PACKED_BYTE_ARRAY and depth == 0):

@@ -23,8 +23,7 @@ static func argument(name: String, otherwise: String) -> String:
 	return otherwise
 
 
-## Applies the client's settings for the next sign-in. Returns an [code]error[/code] message if they are invalid, otherwise an empty
-## dictionary.
+## Applies the client's settings for the next sign-in. Returns an empty dictionary, or an [code]error[/code] if they are invalid.
 func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 	var typed := argument("url", client.url)
 	var place := _Places.normalize(typed)

@@ -85,8 +85,7 @@ func _hear_link(_state: String, why: Dictionary) -> void:
 			entry.end(_Refusal.as_error(why))
 
 
-## Queues, waits for a match and joins it. Calls [code]then[/code] as soon as the outcome is known, even if a request for the ticket is
-## still unanswered.
+## Queues, waits for a match and joins it. [code]then[/code] gets the outcome at once, even if a ticket request is still unanswered.
 func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 	_keep_ticket(entry, fields)
 	while await _driver.waits.frame() and entry.outcome.is_empty():

@@ -39,8 +39,7 @@ func sleep(ms: float) -> bool:
 	return not is_closed
 
 
-## Makes a callback-style operation awaitable: passes a callback to [code]begin[/code], and returns the dictionary with which that callback
-## is later called.
+## Makes a callback-style operation awaitable: gives [code]begin[/code] a callback, and returns the dictionary later passed to it.
 func outcome_of(begin: Callable) -> Dictionary:
 	if is_closed:
 		return aborted()

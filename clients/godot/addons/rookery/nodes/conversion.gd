@@ -1,7 +1,6 @@
 @tool
 extends RefCounted
-## Converts a field's value to the type of a node's property. The engine's own conversion would give zeros for types that it cannot
-## convert.
+## Converts a field's value to the type of a node's property. The engine itself would give zeros for types that it cannot convert.
 
 const _NUMBERS: Array[int] = [TYPE_BOOL, TYPE_INT, TYPE_FLOAT]
 const _TEXTS: Array[int] = [TYPE_STRING, TYPE_STRING_NAME, TYPE_NODE_PATH]

@@ -91,8 +91,7 @@ func _answered_watch(answer: Dictionary) -> void:
 			_out.report(player.merged({"type": "presence.changed"}))
 
 
-## Handles a [code]queue.status[/code] answer after a reconnect: reports [code]queue.expired[/code] if the ticket expired while the client
-## was disconnected.
+## Handles a [code]queue.status[/code] answer after a reconnect: reports [code]queue.expired[/code] if the ticket expired meanwhile.
 func _answered_status(answer: Dictionary, ticket: String) -> void:
 	if (answer.get("state") == "expired" or answer.get("code") == "queue.unknown") and _tickets.erase(ticket):
 		_out.report({"type": "queue.expired", "ticket": ticket})

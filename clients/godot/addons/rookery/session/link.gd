@@ -125,8 +125,7 @@ func asked(now: float) -> void:
 		_due_at = minf(_due_at, now + _every_ms)
 
 
-## Abandons the socket and schedules a reconnect, with backoff. An open session retries the same node; a failed attempt moves on to the
-## next node.
+## Abandons the socket and schedules a reconnect, with backoff. An open session retries its node; a failed attempt tries the next.
 func lost(now: float, at_least_ms := 0.0) -> void:
 	var was_open := is_open
 	socket = number()

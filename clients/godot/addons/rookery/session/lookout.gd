@@ -52,8 +52,7 @@ func asked(now: float) -> void:
 		_asked_at = minf(_asked_at, now)
 
 
-## Records that a ping was sent. [code]chance[/code], from 0 to 1, is jitter that keeps a node's players from all probing other nodes at
-## once.
+## Records that a ping was sent. [code]chance[/code] (0 to 1) is jitter, so a node's players do not all probe other nodes at once.
 func pinged(now: float, chance: float) -> void:
 	if _pinged_at == INF:
 		_pinged_at = now

@@ -43,8 +43,7 @@ var _status := _Status.SEATED:
 	set(status):
 		_status = status
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
-## The id of the call that is giving up the seat: 0 if no caller waits for the result, and [code]_NOBODY[/code] if the player is not
-## leaving.
+## The id of the call giving up the seat: 0 if no caller awaits the result, and [code]_NOBODY[/code] if the player is not leaving.
 var _leaving := _NOBODY:
 	set(call_id):
 		_leaving = call_id
@@ -53,8 +52,7 @@ var _leaving := _NOBODY:
 var _holders := 1
 ## The earliest time at which [code]match.leave[/code] or [code]match.detach[/code] may be sent. INF while one is in flight.
 var _leave_at := INF
-## Whether a detach is waiting for the pending inputs to be acknowledged. The node answers a detach immediately, and would not acknowledge
-## them afterwards.
+## Whether a detach waits for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges none after it.
 var _drains := false
 var _waits_for := ""
 ## Whether the answer to a join has just reset the seat, with no push since. Used to ignore a duplicate [code]match.reset[/code].
@@ -110,8 +108,7 @@ func leave(call_id: int, detach: bool) -> void:
 	_leave_at = _out.now + _DRAIN_MS if _drains else 0.0
 
 
-## Sends the pending leave or detach request, if it is due. The session calls this only while no join that might return this seat is in
-## flight.
+## Sends the pending leave or detach request if it is due. Called only while no join that might return this seat is in flight.
 func send_leave() -> void:
 	if _drains and inputs.is_empty():
 		_leave_at = 0.0
@@ -128,8 +125,7 @@ func away() -> void:
 	_join_at = INF
 
 
-## Tells the game that the match is parked because the server has stopped. A node that redirected its players could not notify them of the
-## pause itself.
+## Tells the game that the match is parked because the server stopped. A node that redirected its players could not tell them itself.
 func park() -> void:
 	if _waits_for != "parked":
 		hear({"type": "match.waiting", "why": "parked"})

@@ -173,8 +173,7 @@ func _settle_up_to(n: int) -> void:
 	_last = maxi(_last, n)
 
 
-## Renumbers the pending inputs to start at [code]n[/code], if they start later. A gap in the numbers would block the seat's inputs
-## forever.
+## Renumbers the pending inputs to start at [code]n[/code], if they start later. A gap would block the seat's inputs forever.
 func _renumber(n: int) -> void:
 	if (_open[0].n if _open else _last + 1) <= n:
 		return

@@ -36,9 +36,8 @@ var _renewed_at := -INF
 ## The connection state that was last reported to the game. Empty forces the next state to be reported, even if it is the same.
 var _state := "offline"
 var _abilities := {}
-## A second socket, used to move the session to the node that owns its matches: [code]socket[/code], [code]url[/code], [code]due_at[/code],
-## [code]is_open[/code], and the [code]id[/code] of its [code]session.open[/code]. The first socket is closed only once the session has
-## opened there.
+## A second socket that moves the session to the node owning its matches: [code]socket[/code], [code]url[/code], [code]due_at[/code],
+## [code]is_open[/code], and its [code]session.open[/code]'s [code]id[/code]. The first socket closes only once the session opens there.
 var _shortcut := {}
 
 

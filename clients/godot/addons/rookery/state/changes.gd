@@ -9,8 +9,7 @@ const _Table := preload("table.gd")
 var time := 0
 ## The frame's structural changes, in order: removals with children before parents, then additions and schema changes with parents first.
 var steps: Array[_Step] = []
-## The frame's value changes to existing rows whose schema is unchanged. They are the bulk of a frame, so they are batched instead of
-## taking one object each.
+## The frame's value changes to existing rows with an unchanged schema. As the bulk of a frame, they are batched, not one object each.
 var updates: Array[_Updates] = []
 
 

@@ -3,8 +3,7 @@ extends RefCounted
 ##
 ## It never runs backwards or past the newest frame, and adapts to network changes by running up to 10% faster or slower.
 
-## The window whose fastest frame gives the offset between match time and local time. It is short because a take-over by another node
-## changes the offset abruptly.
+## The window whose fastest frame gives the offset of match time from local time. It is short, as a take-over shifts that abruptly.
 const LEAD_MS := 500.0
 const JITTER_MS := 3000.0
 const ARRIVALS_MAX := 200
@@ -14,8 +13,7 @@ const COVERED := 0.95
 const CATCH_UP_MS := 400.0
 const SLEW_MAX := 0.1
 
-## The arrival times of recent frames. [code]_leads[/code] has each frame's match time minus its arrival time: the higher, the faster it
-## came.
+## The arrival times of recent frames. [code]_leads[/code] has each one's match time minus its arrival time: higher means faster.
 var _arrivals := PackedFloat64Array()
 var _leads := PackedFloat64Array()
 ## The target offset of the displayed match time from local time. It is recomputed at the first read after a frame.

@@ -13,8 +13,7 @@ const CATCH_UP := 2
 const VIEW := 3
 const ROWS_MAX := 65536
 const CODE_BITS := 13
-## The bias added to the values in the lookup table [code]_codes[/code] to keep them non-negative, because a negative number cannot be
-## shifted.
+## The bias that keeps the values in the lookup table [code]_codes[/code] non-negative, because a negative number cannot be shifted.
 const CODE_BIAS := 256
 const NO_ROW := "it names a row that is not there"
 
@@ -55,8 +54,7 @@ class _Rows:
 	var all: Array[_Row] = []
 	var removed: Array[_Row] = []
 	var changed := []
-	## For each column that is not smooth (interpolated), the rows in which the last frame changed it. A catch-up frame does not provide
-	## this.
+	## For each column that is not smooth (interpolated), the rows where the last frame changed it. Catch-up frames do not give this.
 	var edited := {}
 	var added: Array[_Row] = []
 
@@ -76,8 +74,7 @@ func _init(schema: _Layout) -> void:
 				_codes[bits] = (((zigzag >> 1) ^ -(zigzag & 1)) + CODE_BIAS) * 16 + length
 
 
-## Applies the body of a state frame (kinds 0 to 3: step, rest, catch-up, view). If it is corrupt, the error is recorded in
-## [code]reader.damage[/code].
+## Applies a state frame's body (kinds 0 to 3: step, rest, catch-up, view). Corruption is recorded in [code]reader.damage[/code].
 func apply(kind: int, reader: _Reader) -> void:
 	was_view = kind == VIEW
 	was_catch_up = kind == CATCH_UP

@@ -21,8 +21,7 @@ func _init(schema: String) -> void:
 		tables.clear()
 
 
-## Returns the table with a name such as [code]cars[/code] or [code]cars.hand[/code], or null. For nested lists, which share a name, it
-## returns the outer one.
+## Returns the table with a name like [code]cars[/code] or [code]cars.hand[/code], or null. Nested lists share a name; the outer one wins.
 func find(name: String) -> _Table:
 	for table in tables:
 		if table.name == name:

@@ -58,8 +58,7 @@ func keep() -> bool:
 	return true
 
 
-## Matches the old and new items after the frame was applied, and moves each struct's dictionary to its new index. Returns false if they
-## cannot be matched.
+## Matches old and new items after a frame is applied, and moves each struct's dictionary to its new index. False if matching fails.
 func settle() -> bool:
 	var present := []
 	for entity: _Entity in entities:

@@ -40,8 +40,7 @@ func step(before: Array) -> void:
 	_strides = body.part.ways(before, body.values)
 
 
-## Records the correction that a server frame made to the row, so that it can be smoothed out. [code]before[/code] has the row's previous
-## values.
+## Records a server frame's correction to the row, so that it can be smoothed out. [code]before[/code] has the row's previous values.
 func correct(before: Array) -> void:
 	var fields := body.part.fields
 	if _errors.size() != fields.size() or _strides.size() != fields.size():

@@ -13,8 +13,7 @@ const DOUBLE := 7
 const DECIMALS: PackedFloat64Array = [1.0, 10.0, 100.0, 1e3, 1e4, 1e5]
 const NUMBER_LIMIT := 1e15
 const STEPS_LIMIT := 1 << 30
-## The tolerance by which a non-integer input may exceed a bound and still be accepted by the match. It is absolute for bounds up to 1, and
-## relative beyond that.
+## How far a non-integer input may exceed a bound and still be accepted by the match: absolute for bounds up to 1, relative beyond.
 const MARGIN := 2.4e-7
 const INT_LIMIT := 2147483648.0
 
@@ -37,8 +36,7 @@ class _Part:
 	var parts: Array
 	var low: float
 	var high: float
-	## The lower bound of the values that the match accepts; [code]most[/code] is the upper. The range may be wider than what can be
-	## packed.
+	## The lowest value that the match accepts; [code]most[/code] is the highest. The range may be wider than what can be packed.
 	var least: float
 	var most: float
 	## The field's quantization: [code]scale[/code] steps per [code]unit[/code].
@@ -80,8 +78,7 @@ func _init(channel: int, offer: int, types: Array) -> void:
 		_types.append(_Part.all_of(type))
 
 
-## Rounds the input's [code]rounded()[/code] fields in place, and returns whether [code]pack[/code] can encode it. Any other input is sent
-## as JSON.
+## Rounds the input's [code]rounded()[/code] fields in place. Returns whether [code]pack[/code] can encode it; if not, it goes as JSON.
 func prepare(input: Variant) -> bool:
 	return knows(input) and _prepare(_types[_place_of(input.type, _tags)], input, 1)
 

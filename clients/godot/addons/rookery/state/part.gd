@@ -82,8 +82,7 @@ func values_of(row: Variant) -> Array:
 	return paths.map(func(path: Array) -> Variant: return _Paths.read(row, path))
 
 
-## Rounds the table's rows in [code]state[/code] the way the node will. Rows that still equal the server's, in [code]truth[/code], are
-## skipped.
+## Rounds the table's rows in [code]state[/code] as the node will. Rows still equal to the server's, in [code]truth[/code], are skipped.
 func round_in(state: Dictionary, truth: Dictionary) -> void:
 	if table.parent < 0:
 		for at in paths.size():
@@ -113,8 +112,7 @@ func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
 			_Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
 
 
-## Multiplies the remaining corrections by [code]fade[/code], in place. One below a hundredth of the field's quantization step becomes
-## zero.
+## Multiplies the remaining corrections by [code]fade[/code], in place. One below 1% of the field's quantization step becomes zero.
 func fade_out(errors: PackedFloat64Array, fade: float) -> void:
 	for at in errors.size():
 		errors[at] *= fade

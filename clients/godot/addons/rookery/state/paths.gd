@@ -57,8 +57,7 @@ static func assign_structs(to: Dictionary, from: Dictionary, shape: Dictionary) 
 	return to
 
 
-## Deep-copies [code]from[/code] into [code]to[/code], and returns the result. Objects already in [code]to[/code] are updated in place
-## where possible.
+## Deep-copies [code]from[/code] into [code]to[/code], and returns the result. Existing objects are updated in place where possible.
 static func assign_all(to: Variant, from: Variant) -> Variant:
 	if to is Dictionary and from is Dictionary:
 		_keep_keys_of(to, from)

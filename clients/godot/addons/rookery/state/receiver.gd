@@ -51,8 +51,7 @@ func hear_message(message: Dictionary) -> void:
 		channel.is_stale = true
 
 
-## Applies a frame of synced state. Returns false if it is corrupt; the session then resumes on a new connection, which starts with a full
-## snapshot.
+## Applies a frame of synced state. Returns false if it is corrupt; the session then resumes on a new connection, with a full snapshot.
 func hear_frame(frame: PackedByteArray) -> bool:
 	var reader := _Reader.new(frame)
 	reader.bits(8)
@@ -91,8 +90,7 @@ func pace_of(match_id: String) -> float:
 	return channel.pace if channel and channel.copy.time <= channel.pace_until else 1.0
 
 
-## Builds a seat input from [code]data[/code], which it rounds in place. [code]shown[/code] is the match time on the player's screen, or
-## -1.
+## Builds a seat input from [code]data[/code], which it rounds in place. [code]shown[/code] is the match time on screen, or -1.
 func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	var channel := channel_of(match_id)
 	if not channel:
@@ -110,8 +108,7 @@ func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	return made
 
 
-## Checks whether the match will drop an input because one of its numbers is invalid. Returns the same dictionary as
-## [code]Packer.stray_number[/code].
+## Checks whether the match will drop an input for an invalid number. Returns the same dictionary as [code]Packer.stray_number[/code].
 func stray_number(match_id: String, data: Variant) -> Dictionary:
 	var channel := _find(match_id)
 	return channel.packer.stray_number(data) if channel and channel.packer else {}

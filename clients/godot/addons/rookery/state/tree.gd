@@ -106,8 +106,7 @@ func structs_of(updates: _Changes._Updates) -> Array:
 	return structs
 
 
-## Writes one field's new values to the rows in a batch of updates. [code]structs[/code] is the result of [code]structs_of[/code] for that
-## batch.
+## Writes one field's new values to the rows in a batch of updates. [code]structs[/code] is that batch's [code]structs_of[/code].
 func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Variant) -> void:
 	var name := field.name
 	if name:

@@ -182,8 +182,7 @@ impl Inputs {
         self.unshown.drain(..).for_each(|(_, call)| wire.done(call));
     }
 
-    /// Renumbers the pending inputs to start at `n`, the number that the match expects next. A gap in the numbers would block the seat's
-    /// inputs forever.
+    /// Renumbers the pending inputs to start at `n`, which the match expects next. A gap would block the seat's inputs forever.
     pub(super) fn renumber(&mut self, n: u64) {
         if self.open.front().map_or(self.last + 1, |input| input.n) <= n {
             return;

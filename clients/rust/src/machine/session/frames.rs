@@ -18,8 +18,7 @@ const FRAME_MIN: u64 = 1024;
 /// The largest header of a compact input, in bytes: the marker byte and four varints.
 const HEADER_MAX: usize = 41;
 
-/// Returns whether a frame from a node carries synced state, and so goes to [`Session::hear_state`] instead of being decoded as a
-/// [`Message`].
+/// Whether a node's frame carries synced state, and so goes to [`Session::hear_state`] instead of being decoded as a [`Message`].
 pub fn is_state_frame(frame: &[u8]) -> bool {
     frame.first() == Some(&MARK)
 }
@@ -127,8 +126,7 @@ impl Session {
         self.finish_step()
     }
 
-    /// Records whether a seat's match has synced state, from the result of [`seated_by`]. Call it after the seat has been created or
-    /// updated.
+    /// Records whether a seat's match has synced state, from the result of [`seated_by`]. Call it after creating or updating the seat.
     pub(super) fn note_seated(&mut self, seated: Option<(String, bool)>) {
         if let Some((target, is_synced)) = seated
             && let Some(seat) = self.seats.values_mut().find(|seat| seat.target == target)

@@ -35,9 +35,8 @@ enum Stage {
 }
 
 impl Session {
-    /// Lets the session move to the node that owns its matches. The driver must then keep its existing socket on an [`Effect::Connect`],
-    /// send each [`Effect::Say`] on the socket that the effect names, and after each step close the sockets for which
-    /// [`Session::has_socket`] is false.
+    /// Lets the session move to the node that owns its matches. The driver must then keep its socket on an [`Effect::Connect`], send each
+    /// [`Effect::Say`] on the socket it names, and after each step close the sockets for which [`Session::has_socket`] is false.
     #[must_use]
     pub fn with_shortcuts(mut self) -> Self {
         self.takes_shortcuts = true;
@@ -64,8 +63,7 @@ impl Session {
         matches!(shortcut.stage, Stage::Opening(_)).then_some(shortcut.socket)
     }
 
-    /// Handles a node's offer to move the session to one of `nodes`: opens a second socket to the first usable one, if the session can move
-    /// now.
+    /// Handles an offer to move the session to one of `nodes`: opens a second socket to the first usable one, if it can move now.
     pub(super) fn offer_shortcut(&mut self, nodes: &[String]) {
         let url = self.places().reachable(nodes).into_iter().next();
         let is_free = self.takes_shortcuts && self.shortcut.is_none() && self.wire.link.phase == Phase::Open;

@@ -152,8 +152,7 @@ impl Bodies {
         self.motions.values_mut().flatten().for_each(|leaf| leaf.stride = 0.0);
     }
 
-    /// Records how each predicted row moved in a prediction step. A row that the input spawned is drawn moving from where it was before the
-    /// tick.
+    /// Records how each predicted row moved in a step. A row that the input spawned is drawn moving from where it was before the tick.
     pub(super) fn step(&mut self, before: &Value, before_tick: Option<&Value>, after: &Value) {
         let mut last = std::mem::take(&mut self.motions);
         for part in &mut self.parts {
@@ -183,8 +182,7 @@ impl Bodies {
         })
     }
 
-    /// Records which predicted rows the server's state has. The keys in `renewed` now belong to different rows, so their motion is
-    /// discarded.
+    /// Records which predicted rows the server's state has. Keys in `renewed` now name different rows, so their motion is discarded.
     pub(super) fn hear(&mut self, truth: &Value, renewed: &[BodyId]) {
         let rows = self.parts.iter().flat_map(|part| part.owned(truth));
         self.known = rows.map(|(id, _)| id).collect();

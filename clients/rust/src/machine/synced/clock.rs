@@ -18,8 +18,7 @@ const SLEW_MAX: f64 = 0.1;
 
 #[derive(Debug, Default)]
 pub(super) struct Clock {
-    /// For each recent frame: its arrival time, and its match time minus that arrival time. The higher the second value, the faster the
-    /// frame came.
+    /// Each recent frame's arrival time, and its match time minus that. The higher the second value, the faster the frame came.
     arrivals: VecDeque<(f64, f64)>,
     /// The target offset of the displayed match time from local time.
     offset_ms: f64,

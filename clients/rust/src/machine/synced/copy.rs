@@ -216,8 +216,7 @@ impl SyncedCopy {
         Ok(mirror.row(paths::table(mirror.schema(), table)?, &keys))
     }
 
-    /// Returns the state to draw at `now`, in milliseconds: slightly delayed, with smooth fields interpolated and predicted rows at their
-    /// predicted values.
+    /// Returns the state to draw at `now` (ms): slightly delayed, with smooth fields interpolated and predicted rows as predicted.
     pub fn at(&mut self, now: f64) -> Value {
         let Some(mirror) = &self.mirror else {
             self.shown.draw_nothing();

@@ -117,8 +117,7 @@ impl Events {
         })
     }
 
-    /// Queues the removal of all rows but the root on a change of match, since another match's rows are different rows even if their keys
-    /// are the same.
+    /// Queues the removal of all rows but the root when the match changes, since another match's rows differ even with the same keys.
     pub(super) fn leave_match(&mut self) {
         if !self.name.is_empty() {
             let rows = std::mem::take(&mut self.rows).into_iter();

@@ -19,8 +19,7 @@ type Names = BTreeMap<usize, String>;
 /// Maps a list index after the frame to the index that its item had before.
 type Origins = BTreeMap<usize, usize>;
 
-/// Returns the old indexes of the removed items, and the indexes of the added items. An item that replaces another at the same index counts
-/// as a change instead.
+/// Returns the old indexes of removed items, and the indexes of added ones. A replacement at the same index counts as a change instead.
 pub(super) fn gone_and_came(table: &TableSchema, before: &Items<'_>, after: &Items<'_>) -> (Vec<usize>, Vec<usize>) {
     let names = |path: &[String]| {
         let name = |item: &Value| paths::at(item, path).map(Value::to_string).unwrap_or_default();

@@ -75,8 +75,7 @@ pub(super) fn fade(since: f64, now: f64) -> f64 {
 }
 
 impl Leaf {
-    /// Creates a `Leaf` for each field of a table's rows. That includes fields with their own visibility rule, which are stored as tables
-    /// without keys.
+    /// Creates a `Leaf` for each field of a table, including those with their own visibility rule, which are stored as keyless tables.
     pub(super) fn all(schema: &Schema, table: usize) -> Vec<Leaf> {
         let table = &schema.tables()[table];
         let leaf = |field: &Field| Leaf {

@@ -141,8 +141,7 @@ impl Past {
     }
 }
 
-/// Returns the index of the table that a change concerns, if that table has smooth fields. The name alone is ambiguous, because nested
-/// lists share one.
+/// Returns the index of a change's table, if it has smooth fields. The name alone is ambiguous, because nested lists share one.
 fn smooth_table(schema: &Schema, change: &Change) -> Option<usize> {
     schema.tables().iter().enumerate().position(|(index, table)| {
         table.name == *change.table

@@ -67,8 +67,7 @@ pub(super) fn table(schema: &Schema, name: &str) -> Result<usize, StateError> {
     })
 }
 
-/// Converts a number to a field's JSON value. For an `int` field it is rounded to an integer, or it would not deserialize into the
-/// application's type.
+/// Converts a number to a field's JSON value. It is rounded for an `int` field, or it would not deserialize into the application's type.
 pub(super) fn number(field: &Field, number: f64) -> Value {
     match field.kind {
         FieldKind::Int => (field.kind.round(number) as i64).into(),

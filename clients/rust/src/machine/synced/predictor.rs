@@ -49,8 +49,7 @@ pub struct Predictor<R, I> {
     /// The version of the `SyncedCopy` at the last call of `look`.
     version: u64,
     found: Option<Found>,
-    /// The row's [`Mirror::life`](rookery_state::Mirror::life) at the last call of `look`. It changes when the row is deleted and
-    /// recreated.
+    /// The row's [`Mirror::life`](rookery_state::Mirror::life) at the last `look`. It changes when the row is deleted and recreated.
     life: Option<u64>,
     overlay: Option<Overlay>,
     row: Option<R>,
@@ -143,8 +142,7 @@ impl<R, I> Predictor<R, I> {
         }
     }
 
-    /// Sets the function that simulates one match tick on the predicted rows. It runs after each input, so `hz` must be the match's tick
-    /// rate.
+    /// Sets the function that simulates one tick on the predicted rows. It runs after each input, so `hz` must be the match's tick rate.
     pub fn set_tick(&mut self, tick: impl FnMut(&mut R) + Send + 'static) {
         self.rules.tick = Some(Box::new(tick));
     }

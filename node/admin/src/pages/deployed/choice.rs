@@ -67,8 +67,7 @@ impl Wanted<'_> {
         found.unwrap_or(Choice::Missing)
     }
 
-    /// Whether the request suggests that `retained` is stale: the browser may have been served by a node that knows a later deploy or
-    /// rollback.
+    /// Whether the request suggests that `retained` is stale: a node that knows a later deploy or rollback may have served the browser.
     pub(super) fn suggests_lag(&self, retained: &Retained, choice: &Choice<'_>) -> bool {
         let active = retained.active.as_ref().map(ReleaseId::of);
         let moves = matches!(self.purpose, Purpose::Open | Purpose::Worker) && self.pin.is_some() && self.pin != active;

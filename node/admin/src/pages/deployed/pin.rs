@@ -1,6 +1,5 @@
-//! Works out which game release a request's page belongs to: from a cookie that was set with the document, or from a path below
-//! `_release/`. The page's files are never rewritten, since an added `<base>` or script would break routers, links to fragments and
-//! security policies.
+//! Works out which game release a request's page belongs to, from a cookie set with the document or a path below `_release/`. The page's
+//! files are never rewritten, since an added `<base>` or script would break routers, links to fragments and security policies.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -78,8 +77,7 @@ impl Purpose {
     }
 }
 
-/// Whether a path may be an HTML document, judging by its extension. A picture or a download opened in another tab must not switch the page
-/// to another release.
+/// Whether a path's extension suggests an HTML document. A picture or download opened in another tab must not switch the page's release.
 fn may_be_document(path: &str) -> bool {
     mime_guess::from_path(path)
         .first_raw()

@@ -39,8 +39,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// How long to wait for unreachable matches. A frozen node is declared dead within this time, and its matches move to other nodes.
 const REACHED_WITHIN: Duration = Duration::from_secs(15);
 
-/// The most rounds of upgrading matches that have appeared in the meantime. It is bounded because a setting may keep starting matches with
-/// another version.
+/// The most rounds of upgrading matches that appeared meanwhile, since a setting may keep starting matches with another version.
 const ROUNDS_MAX: u32 = 5;
 
 /// The most distinct warnings that are printed. The `--json` output has all of them.
@@ -129,8 +128,7 @@ struct Rollout<'a> {
     ended: BTreeSet<MatchId>,
     left: usize,
     unreached: Vec<LeftMatch>,
-    /// The error of each parked or sleeping match that refused the upgrade. Such an error does not show a fault in the new version, so it
-    /// does not stop the rollout.
+    /// The error of each parked or sleeping match that refused the upgrade. It shows no fault in the new version, so the rollout goes on.
     refused_at_rest: BTreeMap<MatchId, String>,
     sleeping: u64,
     failed: BTreeMap<MatchId, String>,

@@ -16,8 +16,7 @@ use tokio::time::{Instant, timeout};
 /// The head start of each address before the next is tried in parallel. Twice the duration of the last successful connect is added to it.
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// How long a fallback address that answered is tried first. After that the resolver's order applies again, in which a primary may come
-/// first.
+/// How long a fallback address that answered is tried first. Then the resolver's order applies again, which may put a primary first.
 const PREFERRED_FOR: Duration = Duration::from_secs(30);
 
 /// Remembers how the last connection to one host name went: how long it took, and which fallback address answered.

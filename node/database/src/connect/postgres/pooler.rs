@@ -84,8 +84,7 @@ mod tests {
 
     use super::*;
 
-    /// Simulates a pooler with these idle sessions, and returns whether the probe's steps detect it. Session 0 is taken to have answered
-    /// the first step.
+    /// Whether the probe's steps detect a simulated pooler with these idle sessions. Session 0 is taken to have answered the first step.
     fn reveals(steps: &[Step], idle: &[u8], lend: fn(&mut VecDeque<u8>) -> Option<u8>) -> bool {
         let (mut idle, mut held) = (VecDeque::from(idle.to_vec()), None);
         steps[1..].iter().any(|step| match step {

@@ -12,8 +12,7 @@ use super::addresses::Addresses;
 use crate::connect::advice::is_about_encryption;
 use crate::error::StoreError;
 
-/// The size of each connection's cache of prepared statements. It exceeds the number of statements in the store, so that none is prepared
-/// twice on a connection.
+/// The size of each connection's prepared-statement cache. It exceeds the store's number of statements, so none is prepared twice there.
 const STATEMENTS_KEPT: &str = "1024";
 
 /// The parameters of a URL that sqlx knows.

@@ -166,8 +166,7 @@ impl Worker {
         home.push_always(Command::GivenBack(match_id, parcel));
     }
 
-    /// Takes a match back on its home thread, and requeues the commands that waited for it. `parcel` is `None` if the match no longer
-    /// exists.
+    /// Takes a match back on its home thread, and requeues the commands that waited for it. `parcel` is `None` if the match is gone.
     pub(super) fn given_back(&mut self, match_id: MatchId, parcel: Option<Box<Parcel>>) {
         if let Some(mut parcel) = parcel {
             parcel.owned.away_until.take_if(|_| !parcel.owned.is_leaving);

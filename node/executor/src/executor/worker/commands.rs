@@ -641,8 +641,7 @@ impl Worker {
         saved.unwrap_or(false)
     }
 
-    /// Removes a match that this node no longer owns. Sends `NotHere` to the gateways that are subscribed to it or have messages queued for
-    /// it.
+    /// Removes a match that this node no longer owns. Sends `NotHere` to the gateways that subscribe to it or have messages queued for it.
     pub(super) fn drop_room(&mut self, slot: usize) {
         let Some(owned) = self.rooms[slot].as_ref() else { return };
         let (match_id, epoch) = (owned.room.id(), owned.room.epoch());

@@ -44,8 +44,7 @@ enum Home {
     },
 }
 
-/// Identifies the room being stepped. Its worker needs this if the call takes long and the worker continues on a new thread without that
-/// room.
+/// Identifies the room being stepped. Its worker needs this if a long call makes it continue on a new thread without that room.
 struct Stepped {
     slot: usize,
     match_id: MatchId,

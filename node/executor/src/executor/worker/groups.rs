@@ -26,8 +26,7 @@ const COST_MAX: Duration = Duration::from_millis(2);
 /// larger groups would save little.
 const ROOMS_MAX: u32 = 8;
 
-/// How long a match's ticks must be continuously delayed by its group before it leaves the group. Its players' input pacing needs time to
-/// adapt to a change.
+/// How long a match's group must keep delaying its ticks before it leaves the group. Its players' input pacing needs time to adapt.
 const LEAVES_AFTER: Duration = Duration::from_secs(1);
 
 /// The offset between a match's clock and its thread's clock, which determines when the match ticks.
@@ -99,8 +98,7 @@ impl Phase {
     }
 }
 
-/// How many milliseconds the ticks of a match with this clock origin lag behind those of a match with origin 0. The pattern of ticks
-/// repeats every second.
+/// How many ms the ticks of a match with this clock origin lag behind those with origin 0. The pattern of ticks repeats every second.
 fn offset_ms(origin_ms: i64, tick_hz: u32) -> i64 {
     let (within_ms, hz) = (origin_ms.rem_euclid(1_000) as u64, u64::from(tick_hz));
     match hz {

@@ -28,8 +28,7 @@ impl Worker {
         }
     }
 
-    /// Throttles a mod's match if its modder is over the CPU or traffic quota. Exceeding the CPU quota also moves the match to a slow
-    /// thread.
+    /// Throttles a mod's match if its modder is over the CPU or traffic quota. Exceeding the CPU quota also moves it to a slow thread.
     pub(super) fn rest_in_debt(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;

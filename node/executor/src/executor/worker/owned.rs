@@ -137,8 +137,7 @@ impl Owned {
         view
     }
 
-    /// Removes from `effects` those that must wait for the database or the backup. Adds earlier ones whose database write has been
-    /// confirmed.
+    /// Removes from `effects` those that must wait for the database or the backup. Adds earlier ones whose database write is confirmed.
     pub(super) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
         self.room.hold(now_ms, effects);
         if let Some(replicating) = &mut self.replicating {

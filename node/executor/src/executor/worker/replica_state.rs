@@ -51,8 +51,7 @@ impl Replicating {
         }
     }
 
-    /// Updates the lag metric and wakes waiting callers after a loop iteration. Returns whether the pause reason that players see has
-    /// changed.
+    /// Updates the lag metric and wakes waiting callers after a loop iteration. Returns whether the pause reason shown to players changed.
     pub(super) fn report(&mut self, pass: Pass, callbacks: &dyn Callbacks) -> bool {
         let (lag, now_ms) = (self.primary.lag(), pass.moment.now_ms);
         if lag != self.lag {

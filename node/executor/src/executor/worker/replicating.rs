@@ -1,5 +1,4 @@
-//! The worker's side of replicating matches to another node. Their frames and effects go through a [`Primary`], which decides when they may
-//! be sent.
+//! The worker's side of replicating matches to another node. A [`Primary`] decides when their frames and effects may be sent.
 
 use std::time::Duration;
 
@@ -16,8 +15,7 @@ use crate::fence::Holds;
 use crate::primary::{OwnerInput, Pass, Primary};
 use crate::room::BackupRule;
 
-/// Replication timeouts are rounded up to a multiple of this many microseconds. Nearly all turn out to need no action, so one wake-up of
-/// the thread serves many.
+/// Replication timeouts are rounded up to a multiple of this many microseconds. Few need action, so one thread wake-up serves many.
 const GRID_US: u64 = 50_000;
 
 /// A room's next wake-up time, including its replication timeouts. `room_us` is when it would wake without replication.
@@ -107,8 +105,7 @@ impl Worker {
                 .is_some_and(|primary| primary.is_moving() || primary.machine().is_swapping())
     }
 
-    /// Defers an upgrade or freeze command while a compare-and-swap on the match's row is pending. Returns the command if it was not
-    /// deferred.
+    /// Defers an upgrade or freeze command while a compare-and-swap on the match's row is pending. Otherwise returns the command.
     pub(super) fn unless_swapping(&mut self, slot: Option<usize>, command: ControlCommand) -> Option<ControlCommand> {
         if let (Some(slot), ControlCommand::Upgrade { .. } | ControlCommand::Freeze { .. }) = (slot, &command) {
             // An answer that came in this pass may begin one.
@@ -176,8 +173,7 @@ impl Worker {
         }
     }
 
-    /// Stops replicating a match that is over. Its end is being written to its database row, and the backup drops its replica when it reads
-    /// that.
+    /// Stops replicating an ended match. Its end is being written to its database row, and the backup drops its replica on reading that.
     fn end_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         if let Some(replicating) = owned.replicating.take() {

@@ -23,8 +23,7 @@ const KEPT: usize = 64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TallyIndex(usize);
 
-/// One thread's unpublished metric counters, by module. Has an entry for each module with a match on this thread, and for some that had one
-/// earlier.
+/// One thread's unpublished metric counters, for each module with a match on this thread, and for some that had one earlier.
 #[derive(Default)]
 pub(super) struct Tallies {
     by_module: HashMap<String, TallyIndex>,

@@ -1,5 +1,4 @@
-//! The worker's side of recording whole matches. It passes on pieces of their recording buffers to be stored, and never waits for the
-//! writes.
+//! The worker's side of recording whole matches. It passes on pieces of their recording buffers to be stored, without waiting.
 
 use super::Worker;
 use super::owned::Owned;

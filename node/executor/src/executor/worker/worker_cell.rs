@@ -143,8 +143,7 @@ impl WorkerCell {
         }
     }
 
-    /// Starts the worker's thread, unless it runs or the executor has stopped. The thread inherits the caller's priority, and lowers it if
-    /// `lowers` is set.
+    /// Starts the worker's thread, unless it runs or the executor stopped. It inherits the caller's priority, and lowers it if `lowers`.
     fn start_thread(self: &Arc<Self>, lowers: bool) -> std::io::Result<()> {
         let mut current = self.shard.thread.lock();
         if current.is_some() || self.is_stopped() {

@@ -68,8 +68,7 @@ impl Writes {
         self.ending.as_ref().is_some_and(|ending| ending.is_written)
     }
 
-    /// Records that the final save of an ended match has begun. The save is kept for retries, since no later save would replace a failed
-    /// one.
+    /// Records that an ended match's final save has begun. The save is kept for retries, since no later save would replace a failed one.
     pub(super) fn save_last(&mut self, save: Save) {
         let ending = self.ending.get_or_insert_default();
         (ending.save, ending.is_saving) = (Some(save), true);

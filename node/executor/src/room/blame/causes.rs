@@ -27,8 +27,7 @@ struct Cause {
 pub(super) struct Causes {
     /// The player who caused each pending request. Holds at most twice as many entries as the match's outbox.
     requests: BTreeMap<EffectId, Cause>,
-    /// The player who caused the last requests that were refused because the outbox was full. Their answers arrive as follow-up events,
-    /// without an effect id.
+    /// The player who caused the last requests refused for a full outbox. Their answers arrive as follow-up events, without an effect id.
     refused: Option<Cause>,
 }
 

@@ -1,5 +1,4 @@
-//! Routes lossy mail between matches. It is sent at once to the match that recently had the target's name, so it does not wait for the
-//! database.
+//! Routes lossy mail between matches. It goes at once to the match that recently had the target's name, not waiting for the database.
 
 #![deny(clippy::disallowed_methods)]
 

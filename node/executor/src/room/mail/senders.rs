@@ -29,8 +29,7 @@ pub(super) fn stamp_of(message: &MailMessage) -> Stamp {
     }
 }
 
-/// If the manifest does not accept a message's sender, returns the event that refuses it without calling the match logic, and a line for
-/// the log.
+/// If the manifest does not accept a message's sender, returns the event that refuses it without calling the match logic, and a log line.
 pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage) -> Option<(Event, String)> {
     let is_kin = |MailSender { module, world }: &MailSender| {
         *module == game.part().start().module || kin.modules.contains(module) || world.is_some() && *world == kin.world

@@ -16,8 +16,7 @@ pub(in crate::room) const FORGET_EVERY_MS: u64 = 5_000;
 #[derive(Debug)]
 pub(super) struct Repeats {
     due_ms: u64,
-    /// The first effect that a restore from the save in progress would repeat. `saved` is the equivalent for the save that is in the
-    /// database.
+    /// The first effect that a restore from the save in progress would repeat. `saved` is the same for the save in the database.
     saving: Option<EffectId>,
     saved: Option<EffectId>,
 }

@@ -22,8 +22,7 @@ const RECORDS_BYTES_MIN: usize = 256 << 10;
 /// The estimated overhead of one database row of event records, in bytes.
 const ROW_BYTES: usize = 256;
 
-/// A zone's stored event records are replaced by a new base snapshot if replaying them would take longer than this, as far as
-/// `matches.image_rate` allows.
+/// A new base snapshot replaces a zone's stored event records if their replay would take longer than this, as `matches.image_rate` allows.
 const REPLAY_MAX: Duration = Duration::from_secs(2);
 
 /// Tracks the size and replay time of the event records stored since a zone's last base snapshot.

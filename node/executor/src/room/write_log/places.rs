@@ -78,15 +78,13 @@ struct Gone {
 #[derive(Debug, Default)]
 pub(in crate::room) struct Places {
     claims: BTreeMap<PlayerId, Claim>,
-    /// Players who were seated without a prior claim, and whose arrival must still be written to the database. `arriving` has those whose
-    /// write is in flight.
+    /// Players seated without a prior claim, whose arrival is not yet written to the database. `arriving` has those being written.
     arrived: BTreeMap<PlayerId, Title>,
     arriving: BTreeSet<PlayerId>,
     /// Seated players whom the database assigns to another zone, each with the number of failed claims and the time of the next try.
     contested: BTreeMap<PlayerId, (u32, Option<u64>)>,
     gone: BTreeMap<PlayerId, Gone>,
-    /// If set, the zone frees all players that the database assigns to it but that the match no longer holds, once the writes up to this
-    /// event are done.
+    /// If set, once the writes up to this event are done, the zone frees the players that the database assigns to it but it no longer has.
     sweep_after: Option<u64>,
     /// The joins and transfers whose claim the database has answered, each with whether the claim succeeded.
     answered: Vec<(Waiter, bool)>,
@@ -120,8 +118,7 @@ impl Places {
         self.sweep_after = Some(part.event_no());
     }
 
-    /// Claims a player for this zone in the database, unless that is already done or in progress. `waiter` is answered once the database
-    /// has replied.
+    /// Claims a player for this zone in the database, unless that is done or in progress. `waiter` is answered once the database replies.
     pub(in crate::room) fn claim(&mut self, player: PlayerId, title: Title, waiter: Waiter) -> Claimed {
         let claim = self.claims.entry(player).or_insert(Claim {
             title,
@@ -305,8 +302,7 @@ impl Places {
             .min()
     }
 
-    /// Frees claims that expired unused, and retries those for seated players whom another zone holds. Returns the players who must lose
-    /// their seats.
+    /// Frees claims that expired unused, and retries those for seated players whom another zone holds. Returns the players to unseat.
     pub(in crate::room) fn wake(&mut self, now_ms: u64, part: &HostPart) -> Vec<PlayerId> {
         let is_over = |claim: &Claim| matches!(claim.stage, Stage::Got { until_ms } if now_ms >= until_ms);
         for player in Vec::from_iter(

@@ -11,8 +11,7 @@ use rookery_runtime::matches::part::HostPart;
 pub(super) struct Cast {
     /// The players and bots, each with an event number and a match time at which they held their seat.
     pub(super) members: Vec<(u64, u64, PlayerInfo)>,
-    /// The seat of the player who joined last, as long as only follow-up events of that join have come since. A player who is kicked in
-    /// that time is not listed.
+    /// The seat of the player who joined last, while only that join's follow-up events have come. A player kicked meanwhile is not listed.
     joining: Option<Seat>,
 }
 

@@ -31,8 +31,7 @@ const COMMITTED: &[&str] = &["rust", "c", "assemblyscript"];
 /// The environment variable with the paths of more components to test, separated by colons.
 const MORE: &str = "ROOKERY_CONFORMANCE";
 
-/// A generous CPU budget for each call, since interpreters need milliseconds for their first one. These tests check the answers, not the
-/// speed.
+/// A generous CPU budget per call, since an interpreter's first call takes milliseconds. These tests check answers, not speed.
 const CALL_CPU_US: u64 = 200_000;
 
 /// A component under test, with the language that its manifest states.
@@ -130,8 +129,7 @@ fn every_language_describes_the_same_module() {
     }
 }
 
-/// Every verb that the test match understands, and every kind of event, occurs in `conformance.txt`, so that none is implemented without a
-/// test.
+/// Every verb of the test match and every kind of event occurs in `conformance.txt`, so that none is implemented without a test.
 #[test]
 fn the_table_uses_every_import_and_every_export() {
     let table = table();

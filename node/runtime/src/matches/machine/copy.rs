@@ -37,8 +37,7 @@ impl Match {
         Some(take(self.uncopied.as_mut()?, &self.instance.state().part))
     }
 
-    /// Starts buffering the records of all events for the database, discarding any that were buffered before. An upgrade ends the
-    /// buffering.
+    /// Starts buffering all event records for the database, discarding any buffered before. An upgrade ends the buffering.
     pub fn begin_storing(&mut self) {
         self.unstored = Some(Box::new(Journal::after(self.part().event_no(), self.part().now_ms())));
     }
@@ -57,8 +56,7 @@ impl Match {
         Some(take(self.unstored.as_mut()?, &self.instance.state().part))
     }
 
-    /// Turns a copy that may lack the original's last events into a new incarnation. A match that is over stays as it is, since it has no
-    /// further outputs.
+    /// Turns a copy that may lack the original's last events into a new incarnation, unless the match is over and has no more outputs.
     pub fn reincarnate(&mut self, incarnation: u32, unix_now_ms: u64) {
         if self.is_running() {
             self.host().part = self.part().clone().resumed(incarnation, unix_now_ms);

@@ -112,8 +112,7 @@ fn check_guest(guest: &Guest, export: &'static str, kind: TrapKind, message: &st
     cut_off(guest, export, kind, message);
 }
 
-/// Calls the export, and asserts that it is aborted and that the guest's memory is as before. Returns the match, and its `HostPart` from
-/// before the call.
+/// Calls the export, and asserts that it is aborted with the guest's memory unchanged. Returns the match and its prior `HostPart`.
 fn cut_off(guest: &Guest, export: &'static str, kind: TrapKind, message: &str) -> (Stage, Vec<u8>) {
     let mut stage = with_history(guest, time_for(Some(kind)));
     let event = approach(&mut stage, export);

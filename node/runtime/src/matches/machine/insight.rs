@@ -54,8 +54,7 @@ impl Match {
         self.host().samples = Some(samples.sampler);
     }
 
-    /// Stops profiling and returns the samples. `None` if the match was not being profiled, or has changed to another version of its module
-    /// since.
+    /// Stops profiling and returns the samples. `None` if the match was not being profiled, or has changed its module version since.
     pub fn end_profile(&mut self) -> Option<Samples> {
         let (module, sampler) = (self.module.clone(), self.host().samples.take()?);
         Some(Samples { module, sampler })

@@ -87,8 +87,7 @@ impl Match {
         })
     }
 
-    /// Counts the time that the last events took. Returns whether a new base snapshot is due, in which case the caller must call
-    /// [`Match::renew_base`].
+    /// Counts the time that the last events took. Returns true if a new base snapshot is due; then call [`Match::renew_base`].
     pub fn note_event_time(&mut self, took: Duration) -> bool {
         let is_idle = self.part().human_count() == 0;
         self.state == State::Running

@@ -94,8 +94,7 @@ impl HostPart {
         requests.values().chain(owed.values()).map(|leaver| leaver.player)
     }
 
-    /// The `leave` calls that have failed, each with the event that retries it. The event is `None` if only an operator can finish the
-    /// `leave`.
+    /// The failed `leave` calls, each with the event that retries it, or `None` if only an operator can finish the `leave`.
     pub fn owed_leaves(&self) -> impl Iterator<Item = (Seat, PlayerId, Option<Event>)> {
         self.departures.owed.values().map(
             |&Leaver {
@@ -117,8 +116,7 @@ impl HostPart {
         self.departures.settle(effect)
     }
 
-    /// Records the result of a call for a leaving player: whether the call, or the write that it answers, has failed, and which requests it
-    /// has made.
+    /// Records the result of a call for a leaving player: whether it or the write it answers failed, and which requests it made.
     pub(crate) fn note_departure(&mut self, leaver: Leaver, has_failed: bool, effects: &[(EffectId, Effect)]) {
         // The belongings of a traveller are in the transfer.
         if has_failed && self.is_consistent() && leaver.reason != LeaveReason::Transferred {

@@ -11,8 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::HostPart;
 use crate::matches::seats::SeatState;
 
-/// How many players whose grace period has run out are remembered. The oldest are forgotten first. Each save of a zone includes them all,
-/// in about 20 KB.
+/// How many players with an expired grace period are remembered; the oldest are dropped. Each zone save has them all, in about 20 KB.
 const LAPSED_MAX: usize = 256;
 
 /// A seat whose grace period has run out.

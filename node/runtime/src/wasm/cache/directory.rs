@@ -37,8 +37,7 @@ impl Directory {
         ownership::Directory::open(&self.0)?.open_trusted(name)
     }
 
-    /// Evicts the least recently used cache files until the rest total at most `bytes_max`. Also removes unfinished files that killed
-    /// processes left behind.
+    /// Evicts least recently used cache files until at most `bytes_max` remain. Also removes unfinished files of killed processes.
     pub(super) fn trim(&self, bytes_max: u64) -> io::Result<()> {
         let paths = std::fs::read_dir(&self.0)?.filter_map(|entry| Some(entry.ok()?.path()));
         let (abandoned, paths): (Vec<_>, Vec<_>) = paths.partition(|path| is_abandoned(path));

@@ -134,8 +134,7 @@ impl Call {
         self.log_lines = 0;
     }
 
-    /// Counts an error or warning that the host has detected. One call may cause thousands, so occurrences of the same kind are summed
-    /// here.
+    /// Counts an error or warning that the host detected. One call may cause thousands, so those of the same kind are summed here.
     pub(crate) fn count(&mut self, kind: TroubleKind, example: &str) {
         match self.trouble.iter_mut().find(|it| it.kind == kind && it.place.is_none()) {
             Some(before) => before.count += 1,
@@ -154,8 +153,7 @@ impl Call {
         cpu_now.saturating_sub(*self.cpu_from.get_or_insert(cpu_now))
     }
 
-    /// The error message that the guest logged in its last host call, if any. SDKs report a panic or an exception this way just before they
-    /// trap.
+    /// The error that the guest logged in its last host call, if any. SDKs report a panic or exception this way just before they trap.
     pub(crate) fn last_words(&self) -> Option<&str> {
         let (level, line) = self.log.last()?;
         (*level == LogLevel::Error && self.logged_at > 0 && self.logged_at == self.host_calls).then_some(line)

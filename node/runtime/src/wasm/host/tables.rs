@@ -1,5 +1,4 @@
-//! Implements the imports of state.wit. `put` only collects rows; `matches::machine` applies them to the synced state when it commits the
-//! event.
+//! Implements the imports of state.wit. `put` only collects rows; `matches::machine` applies them when it commits the event.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::Linker;
@@ -9,8 +8,7 @@ use super::HostState;
 /// The interface's name, without its version.
 pub(crate) const INTERFACE: &str = "rookery:state/tables@";
 
-/// A special table index for `past`, with which the guest asks whether this call may `put` patches. Older nodes return nothing, as for any
-/// unknown table.
+/// The table index for `past` that asks whether this call may `put` patches. Older nodes return nothing, as for any unknown table.
 const MAY_PATCH: u32 = u32::MAX;
 
 /// A flag in the table index of `past`, which means that the call passes several keys.

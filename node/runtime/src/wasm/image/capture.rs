@@ -181,8 +181,7 @@ impl Capture {
         Some(Region::at(memory.addr() + top as usize, 1))
     }
 
-    /// Returns a view of the first `bytes` bytes of the guest's memory, which can be read at any later time. `None` unless the guest has
-    /// exactly one memory.
+    /// Returns a view of the first `bytes` bytes of guest memory, readable at any later time. `None` unless there is exactly one memory.
     pub(in crate::wasm) fn view(
         &self,
         store: &mut Store<HostState>,

@@ -73,8 +73,7 @@ pub(super) struct Packages {
 }
 
 impl Packages {
-    /// Installs the callback through which the interpreter asks the host to load packages' WebAssembly. Does nothing if the interpreter
-    /// lacks the needed exports.
+    /// Installs the callback by which the interpreter has the host load packages' WebAssembly, if the interpreter has the exports for it.
     pub(super) fn serve(
         engine: &Engine,
         store: &mut Store<Evaluation>,

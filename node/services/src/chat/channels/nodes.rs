@@ -42,8 +42,7 @@ impl Channels {
         self.nodes.get(node).is_some_and(|node| node.acknowledged >= seq)
     }
 
-    /// Registers a run of another node, and sends it the full chat state if it is new. Returns false if a newer run of that node is already
-    /// known.
+    /// Registers a run of another node, and sends it the full chat state if it is new. False if a newer run of that node is known.
     pub(in crate::chat) fn add_node(&mut self, life: &NodeLife, out: &mut Vec<Effect>) -> bool {
         match self.nodes.get(&life.name).map(|node| node.generation) {
             Some(known) if known > life.generation => return false,

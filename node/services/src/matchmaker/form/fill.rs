@@ -66,8 +66,7 @@ pub(super) fn fill(
     (filled.filter(|filled| !filled.groups.is_empty()).collect(), groups)
 }
 
-/// Assigns groups to seats that are already reserved for them. This happens when the answer to the reservation was lost, or the node that
-/// requested it died.
+/// Assigns groups to seats already reserved for them, as happens when the reservation's answer was lost or the requesting node died.
 fn adopt(rosters: &mut [Roster], conditions: &Conditions, groups: &mut Vec<Group>) {
     let mut awaited: BTreeMap<PlayerId, (usize, u32, Properties)> = BTreeMap::new();
     for (place, roster) in rosters.iter().enumerate() {
@@ -98,8 +97,7 @@ struct Roster<'a> {
     conditions: &'a Conditions,
     opening: &'a Opening,
     seats: usize,
-    /// The match's values of the `match_on` properties. `None` until a queue has sent it a player; until then its label is compared
-    /// instead.
+    /// The match's values of the `match_on` properties. `None` until a queue sends it a player; until then its label is compared.
     key: Option<Vec<String>>,
     /// The lowest and highest skill among the match's players.
     skills: Option<(f64, f64)>,

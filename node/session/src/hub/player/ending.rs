@@ -48,8 +48,7 @@ pub struct Ending {
 }
 
 impl Ending {
-    /// Builds the refusal for a join of this ended match. Its details must be valid in both encodings, so a binary result is written in
-    /// base64.
+    /// Builds the refusal for a join of this ended match. A binary result is in base64, so the details are valid in both encodings.
     pub(crate) fn refusal(&self) -> Refusal {
         let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", self.status.as_str());
         let refusal = match &self.reason {

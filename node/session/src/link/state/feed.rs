@@ -21,8 +21,7 @@ pub(super) struct StateCopy {
     pub(super) sight: Sight,
 }
 
-/// The work budgets of one match. Clients that get synced state as published values have a separate budget, so that they cannot slow down
-/// the others.
+/// A match's work budgets. Clients that get synced state as published values have their own, so they cannot slow down the others.
 #[derive(Default)]
 pub(super) struct Allowances {
     frames: Allowance,

@@ -12,8 +12,7 @@ use rookery_state::{Change, Key, Mirror, Replica};
 
 use crate::listener::Listener;
 
-/// The most rows that one client gets as published values. Its outbox has room for 4,096 keys across all matches, and a replaced row takes
-/// two.
+/// The most rows that a client gets as published values. Its outbox holds 4,096 keys across all matches, and a replaced row takes two.
 const ROWS_MAX: usize = 2_000;
 
 /// The published key under which the fields of the state's root are sent.

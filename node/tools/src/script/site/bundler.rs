@@ -33,8 +33,7 @@ const KNOWN: [(&str, &str, Option<&str>); 13] = [
 /// The text by which Rookery's Vite plugin is detected in a configuration. Both ways of importing the plugin contain it.
 const PLUGIN: &str = "rookery/vite";
 
-/// Parts of the error messages that Rookery's own build gives for imported JSX, style sheets and images. They show that a page needs a
-/// bundler.
+/// Parts of the errors that Rookery's own build gives for imported JSX, style sheets and images. They show that a page needs a bundler.
 const NEEDS_BUNDLER: [&str; 3] = ["JSX needs a bundler", "as a style sheet", "is no script"];
 
 /// A bundler that is configured or installed in `client/` or at the project's root.
@@ -45,8 +44,7 @@ pub struct Bundler {
     sign: String,
     /// Whether the bundler is in `client/`, or its settings name that folder.
     knows_client: bool,
-    /// Whether the bundler has a configuration file in `client/`, or one whose `root` names that folder. A configuration for Vitest alone
-    /// does not count.
+    /// Whether the bundler has a config file in `client/`, or one whose `root` names that folder. One for Vitest alone does not count.
     is_rooted_in_client: bool,
     has_plugin: bool,
 }

@@ -14,8 +14,7 @@ use super::document::Scripts;
 use super::{BOT, DIR, INDEX, MAIN, Site, bundler, is_a, is_source};
 use crate::script::{files_below, write};
 
-/// The name of the file that lists the last build's output, one path per line. The next build removes the listed files that it does not
-/// write.
+/// The name of the file that lists the last build's output, one path per line. The next build removes those that it does not write.
 const WRITTEN: &str = ".rookery-files";
 
 /// The package manifests and lock files, which are left out of the built page unless a document links to them.
@@ -201,8 +200,7 @@ fn resolved(file: &str, link: &str) -> String {
     parts.join("/")
 }
 
-/// Lists the files in `out` that the last build wrote. If there is no list, they are `m~*` and the accompanying `main.js`, which older
-/// builds wrote.
+/// Lists the files in `out` that the last build wrote. Without a list, they are older builds' `m~*` and the accompanying `main.js`.
 fn written_before(out: &Path) -> anyhow::Result<Vec<String>> {
     let list = std::fs::read_to_string(out.join(WRITTEN)).ok();
     let listed: Option<BTreeSet<&str>> = list.as_deref().map(|list| list.lines().collect());

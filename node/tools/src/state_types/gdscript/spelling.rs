@@ -93,8 +93,7 @@ pub(super) fn constants(values: &[String]) -> Vec<String> {
     })
 }
 
-/// Turns names into distinct identifiers with `make`. A name that is already its own identifier keeps it, regardless of its position in the
-/// list.
+/// Turns names into distinct identifiers with `make`. A name that is already its own identifier keeps it, wherever it is in the list.
 fn distinct(names: &[String], make: impl Fn(&str) -> String) -> Vec<String> {
     let wanted = |name: &String| make(&words(&spelled(name, names)).collect::<Vec<_>>().join(" "));
     let mut taken: BTreeSet<String> = names.iter().filter(|name| wanted(name) == **name).cloned().collect();

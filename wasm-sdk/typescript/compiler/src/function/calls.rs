@@ -103,8 +103,7 @@ impl Translator<'_> {
         self.complete_with(result, Origin::Unknown, spare);
     }
 
-    /// Chooses the helper that calls a built-in function, by where the callee came from. `get`, `has` and `push` with one argument have
-    /// helpers of their own.
+    /// Chooses the helper that calls a built-in function, by the callee's origin. `get`, `has` and one-argument `push` have their own.
     fn caller_of(&self, origin: Origin, count: u16) -> Helper {
         let common = [
             ("get", Helper::CallGet),

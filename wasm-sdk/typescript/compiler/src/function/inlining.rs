@@ -37,8 +37,7 @@ const ALL_STEPS_MAX: usize = 50_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Callees {
-    /// Only constant callees without branches, array patterns or callbacks. They need no bypass (a fast path with general code to fall back
-    /// on).
+    /// Only constant callees without branches, array patterns or callbacks. They need no bypass (a fast path with a general fallback).
     Plain,
     Any,
 }
@@ -54,8 +53,7 @@ pub(super) struct Inlined {
     callees: Callees,
     steps_left: usize,
     assignments: Vec<Assignment>,
-    /// The outer variables of the callees whose guards were hoisted out of the enclosing loop. The key is the callee and the number of its
-    /// compiled function.
+    /// The outer variables of callees whose guards were hoisted out of the enclosing loop, by callee and compiled function number.
     pub(super) opened: BTreeMap<(Value, u32), Vec<Operand>>,
 }
 
@@ -118,8 +116,7 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Runs `translate` within the inlining budget. Returns `None` and emits nothing if it fails, or if the function or the script would
-    /// grow too much.
+    /// Runs `translate` within the inlining budget. Gives `None` and emits nothing if it fails, or the function or script gets too big.
     pub(super) fn try_inlining(
         &mut self,
         steps_max: usize,
@@ -254,8 +251,7 @@ impl<'a> Translator<'a> {
         Some(())
     }
 
-    /// Records an edge to the jump target, and returns the branch depth: the number of open blocks before the target's. `None` for a
-    /// backward jump.
+    /// Records an edge to the jump target, and returns the branch depth (open blocks before the target's). `None` for a backward jump.
     fn add_edge(&mut self, active: &mut Activation, target: u32, base: usize) -> Option<u32> {
         let mut operands = if target == END {
             Vec::new()
@@ -292,8 +288,7 @@ impl<'a> Translator<'a> {
         (!edges.is_empty()).then(|| self.merge(edges))
     }
 
-    /// Translates the step at `index` of an inlined function, which may consume further steps. Returns the index of the last step
-    /// translated.
+    /// Translates the step at `index` of an inlined function, which may consume further steps. Returns the last translated index.
     fn inline_step(&mut self, active: &mut Activation, index: usize, inlined: &mut Inlined) -> Option<usize> {
         let unit = active.unit;
         match unit.steps[index].op {

@@ -11,8 +11,7 @@ use crate::layout::{UNINITIALIZED, float};
 use crate::translator::{Origin, Translator};
 use crate::values::{Value, int_of};
 
-/// A placeholder for the global object in the translator's map of known field values. It cannot collide, because no script can read a field
-/// of this value.
+/// Stands for the global object in the translator's map of known field values. It cannot collide, as no script can read its fields.
 const GLOBALS: u64 = UNINITIALIZED;
 
 impl Translator<'_> {
@@ -49,8 +48,7 @@ impl Translator<'_> {
         true
     }
 
-    /// Translates a call of a `Math` function without a JavaScript call. Returns `None` and emits nothing if the current call does not look
-    /// like one.
+    /// Translates a `Math` call without a JavaScript call. Returns `None` and emits nothing if the current call does not look like one.
     pub(super) fn math(&mut self, kind: CallKind, count: u16) -> Option<()> {
         let (description, count) = (self.script.description, usize::from(count));
         let callee = self.peek(count);
@@ -130,8 +128,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Emits `Math.hypot(a, b)` as V8 computes it. V8 divides both operands by the larger one, so that one square is 1 and the correction
-    /// term of its sum is 0.
+    /// Emits `Math.hypot(a, b)` as V8 computes it: both operands are divided by the larger, so one square is 1 and the correction is 0.
     fn hypot(&mut self, a: Expr, b: Expr) {
         // Their bits have the same order and need no branch. Those of NaN lie above infinity.
         let [a, b] = [a, b].map(|it| {

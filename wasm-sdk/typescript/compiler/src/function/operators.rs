@@ -259,8 +259,7 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Compares two values that must be numbers. Uses the instruction `codes.0` if both are known to be integers, and the float instruction
-    /// `codes.1` otherwise.
+    /// Compares two values that must be numbers: with `codes.0` if both are known integers, or else with the float instruction `codes.1`.
     fn as_numbers(&mut self, a: Value, b: Value, codes: (Code, Code)) -> Option<Expr> {
         if is_int(a) && is_int(b) {
             return Some(

@@ -50,8 +50,7 @@ fn ask_for(body: &mut Body, place: Register, helper: Expr) {
 }
 
 impl Translator<'_> {
-    /// Emits a lookup that gives `hit`, or the result of `helper` if any of `misses` is true. The helper may cause a fallback to the
-    /// interpreter.
+    /// Emits a lookup that gives `hit`, or `helper`'s result if any of `misses` is true. The helper may fall back to the interpreter.
     pub(super) fn look_up(&mut self, misses: Vec<Expr>, hit: Expr, helper: Expr) -> Value {
         let value = self.body.register(I64);
         self.body.unless(
@@ -155,8 +154,7 @@ impl Translator<'_> {
         self.push(element);
     }
 
-    /// Emits the lookup of the address to which a property or element will be written. The helper may add the property, so no guard may
-    /// follow.
+    /// Emits the lookup of the address at which to write a property or element. The helper may add the property, so no guard may follow.
     fn find_place(&mut self, cached: Option<(Vec<Expr>, Expr)>, helper: Expr) -> Register {
         self.values.settle(&mut self.body);
         let place = self.body.register(I32);

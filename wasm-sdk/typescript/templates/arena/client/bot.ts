@@ -5,10 +5,7 @@ import { autopilot, chooseFoe } from "../shared/autopilot.ts";
 import { fly, STEP_HZ } from "../shared/flying.ts";
 import { State } from "../shared/state.ts";
 
-/**
- * Plays as a bot. `rookery dev` calls this with the client of a new guest. It plays as the match's own bots do, but knows only what a
- * player sees.
- */
+/** Plays like the match's own bots, but knows only what a player sees. `rookery dev` calls this with the client of a new guest. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
   const synced = await sync(match, State);

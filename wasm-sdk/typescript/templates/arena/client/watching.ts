@@ -79,10 +79,7 @@ function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
   follow();
 }
 
-/**
- * Joins a match of a mod. It shows no links to watch and replay, because the server refuses both for a mod unless the operator has allowed
- * them.
- */
+/** Joins a mod's match. It shows no watch and replay links, since the server refuses both for a mod unless the operator allows them. */
 async function playMod(game: Rookery, module: string): Promise<Match<Types>> {
   Object.assign(element("mod"), { textContent: `Playing ${module.slice(0, 64)}`, hidden: false });
   element("back").hidden = false;

@@ -7,9 +7,7 @@ import type { State } from "./state.ts";
 /** The type of the thrust along one axis. It is `rounded`, so it takes fewer bytes. */
 const thrust = t.fixed(0.01).min(-1).max(1).rounded();
 
-/**
- * The input that a client sends for each step. The match gets only inputs that fit this schema. `aim` is where the gun points, in radians.
- */
+/** The input that a client sends for each step. The match gets only inputs that fit this schema. `aim` is the gun's angle in radians. */
 export const Inputs = t.tagged({ fly: t.struct({ x: thrust, y: thrust, aim: t.float().rounded(), fire: t.bool() }) });
 export type Controls = Infer<typeof Inputs>;
 

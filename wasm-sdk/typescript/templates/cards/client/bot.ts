@@ -9,10 +9,7 @@ import { State } from "../shared/state.ts";
 /** How often the bot looks at the table. Set it to the pace of your players. */
 const THINK_MS = 2000;
 
-/**
- * Plays as a bot: it plays the first card that fits, and visits the lobby after each round. `rookery load game` calls this with the client
- * of a new guest.
- */
+/** A bot that plays the first card that fits, and visits the lobby after each round. `rookery load game` gives it a new guest's client. */
 export async function play(game: Rookery<Modules>): Promise<void> {
   const backend = new Backend(game);
   const visitLobby = async () => {

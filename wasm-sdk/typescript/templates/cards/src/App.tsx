@@ -1,5 +1,4 @@
-// The app's root component. The URL decides which screen is shown, so a reload or a link leads back there: /quick, /ranked, /play/CODE or
-// /watch/CODE.
+// The app's root component. The URL picks the screen, so a reload or a link leads back there: /quick, /ranked, /play/CODE or /watch/CODE.
 
 import { type Match, RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";

@@ -2,10 +2,7 @@ import { PITCH, type Point } from "./running.ts";
 import type { Team } from "./state.ts";
 import type { Controls } from "./types.ts";
 
-/**
- * Returns the controls for a bot or a test. The runner goes around the ball until the ball is between it and the opposing goal, and then
- * kicks.
- */
+/** Returns the controls for a bot or test. The runner circles the ball until the ball is between it and the opposing goal, then kicks. */
 export function autopilot(runner: Point & { team: Team }, ball: Point): Controls {
   const toGoal = Math.atan2(-ball.y, (runner.team === "red" ? 1 : -1) * (PITCH.x + 1) - ball.x);
   const toBall = Math.atan2(ball.y - runner.y, ball.x - runner.x);

@@ -5,10 +5,7 @@ import type { Controls } from "./types.ts";
 export const STEP_HZ = 60;
 /** The precision of positions and velocities: they are multiples of this many metres. */
 export const GRAIN = 1 / 1024;
-/**
- * Half the length and width of the pitch. `GROUND` is the same for the ground around it, since players may cross the lines to get behind
- * the ball.
- */
+/** Half the pitch's length and width. `GROUND` is the same for the ground around it, as players may cross lines to get behind the ball. */
 export const PITCH = { x: 12, y: 7 };
 export const GROUND = { x: 14.5, y: 9 };
 export const GOAL = { depth: 1.6, halfWidth: 2.6 };

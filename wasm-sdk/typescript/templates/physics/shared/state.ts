@@ -4,10 +4,7 @@ import type { RigidBody } from "@dimforge/rapier2d";
 import { type Infer, t } from "rookery";
 import { GRAIN } from "./running.ts";
 
-/**
- * The type of a coordinate, in metres from the middle of the pitch. Clients interpolate it between two ticks, but not across the jump to a
- * kick-off.
- */
+/** A coordinate, in metres from the middle of the pitch. Clients interpolate it between ticks, but not across the jump to a kick-off. */
 const coordinate = t.fixed(GRAIN).smooth({ jump: 1 });
 /** A row's body in Rapier, which stays on the server. The match gives one to each row, so it needs no default. */
 const body = t.local<RigidBody>(null as never);

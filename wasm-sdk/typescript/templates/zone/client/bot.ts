@@ -4,10 +4,7 @@ import { name, type Types } from "rookery/game";
 import { State } from "../shared/state.ts";
 import { DIRECTIONS, type Direction, ROAD, STEP_MS, towards, WIDTH } from "../shared/world.ts";
 
-/**
- * Plays as a bot: it gathers gems, sells them in the town, and accepts any trade offer that it can. `rookery dev` calls this with the
- * client of a new guest.
- */
+/** A bot that gathers gems, sells them in town, and accepts any trade it can. `rookery dev` calls this with a new guest's client. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.enter<Types>(name);
   const synced = await sync(match, State);

@@ -9,8 +9,7 @@
 /// The period over which inputs' waiting times are collected before the client is told a new sending rate.
 const PERIOD_MS: u64 = 250;
 
-/// How many periods (8 s in all) the jitter estimate covers. It is their second highest value, so a single hiccup adds no delay, and a
-/// recurring one is covered.
+/// How many periods (8 s in all) the jitter estimate covers. It is their second highest value, so only recurring hiccups add delay.
 const PERIODS: usize = 32;
 
 /// The largest delay that counts as jitter. A longer one is a network stall or a pause of the client, and buffering for it would cost more
