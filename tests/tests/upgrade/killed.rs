@@ -42,16 +42,15 @@ async fn fill_and_kill(builder: Builder, kept: &Kept, folder: &str) {
     for (zone, written) in [
         ("plain/yard", "event from saves"),
         ("plain/field", "event from saves"),
-        ("vale/yard", "last_event from journals"),
-        ("vale/field", "last_event from journals"),
+        ("vale/yard", "last_event as event from journals"),
+        ("vale/field", "last_event as event from journals"),
     ] {
         let view = cluster.ops(0).match_view(zone).await;
-        let (id, event) = (
-            view["match"].as_str().expect("an id"),
-            view["event"].as_i64().expect("a number"),
-        );
+        let id = view["match"].as_str().expect("an id");
+        let (_, timeline) = cluster.ops(0).get(&format!("/v1/timelines/{id}")).await;
+        let event = timeline["last"].as_u64().expect("a number");
         let query = format!(
-            "select count(*) from (select {written} where match_id = '{id}') as written (event) where event >= {event}"
+            "select count(*) from (select {written} where match_id = '{id}') as written where event >= {event}"
         );
         until("the zone's last event is written", async || {
             (sql.number(&query).await > 0).then_some(())

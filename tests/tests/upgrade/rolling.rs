@@ -166,7 +166,7 @@ impl Regular {
         }
     }
 
-    /// None when the node leaves.
+    /// None when the round is cut short.
     async fn round(&self, client: &Client) -> Option<()> {
         match &self.habit {
             Habit::Walks(world) => {
@@ -219,13 +219,15 @@ fn next_input(joined: &Value) -> u64 {
     joined["n"].as_u64().expect("a number") + 1
 }
 
-/// The next push that fits; none when the node leaves first.
+/// The next push that fits; none when the node leaves first, or the match is reset.
 async fn heard(client: &Client, fits: impl Fn(&Value) -> bool) -> Option<Value> {
     loop {
         let push = client.next_push().await?;
         match push["type"].as_str().expect("a push has a type") {
             "session.going_away" => return None,
-            "match.reset" | "match.lost" | "match.failed" | "match.ended" => panic!("{push}"),
+            // A match without a backup has moved, as that of the mod does. The next round checks what it has counted.
+            "match.reset" => return None,
+            "match.lost" | "match.failed" | "match.ended" => panic!("{push}"),
             _ if fits(&push) => return Some(push),
             _ => {}
         }
