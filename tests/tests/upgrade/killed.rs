@@ -1,7 +1,10 @@
 //! Zones whose node was killed go on in this version: ordinary ones from their saves, and consistent ones from their journals. The node is
 //! of the released version, or of one whose files are kept.
 
+use std::collections::BTreeSet;
+
 use rookery_tests::harness::{Builder, Encoding, SqlConnection, TestCluster, until};
+use serde_json::json;
 
 use super::conversation::Conversation;
 use super::databases::{Beside, assert_nothing_is_refused};
@@ -14,11 +17,10 @@ const FIRST_FORMAT: u32 = 19;
 const FILLED: &str = "killed/filled.txt";
 const PLAYED_ON: &str = "killed/played_on.txt";
 
-const SETTINGS: [(&str, &str); 11] = [
+const SETTINGS: [(&str, &str); 10] = [
     ("cluster.secret", "the secret of a cluster whose database is kept"),
     ("cluster.profile", "lan"),
     ("cluster.timing", "short"),
-    ("matches.store_every", "1s"),
     ("worlds.plain.entry", "yard"),
     ("worlds.plain.zones.yard", "farm"),
     ("worlds.plain.zones.field", "farm"),
@@ -39,21 +41,15 @@ async fn fill_and_kill(builder: Builder, kept: &Kept, folder: &str) {
     assert_nothing_is_refused(&conversation.play(beside(FILLED), cluster.node(0), Encoding::Json).await);
 
     let mut sql = SqlConnection::open(cluster.store_url()).await;
-    for (zone, written) in [
-        ("plain/yard", "event from saves"),
-        ("plain/field", "event from saves"),
-        ("vale/yard", "last_event as event from journals"),
-        ("vale/field", "last_event as event from journals"),
-    ] {
-        let view = cluster.ops(0).match_view(zone).await;
-        let id = view["match"].as_str().expect("an id");
-        let (_, timeline) = cluster.ops(0).get(&format!("/v1/timelines/{id}")).await;
-        let event = timeline["last"].as_u64().expect("a number");
-        let query = format!(
-            "select count(*) from (select {written} where match_id = '{id}') as written where event >= {event}"
-        );
-        until("the zone's last event is written", async || {
-            (sql.number(&query).await > 0).then_some(())
+    for zone in ["plain/yard", "plain/field"] {
+        // The first save from now on may have been taken before the last input. A zone is saved only after an event.
+        let (ops, mut saves) = (cluster.ops(0), BTreeSet::new());
+        let id = ops.match_view(zone).await["match"].as_str().expect("an id").to_owned();
+        let saved = format!("select coalesce(max(event), 0) from saves where match_id = '{id}'");
+        until("the zone is saved twice more", async || {
+            ops.post(&format!("/v1/matches/{id}/signal"), json!({"data": 1})).await;
+            saves.insert(sql.number(&saved).await);
+            (saves.len() > 2).then_some(())
         })
         .await;
     }
