@@ -1,4 +1,4 @@
-//! Gives the fuzz targets in `fuzz/` access to this crate's decoders. It is not part of the public API. Each function takes arbitrary bytes
+//! Gives the fuzz targets in `tests/fuzz` access to this crate's decoders. It is not part of the public API. Each function takes arbitrary bytes
 //! from a peer, and panics if the decoder breaks an invariant. Each `…_seeds` function returns valid inputs as a seed corpus.
 
 mod written;

@@ -117,7 +117,7 @@ impl Members {
     }
 
     /// Returns whether there is no member, which is so only before the cluster has started.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.by_node.is_empty()
     }
 }

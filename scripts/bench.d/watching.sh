@@ -20,7 +20,7 @@ make_watched() {
     # On a timer as long as a step, 0.1 ms of lateness decides whether a bot makes two steps at once, which its buffer takes for jitter.
     sed -i "s|}, 1000 / STEP_HZ);|}, ${ROOKERY_BENCH_BOT_TIMER_MS:-4});|" "$project/client/bot.ts"
     "$peers_dir/node/node_modules/.bin/esbuild" "$project/client/bot.ts" --bundle --format=esm --log-level=error --tsconfig-raw='{}' \
-        --alias:rookery=./typescript/sdk/index.ts --alias:rookery/game="$project/name.js" \
+        --alias:rookery=./wasm-sdk/typescript/sdk/index.ts --alias:rookery/game="$project/name.js" \
         --alias:@rookery/client/state=./node/assets/state.js --outfile="$project.mjs"
 }
 

@@ -87,44 +87,35 @@ pub struct OperatorParts {
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
+    pub players: Arc<Players>,
+    pub deployer: Arc<Deployer>,
+    /// The node's ACME certificates, if it has any.
+    pub certificates: Option<Arc<Certificates>>,
 }
 
 /// Carries out operators' requests.
 pub struct Operator {
     parts: OperatorParts,
-    certificates: Option<Arc<Certificates>>,
     timelines: Timelines,
     tokens: Arc<Tokens>,
     audit: Arc<Audit>,
-    players: Option<Arc<Players>>,
-    deployer: Option<Arc<Deployer>>,
     missed: left::MissedCount,
 }
 
 impl Operator {
     pub fn new(parts: OperatorParts) -> Self {
         let replays = Arc::clone(parts.services.watching.replays());
-        let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone()).with_replays(replays);
+        let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone(), replays);
         let (context, store) = (&parts.context, parts.context.store());
         let tokens = Tokens::new(store.clone(), Some(Arc::clone(context.mods())));
         let audit = Audit::new(store.clone(), context.shared_metrics(), context.local().name.as_str());
         Self {
             parts,
-            certificates: None,
             timelines,
             tokens,
             audit,
-            players: None,
-            deployer: None,
             missed: Default::default(),
         }
-    }
-
-    /// Lets operators also see the node's ACME certificates, if it has any.
-    #[must_use]
-    pub fn with_certificates(mut self, certificates: Option<Arc<Certificates>>) -> Self {
-        self.certificates = certificates;
-        self
     }
 
     /// Spawns the tasks that read the named tokens and write the audit log.
@@ -132,20 +123,6 @@ impl Operator {
         let context = &self.parts.context;
         context.spawn(Arc::clone(&self.tokens).run());
         context.spawn(Arc::clone(&self.audit).run(context.config().ops.audit_for));
-    }
-
-    /// Enables the operators' routes about players.
-    #[must_use]
-    pub fn with_players(mut self, players: Arc<Players>) -> Self {
-        self.players = Some(players);
-        self
-    }
-
-    /// Enables the operators' routes about game releases.
-    #[must_use]
-    pub fn with_deployer(mut self, deployer: Arc<Deployer>) -> Self {
-        self.deployer = Some(deployer);
-        self
     }
 
     async fn row(&self, target: &str) -> Result<MatchRow, Refusal> {
@@ -249,8 +226,7 @@ impl Operations for Operator {
     }
 
     fn players(&self) -> Result<&Players, Refusal> {
-        let absent = || Refusal::new(ErrorCode::Unavailable, "no players are served here");
-        self.players.as_deref().ok_or_else(absent)
+        Ok(&self.parts.players)
     }
 
     fn ready(&self) -> Result<Option<String>, String> {
@@ -388,8 +364,9 @@ impl Operations for Operator {
             unanswered,
             local,
             silent: silent.unwrap_or_default(),
-            release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
+            release: self.parts.deployer.releases().active(),
             certificates: self
+                .parts
                 .certificates
                 .as_deref()
                 .map(Certificates::views)
@@ -716,12 +693,12 @@ impl Operations for Operator {
     }
 
     fn deployer(&self) -> Result<&Deployer, Refusal> {
-        let none = || Refusal::new(ErrorCode::Unavailable, "no releases are served here");
-        self.deployer.as_deref().ok_or_else(none)
+        Ok(&self.parts.deployer)
     }
 
     fn uncertified_domains(&self) -> Vec<String> {
         let views = self
+            .parts
             .certificates
             .as_deref()
             .map(Certificates::views)

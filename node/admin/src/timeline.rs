@@ -64,7 +64,7 @@ pub struct Timelines {
     matches: Arc<Matches>,
     store: Store,
     shelf: Shelf,
-    replays: Option<Arc<Replays>>,
+    replays: Arc<Replays>,
     replaying: Arc<Semaphore>,
     /// Admits the requests that only read the journal. It is separate so that they do not wait for a replay.
     reading: Arc<Semaphore>,
@@ -87,18 +87,12 @@ struct Replay {
 
 #[boxed]
 impl Timelines {
-    /// Attaches the replay service, which produces the clips that timelines show as a picture of the game.
-    pub(crate) fn with_replays(self, replays: Arc<Replays>) -> Self {
-        let replays = Some(replays);
-        Self { replays, ..self }
-    }
-
-    pub(crate) fn new(matches: Arc<Matches>, store: Store) -> Self {
+    pub(crate) fn new(matches: Arc<Matches>, store: Store, replays: Arc<Replays>) -> Self {
         Self {
             matches,
             shelf: Shelf::new(store.clone()),
             store,
-            replays: None,
+            replays,
             replaying: Arc::new(Semaphore::new(1)),
             reading: Arc::new(Semaphore::new(1)),
         }
@@ -262,8 +256,7 @@ impl Timelines {
             cursor: request.cursor,
         };
         let no_clips = || Refusal::new(ErrorCode::Unavailable, "no clips are made here");
-        let replays = self.replays.as_ref().ok_or_else(no_clips)?;
-        let clip = replays.clip(&row, &kept.whole, wanted).await?;
+        let clip = self.replays.clip(&row, &kept.whole, wanted).await?;
         Ok(ClipView {
             data: BASE64_STANDARD.encode(clip.data),
             until: clip.until,

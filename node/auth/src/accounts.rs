@@ -56,7 +56,7 @@ use super::rates::rate_limit_key;
 use super::recent::Recent;
 use super::repeat_window::RepeatWindow;
 use super::revoked::Revoked;
-use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens};
+use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, Tokens};
 
 const PASSWORD_LEN: std::ops::RangeInclusive<usize> = 8..=128;
 
@@ -284,7 +284,7 @@ impl Accounts {
 
     /// Makes a resume token for a player who has just shown an access token.
     #[cfg(test)]
-    pub(crate) fn resume_token(&self, token: &ResumeToken) -> String {
+    pub(crate) fn resume_token(&self, token: &crate::token::ResumeToken) -> String {
         self.tokens.resume(token, unix_s())
     }
 

@@ -87,12 +87,6 @@ impl Release {
     }
 }
 
-impl fmt::Display for Release {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.0", self.0, self.1)
-    }
-}
-
 /// A node's spare memory, match slots and processor time: how much it could still take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Headroom {

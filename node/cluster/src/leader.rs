@@ -18,7 +18,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-use rookery_config::{LeaseTimes, Timing};
+use rookery_config::LeaseTimes;
 use rookery_protocol::{NodeLife, NodeName};
 
 pub use self::task::Leader;

@@ -25,17 +25,6 @@ pub fn finds_nothing(database: &Database, args: &[Arg]) -> bool {
     matches!(database, Database::Postgres(_)) && args.iter().any(is_foreign)
 }
 
-/// Encodes bytes for JSON text, from which both databases can decode them.
-pub fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)].into());
-        text.push(DIGITS[usize::from(byte & 15)].into());
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -71,15 +71,9 @@ pub struct Executor {
 }
 
 impl Executor {
-    /// Creates an executor with this many match threads, plus the slow threads for heavy matches. [`Executor::start`] starts them; commands
-    /// that are sent earlier are queued.
-    pub(crate) fn new(threads: usize) -> Self {
-        Self::with_mods(threads, 0)
-    }
-
-    /// Creates an executor with `threads` match threads, plus `of_mods` threads for the matches of mods. Each of those also needs a lane (a
-    /// queue to this node's gateway).
-    pub fn with_mods(threads: usize, of_mods: usize) -> Self {
+    /// Creates an executor with `threads` match threads, the slow threads for heavy matches, and `of_mods` threads for the matches of mods.
+    /// Each needs a lane (a queue to this node's gateway). Commands that are sent before [`Executor::start`] are queued.
+    pub fn new(threads: usize, of_mods: usize) -> Self {
         Self {
             threads: Arc::new(Threads::new(threads, of_mods)),
             running: Arc::default(),

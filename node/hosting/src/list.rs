@@ -35,20 +35,6 @@ pub(super) type SharedPages = Mutex<SharedAnswers<ListQuery, Arc<OnceCell<Page>>
 
 #[boxed]
 impl Matches {
-    /// Live matches of the whole cluster, in the order of their ids, and the cursor for the next page.
-    ///
-    /// # Errors
-    /// `bad_message` for an invalid cursor.
-    pub(crate) async fn list(
-        &self,
-        module: Option<String>,
-        label: Vec<(String, String)>,
-        limit: Option<u32>,
-        cursor: Option<String>,
-    ) -> Result<(Vec<ListedMatch>, Option<String>), Refusal> {
-        Ok(self.page(&query_of(module, label, limit, cursor)?).await)
-    }
-
     /// Like [`Matches::page`], but cached: all callers with the same query within one period share one answer.
     pub async fn shared_page(&self, query: ListQuery) -> Page {
         let query_bytes = query.module.as_ref().map_or(0, String::len) + label_bytes(&query.label);

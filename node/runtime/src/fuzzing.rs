@@ -1,4 +1,4 @@
-//! Entry points for the fuzz targets in `fuzz/`; not part of the public interface. Each function takes bytes as an
+//! Entry points for the fuzz targets in `tests/fuzz`; not part of the public interface. Each function takes bytes as an
 //! author, an operator or another node might send them, and panics if the decoder breaks one of its guarantees. Each
 //! `…_seeds` function returns valid inputs.
 

@@ -340,15 +340,25 @@ impl Node {
         context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
         let http = optional.http.as_ref().map(TcpListener::local_addr).transpose()?;
         let acme = database::patiently(&config, &orders.end, || gateway::acme(&context, http)).await?;
-        let operator = Operator::new(operator_parts(&parts))
-            .with_certificates(acme.clone())
-            .with_deployer(Arc::clone(&parts.deployer));
-        let operator = Arc::new(operator.with_players(Arc::clone(&players)));
+        let operator = Arc::new(Operator::new(OperatorParts {
+            context: Arc::clone(&parts.context),
+            member: Arc::clone(&parts.member),
+            peers: parts.peers.clone(),
+            leader: Arc::clone(&parts.leader),
+            clocks: Arc::clone(&parts.clocks),
+            matches: Arc::clone(&parts.matches),
+            hub: Arc::clone(&parts.hub),
+            services: Arc::clone(&parts.services),
+            balancer: Arc::clone(&parts.balancer),
+            players: Arc::clone(&players),
+            deployer: Arc::clone(&parts.deployer),
+            certificates: acme.clone(),
+        }));
         operator.spawn_upkeep();
         let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
         let copies = Copies::in_folder(&config.node.data_dir.join("compressed"), Arc::clone(&metrics));
         let page = match &config.node.page_dir {
-            Some(dir) => rookery_admin::pages::folder::routes_with(dir, &config, copies),
+            Some(dir) => rookery_admin::pages::folder::routes(dir, &config, copies),
             None if config.node.demo_page => Default::default(),
             None => rookery_admin::pages::deployed::routes(&context, &releases, copies),
         };
@@ -666,20 +676,6 @@ impl Node {
 fn mark_ready(context: &NodeContext, member: &LocalMember) {
     context.cluster().set_state(MemberState::Ready);
     member.set_joined();
-}
-
-fn operator_parts(parts: &Parts) -> OperatorParts {
-    OperatorParts {
-        context: Arc::clone(&parts.context),
-        member: Arc::clone(&parts.member),
-        peers: parts.peers.clone(),
-        leader: Arc::clone(&parts.leader),
-        clocks: Arc::clone(&parts.clocks),
-        matches: Arc::clone(&parts.matches),
-        hub: Arc::clone(&parts.hub),
-        services: Arc::clone(&parts.services),
-        balancer: Arc::clone(&parts.balancer),
-    }
 }
 
 fn module_rules(config: &Config) -> Rules {

@@ -101,7 +101,7 @@ pub(super) fn build(
     let threads = executor_threads(context.config());
     let of_mods = threads.div_ceil(4);
     let (executor, lanes, fence) = (
-        Executor::with_mods(threads, of_mods),
+        Executor::new(threads, of_mods),
         Lanes::new(threads + of_mods),
         Fence::new(&context.config().timing()),
     );

@@ -24,7 +24,7 @@ use super::personal::marks::in_list;
 use super::personal::webhooks;
 use super::recorded::keeping;
 use super::sql::{Arg, Row, Sql, Transaction, args};
-use super::text::{hex, readable};
+use super::text::readable;
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
@@ -463,7 +463,7 @@ impl Serialize for InsertedRow<'_> {
             new.module,
             new.digest,
             new.durability,
-            hex(&new.params),
+            hex::encode(&new.params),
             new.seed as i64,
             new.limits,
             new.invited,
@@ -602,7 +602,10 @@ pub(super) async fn set_running(transaction: &mut Transaction, starts: &[SetRunn
 /// Ends matches and releases their names.
 pub(super) async fn finish(transaction: &mut Transaction, ends: &[Box<Finish>]) -> Result<Vec<Cas>, StoreError> {
     let rows = Arg::list(ends.iter().map(|end| {
-        let (outcome, reason) = (end.outcome.as_deref().map(hex), end.reason.clone().map(readable));
+        let (outcome, reason) = (
+            end.outcome.as_deref().map(hex::encode),
+            end.reason.clone().map(readable),
+        );
         (end.id, end.epoch, MatchStatus::from(end.status), outcome, reason)
     }));
     // A repeat is done too, but its webhook was enqueued the first time, and may be delivered and deleted by now.

@@ -14,7 +14,6 @@ use serde_json::json;
 
 use super::effects::EffectId;
 use super::sql::{Arg, Database, Row, Sql, Transaction, args};
-use super::text::hex;
 use super::text::is_storable;
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
@@ -322,7 +321,7 @@ impl Statement {
                     owner,
                     collection,
                     key,
-                    write.value.as_ref().map(|value| hex(value)),
+                    write.value.as_ref().map(|value| hex::encode(value)),
                     version,
                     expected
                 ])

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use serde_json::value::RawValue;
 
 use super::decode::is_json_text;
@@ -29,7 +29,7 @@ impl JsonText {
 
     /// Parses bytes into a tree; none if [`JsonText::from_bytes`] refuses them, or they are nested too deeply.
     pub fn tree_of(bytes: &[u8]) -> Option<serde_json::Value> {
-        serde_json::from_slice(bytes).ok().filter(|_| is_json_text(bytes))
+        is_json_text(bytes).then(|| serde_json::from_slice(bytes).ok())?
     }
 
     /// Returns the JSON text.
@@ -59,6 +59,7 @@ impl<'de> Deserialize<'de> for JsonText {
         if deserializer.is_human_readable() {
             return Ok(Self::from(&*Box::<RawValue>::deserialize(deserializer)?));
         }
-        Self::new(&String::deserialize(deserializer)?).ok_or_else(|| de::Error::custom("not one JSON value"))
+        // One value that cannot be passed on must not fail the other players' in the same message.
+        Ok(Self::or_string(&String::deserialize(deserializer)?))
     }
 }

@@ -163,7 +163,12 @@ impl<'a> Value<'a> {
             Self::Json(text) => serde_json::from_str(text).map_err(|_| wrong())?,
             Self::MsgPack(bytes) => from_msgpack(bytes).ok_or_else(wrong)?,
         };
-        Ok(serde_json::to_string(&object).expect("a map with string keys"))
+        // Sorting can bring the reserved key to the front.
+        let text = serde_json::to_string(&object).expect("a map with string keys");
+        match super::has_reserved_key(text.as_bytes()) {
+            true => Err(Fault::new(super::BadPayload::ReservedKey.to_string())),
+            false => Ok(text),
+        }
     }
 
     /// The value, which must be a list of strings.

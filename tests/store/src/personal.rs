@@ -45,7 +45,7 @@ async fn marked(store: &Store) -> BTreeSet<String> {
     for table in names {
         let mut sql = format!(
             "select 1 from {table} t where t::text ~ '{MARK}|{}'",
-            rookery_database::text::hex(MARK.as_bytes())
+            hex::encode(MARK.as_bytes())
         );
         if matches!(transaction.connection(), RawConnection::Sqlite(_)) {
             let columns = Sql::both(

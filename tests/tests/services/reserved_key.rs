@@ -88,6 +88,10 @@ async fn a_players_input_with_the_reserved_key_is_refused_and_the_timeline_opens
         assert!(refused.message.contains(KEY), "{}", refused.message);
     }
 
+    // The node sorts a ticket's properties, which would bring the key to the front.
+    let ticket = json!({"queue": "any", "properties": {"!": 1, "inner": {KEY: "1"}}});
+    assert_eq!(ben.ask("queue.join", ticket).await.unwrap_err().code, "bad_message");
+
     let signal = json!({"data": hostile});
     let (status, refusal) = cluster.ops(0).post(&format!("/v1/matches/{id}/signal"), signal).await;
     assert!(status == 400 && refusal.to_string().contains(KEY), "{refusal}");

@@ -43,14 +43,17 @@ enum Entry {
 }
 
 /// The routes of the folder, with a node's fallback and headers.
-pub fn routes_with(dir: &Path, config: &Config, copies: Arc<Copies>) -> Router {
+pub fn routes(dir: &Path, config: &Config, copies: Arc<Copies>) -> Router {
     let folder = Folder {
         dir: dir.to_owned(),
         fallback: Fallback::of(config),
         added: config.node.page_headers.clone(),
         copies,
     };
-    folder.routes()
+    Router::new()
+        .route("/", any(serve))
+        .route("/{*path}", any(serve))
+        .with_state(Arc::new(folder))
 }
 
 /// Joins an untrusted path to a directory, as [`paths::below`] does. A name that is not found is also looked for in other Unicode
@@ -69,22 +72,6 @@ pub fn below_in_any_spelling(dir: &Path, path: &str) -> Option<PathBuf> {
 }
 
 impl Folder {
-    fn plain(dir: &Path) -> Self {
-        Self {
-            dir: dir.to_owned(),
-            fallback: None,
-            added: PageHeaders::default(),
-            copies: Copies::beside_others(std::env::temp_dir(), Metrics::new()),
-        }
-    }
-
-    fn routes(self) -> Router {
-        Router::new()
-            .route("/", any(serve))
-            .route("/{*path}", any(serve))
-            .with_state(Arc::new(self))
-    }
-
     /// Answers a request for `path`. `None` if the folder serves nothing at this path.
     async fn answer(&self, path: &str, caching: &'static str, request: &Parts) -> Option<Response> {
         let (file, below) = inside(&self.dir, path).await?;

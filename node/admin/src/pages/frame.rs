@@ -198,7 +198,11 @@ mod tests {
     #[tokio::test]
     async fn every_file_of_the_game_is_in_a_sandbox_and_none_replaces_the_consoles() {
         let dir = tempfile::tempdir().unwrap();
-        let page = Page::Own(folder::routes(dir.path()));
+        let page = Page::Own(folder::routes(
+            dir.path(),
+            &rookery_config::Config::default(),
+            crate::pages::copies::Copies::beside_others(std::env::temp_dir(), rookery_base::metrics::Metrics::new()),
+        ));
         assert_eq!(get(&page, "/console/page.json").await.2, r#"{"url":null}"#);
         std::fs::create_dir(dir.path().join("console")).unwrap();
         for file in ["index.html", "a.svg", "metrics", "console/main.js"] {

@@ -155,8 +155,8 @@ mod tests {
         let mut written: Vec<_> = files().iter().map(|(path, _)| (*path).to_owned()).collect();
         written.sort();
         let mut there = crate::new::tests::files_below(&sdk);
-        there.retain(|path| !path.starts_with("tests/"));
-        for name in ["protocol", "rules", "state"] {
+        there.retain(|path| !path.starts_with("tests/") && !path.starts_with("typescript/"));
+        for name in ["protocol", "protocol/rules", "protocol/state"] {
             let files = crate::new::tests::files_below(&sdk.join("..").join(name)).into_iter();
             let needed = files.filter(|path| path.starts_with("src/") || path == "Cargo.toml");
             there.extend(needed.map(|path| format!("{name}/{path}")));

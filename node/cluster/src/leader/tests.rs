@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
+use rookery_config::Timing;
+
 use super::*;
 
 const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;

@@ -196,7 +196,7 @@ impl SharedThread {
         let metrics = Metrics::new();
         let recorder = Recorder::new(&metrics);
         let callbacks: Arc<dyn Callbacks> = Arc::clone(&recorder) as _;
-        let executor = Executor::new(1);
+        let executor = Executor::new(1, 0);
         executor
             .start(&callbacks, &Fence::default(), &TaskTracker::new())
             .unwrap();

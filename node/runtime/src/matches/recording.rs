@@ -176,6 +176,7 @@ impl Recording {
     }
 
     /// Compiles the recording's component, and sets the match up at the starting snapshot for replay.
+    #[cfg(test)]
     pub(crate) fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
         self.play_on(&engine.compile(&self.component).map_err(UnplayableError::Module)?)
     }

@@ -57,7 +57,7 @@ const LIST_WITHIN: Duration = Duration::from_secs(1);
 
 /// What a session wants to find or create.
 #[derive(Debug)]
-pub struct QuickPlayRequest {
+pub(crate) struct QuickPlayRequest {
     pub module: String,
     pub label: Vec<(String, String)>,
     pub params: Payload,

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 use super::Board;
 use super::bans::ranked;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
-use crate::text::hex;
 use crate::{Store, StoreError};
 
 /// Ranks up to this one are always exact. Higher ones may be estimates.
@@ -177,7 +176,7 @@ pub(super) fn ahead(row: &Row) -> Result<u64, StoreError> {
 /// Logs that scores have taken or left these sort keys, in the transaction that changes the scores. No sort key may occur twice.
 pub(crate) async fn write_moves(transaction: &mut Transaction, moves: &[(Vec<u8>, i64)]) -> Result<(), StoreError> {
     if !moves.is_empty() {
-        let rows = Arg::list(moves.iter().map(|(place, change)| (hex(place), change)));
+        let rows = Arg::list(moves.iter().map(|(place, change)| (hex::encode(place), change)));
         let tag: i64 = rand::random();
         transaction.change(&INSERT_MOVES, vec![rows, tag.into()]).await?;
     }
@@ -210,7 +209,7 @@ async fn add(
     transaction: &mut Transaction,
     changes: BTreeMap<Vec<u8>, i64>,
 ) -> Result<Vec<(Vec<u8>, i64)>, StoreError> {
-    let rows = Arg::list(changes.iter().map(|(place, change)| (hex(place), change)));
+    let rows = Arg::list(changes.iter().map(|(place, change)| (hex::encode(place), change)));
     let rows = transaction.rows(&ADD, vec![rows]).await?;
     let mark = |row: &Row| Ok((row.get("place")?, row.get("size")?));
     rows.iter().map(mark).collect()
@@ -222,7 +221,7 @@ async fn even_out(transaction: &mut Transaction, sizes: Vec<(Vec<u8>, i64)>) -> 
     for (mark, size) in sizes {
         if size < STRETCH_MIN && mark != ORIGIN {
             // Its size becomes a move, which then lies in the stretch before it.
-            joined.push(hex(&mark));
+            joined.push(hex::encode(&mark));
             moves.push((mark, size));
             continue;
         }

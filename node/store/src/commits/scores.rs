@@ -12,7 +12,6 @@ use crate::boards::bans::{bans, placed};
 use crate::boards::{board_of, write_moves};
 use crate::sanctions::in_force;
 use crate::sql::{Arg, Sql, Transaction};
-use crate::text::hex;
 use crate::tombstones::Excluded;
 
 /// Reads leaderboard definitions, with a shared lock that keeps them from changing. Each input row is `[namespace, board]`.
@@ -178,7 +177,7 @@ pub(super) async fn write(
             moves.extend(was.map(|was| (was.place.clone(), -1)));
             moves.push((now.place.clone(), 1));
         }
-        let (score, at_ms, data, place) = (now.score, now.at_ms, now.data, hex(&now.place));
+        let (score, at_ms, data, place) = (now.score, now.at_ms, now.data, hex::encode(&now.place));
         changed.push((namespace, board, owner, period, bucket, score, at_ms, data, place));
     }
     if !changed.is_empty() {

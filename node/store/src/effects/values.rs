@@ -7,7 +7,6 @@ use rookery_rules::values::{Columns, Locked};
 
 use crate::StoreError;
 use crate::sql::{Arg, Database, Sql, Transaction};
-use crate::text::hex;
 use crate::tombstones::Excluded;
 use crate::values::{DELETE_ANYTHING, ValueChange, WRITE_ANYTHING, WriteOutcome, key_columns, may_be_in, new_version};
 
@@ -73,7 +72,7 @@ pub(crate) async fn write(
     for (columns @ [module, owner, collection, key], locked) in values {
         match (&locked.version, &locked.written) {
             _ if erased.has(owner) => absent.push(columns),
-            (Some(version), Some(value)) => written.push((module, owner, collection, key, hex(value), version)),
+            (Some(version), Some(value)) => written.push((module, owner, collection, key, hex::encode(value), version)),
             (Some(_), None) => {}
             (None, _) => absent.push(columns),
         }

@@ -17,7 +17,6 @@ use serde_json::json;
 
 use super::held::{Held, HeldEnd, HeldMatch};
 use crate::sql::{Arg, Sql};
-use crate::text::hex;
 use crate::{Cas, ClaimError, Committed, MatchRow, Store, StoreError, relay};
 
 const ROWS_AT_ONCE: usize = 1_000;
@@ -276,7 +275,7 @@ fn values(row: &MatchRow) -> serde_json::Value {
         row.module,
         row.digest,
         row.durability,
-        hex(&row.params),
+        hex::encode(&row.params),
         row.seed as i64,
         row.limits,
         row.invited,

@@ -15,7 +15,6 @@ use super::removal::{add_to_total, evict};
 use super::{RecordedMatch, RecordingBound, recorded_match};
 use crate::personal::marks::in_list;
 use crate::sql::{Arg, Sql, Transaction, args};
-use crate::text::hex;
 use crate::{Store, StoreError, transact};
 
 /// The overhead in bytes charged for each piece's row. It counts against the size limits, so they also bound the number of rows.
@@ -201,7 +200,7 @@ async fn insert(transaction: &mut Transaction, numbered: &[(u64, &NewPiece)]) ->
     for &(number, new) in numbered {
         let (id, digest) = (new.match_id.to_string(), new.digest.map(|digest| digest.to_string()));
         if new.piece.len() <= LISTED_BYTES_MAX {
-            listed.push((id, number, new.epoch, digest, hex(&new.piece)));
+            listed.push((id, number, new.epoch, digest, hex::encode(&new.piece)));
         } else {
             let args = args![id, number, new.epoch, digest, new.piece.to_vec()];
             transaction.large_rows(&INSERT, args).await?;

@@ -28,7 +28,11 @@ fn project() -> TempDir {
 }
 
 async fn get(project: &TempDir, path: &str, more: &str) -> (u16, Vec<(String, String)>, String) {
-    let routes = Folder::plain(&project.path().join("dist")).routes();
+    let routes = routes(
+        &project.path().join("dist"),
+        &Config::default(),
+        Copies::beside_others(std::env::temp_dir(), rookery_base::metrics::Metrics::new()),
+    );
     fetch_from(routes, &format!("GET {path} HTTP/1.1{more}")).await
 }
 

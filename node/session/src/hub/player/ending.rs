@@ -38,7 +38,7 @@ impl From<Unrecorded> for Refusal {
 
 /// How a match ended.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Ending {
+pub(crate) struct Ending {
     pub status: MatchStatus,
     /// The result, as in `match.ended`. None for a player who was not in the match, or if the module is not stored any
     /// more.

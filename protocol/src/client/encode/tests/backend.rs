@@ -308,6 +308,7 @@ fn stored_json_with_a_reserved_key_is_passed_on_as_a_string() {
 fn text_that_would_break_its_frame_is_no_json_text() {
     for text in ["", "1,\"id\":2", "{", "1 2"] {
         assert_eq!(JsonText::new(text), None, "{text}");
-        assert!(peer::decode::<JsonText>(&peer::encode(&text)).is_err(), "{text}");
+        let of_peer: JsonText = peer::decode(&peer::encode(&text)).unwrap();
+        assert_eq!(serde_json::to_value(of_peer).unwrap(), text);
     }
 }

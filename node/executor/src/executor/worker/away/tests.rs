@@ -46,7 +46,7 @@ impl Threads {
     fn new() -> Self {
         let metrics = Metrics::new();
         let recorder = Recorder::new(&metrics);
-        let executor = Executor::new(1);
+        let executor = Executor::new(1, 0);
         let worker = |place| executor.worker(place, Arc::clone(&recorder) as Arc<dyn Callbacks>, Fence::default());
         let (home, slow) = (worker(Place::Home(0)), worker(Place::Slow(0)));
         Self {

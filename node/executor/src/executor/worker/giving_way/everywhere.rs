@@ -293,7 +293,7 @@ async fn no_match_misses_anything_wherever_its_neighbour_gives_way() {
     assert!(all.len() > 20, "the calls are not found any more: {all:?}");
     for place in all {
         *CHOSEN.lock() = Some(place.clone());
-        let (executor, recorder) = (Executor::new(1), Recorder::new(&Metrics::new()));
+        let (executor, recorder) = (Executor::new(1, 0), Recorder::new(&Metrics::new()));
         let callbacks: Arc<dyn Callbacks> = Arc::clone(&recorder) as _;
         (executor.start(&callbacks, &Fence::default(), &TaskTracker::new())).unwrap();
         let triplets = Triplets {

@@ -26,7 +26,7 @@ async fn beside(guest: Guest) -> (Executor, Arc<Recorder>) {
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let (odd, calm) = (guest.component(), Guest::new("calm").component());
     let (odd, calm) = (engine.compile(&odd).unwrap(), engine.compile(&calm).unwrap());
-    let (metrics, executor) = (Metrics::new(), Executor::new(1));
+    let (metrics, executor) = (Metrics::new(), Executor::new(1, 0));
     let recorder = Recorder::new(&metrics);
     let callbacks: Arc<dyn Callbacks> = Arc::clone(&recorder) as _;
     executor

@@ -45,7 +45,7 @@ impl Sleeper {
     fn of(guest: &Guest) -> Self {
         let engine = Engine::new(EngineConfig::default()).unwrap();
         let (module, metrics) = (engine.compile(&guest.component()).unwrap(), Metrics::new());
-        let (executor, recorder) = (Executor::new(1), Recorder::new(&metrics));
+        let (executor, recorder) = (Executor::new(1, 0), Recorder::new(&metrics));
         let callbacks = Arc::clone(&recorder) as Arc<dyn Callbacks>;
         let worker = executor.worker(Place::Home(0), callbacks, Fence::default());
         let (new, reply) = (Box::new(new_match(1, &module, &metrics)), oneshot::channel().0);

@@ -39,7 +39,7 @@ impl Thread {
             );
         let engine = Engine::new(EngineConfig::default()).unwrap();
         let (module, metrics) = (engine.compile(&guest.component()).unwrap(), Metrics::new());
-        let (executor, recorder, fence) = (Executor::new(1), Recorder::new(&metrics), Fence::default());
+        let (executor, recorder, fence) = (Executor::new(1, 0), Recorder::new(&metrics), Fence::default());
         fence.open_until(u64::MAX / 2);
         let worker = executor.worker(Place::Home(0), Arc::clone(&recorder) as _, fence.clone());
         let mut new = Box::new(new_match(1, &module, &metrics));
