@@ -68,6 +68,7 @@ fn sample(placeholder: &str) -> &'static str {
         "DURATION" | "DEADLINE" | "TIME" => "3s",
         "NAME" => "a",
         "CLASSES" => "view",
+        "KEY=AMOUNT" => "matches=3",
         "ADDRESS" | "HOST:PORT" => "127.0.0.1:1",
         // Numbers are names and files too.
         _ => "3",
@@ -277,6 +278,10 @@ async fn what_commands_print_for_scripts_has_every_field_that_it_had() {
             if order.starts_with("store migrate") {
                 // A later version has more migrations.
                 printed["to"] = printed["to"].is_u64().into();
+            }
+            if order.starts_with("player reset-code") {
+                // The code is random.
+                printed["code"] = printed["code"].is_string().into();
             }
             answers.push(json!({"exit": output.status.code(), "printed": printed}));
         }
