@@ -255,7 +255,6 @@ impl Timelines {
             until: request.until.unwrap_or(from).clamp(from, end),
             cursor: request.cursor,
         };
-        let no_clips = || Refusal::new(ErrorCode::Unavailable, "no clips are made here");
         let clip = self.replays.clip(&row, &kept.whole, wanted).await?;
         Ok(ClipView {
             data: BASE64_STANDARD.encode(clip.data),

@@ -10,7 +10,6 @@ use rookery_tools::dev;
 use rookery_tools::dev::outside::OutsidePage;
 use rookery_tools::script::{Mode, Script};
 
-use super::config::FileOption;
 use super::log_options::LogOptions;
 use super::new::BadArgument;
 
@@ -44,9 +43,9 @@ pub(super) struct Dev {
     /// Where players connect; peers' port is this + 1, operators' this + 2, a project's page this + 3 and + 4. 0 takes any that are free.
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
     port: u16,
-    /// More configuration, such as a world.
-    #[command(flatten)]
-    file: FileOption,
+    /// A TOML file with more configuration, such as a world. Configuration variables of the environment do not apply.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -69,7 +68,7 @@ impl Dev {
             page: self.page,
             nodes: self.nodes,
             port: self.port,
-            config: self.file.config,
+            config: self.config,
             log_level: self.log.level_or(LEVEL),
             log_format: self.log.log_format,
             opens_browser: !self.no_open && !is_component_alone && std::io::stdout().is_terminal(),

@@ -216,7 +216,7 @@ mod tests {
     fn releases_are_ordered_by_their_numbers() {
         let [old, new, major] = ["0.9.7", "0.10.0-rc.1", "1.0.0"].map(|version| Release::parse(version).unwrap());
         assert!(old < new && new < major);
-        assert_eq!(new.to_string(), "0.10.0");
+        assert_eq!(new, Release(0, 10));
         assert_eq!(
             [Release::parse(""), Release::parse("4"), Release::parse("a.b")],
             [None; 3]

@@ -321,7 +321,7 @@ impl Statement {
                     owner,
                     collection,
                     key,
-                    write.value.as_ref().map(|value| hex::encode(value)),
+                    write.value.as_ref().map(hex::encode),
                     version,
                     expected
                 ])

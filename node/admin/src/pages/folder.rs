@@ -15,7 +15,6 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use rookery_base::metrics::Metrics;
 use rookery_config::{Config, PageHeaders};
 use rookery_platform::paths;
 use tracing::warn;
@@ -50,10 +49,7 @@ pub fn routes(dir: &Path, config: &Config, copies: Arc<Copies>) -> Router {
         added: config.node.page_headers.clone(),
         copies,
     };
-    Router::new()
-        .route("/", any(serve))
-        .route("/{*path}", any(serve))
-        .with_state(Arc::new(folder))
+    folder.routes()
 }
 
 /// Joins an untrusted path to a directory, as [`paths::below`] does. A name that is not found is also looked for in other Unicode
@@ -72,6 +68,13 @@ pub fn below_in_any_spelling(dir: &Path, path: &str) -> Option<PathBuf> {
 }
 
 impl Folder {
+    fn routes(self) -> Router {
+        Router::new()
+            .route("/", any(serve))
+            .route("/{*path}", any(serve))
+            .with_state(Arc::new(self))
+    }
+
     /// Answers a request for `path`. `None` if the folder serves nothing at this path.
     async fn answer(&self, path: &str, caching: &'static str, request: &Parts) -> Option<Response> {
         let (file, below) = inside(&self.dir, path).await?;

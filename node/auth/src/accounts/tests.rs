@@ -77,7 +77,7 @@ async fn a_token_counts_on_every_node_until_the_sign_in_ends() {
     let tickets = a.guest(None, Some("Ana")).await.unwrap();
     let identity = b.authenticate(&tickets.access_token).await.unwrap();
     assert_eq!((identity.player, identity.name.as_str()), (tickets.player.id, "Ana"));
-    let resume = b.resume_token(&ResumeToken {
+    let resume = b.resume_token(&crate::token::ResumeToken {
         session: rookery_protocol::SessionId::from_parts(1, 2),
         identity: identity.clone(),
         attachment: 7,

@@ -15,7 +15,7 @@ use super::journal::{JournalError, Records};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::{DecodeError, HostPart};
 use super::recording_buffer::RecordingPiece;
-use crate::wasm::{Engine, Failure, Image, ImageError, Module, ModuleError};
+use crate::wasm::{Failure, Image, ImageError, Module, ModuleError};
 
 /// The start of every recording. The last byte is the version.
 const MAGIC: [u8; 8] = *b"rookrec\x01";
@@ -177,7 +177,7 @@ impl Recording {
 
     /// Compiles the recording's component, and sets the match up at the starting snapshot for replay.
     #[cfg(test)]
-    pub(crate) fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
+    pub(crate) fn play(&self, engine: &crate::wasm::Engine) -> Result<Playback, UnplayableError> {
         self.play_on(&engine.compile(&self.component).map_err(UnplayableError::Module)?)
     }
 

@@ -142,8 +142,12 @@ async fn only_a_browser_that_opens_a_path_of_the_app_gets_the_fallback() {
     std::fs::remove_dir_all(project.path().join("dist/v1")).unwrap();
     let ask = async |request: &str, accept: &str, has_playground| {
         let file = "index.html".into();
-        let mut folder = Folder::plain(&project.path().join("dist"));
-        folder.fallback = Some(Fallback { file, has_playground });
+        let folder = Folder {
+            dir: project.path().join("dist"),
+            fallback: Some(Fallback { file, has_playground }),
+            added: PageHeaders::default(),
+            copies: Copies::beside_others(std::env::temp_dir(), rookery_base::metrics::Metrics::new()),
+        };
         let routes = folder.routes();
         fetch_from(routes, &format!("{request} HTTP/1.1\r\naccept: {accept}")).await
     };
