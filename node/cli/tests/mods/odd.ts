@@ -1,5 +1,4 @@
-// A base game for the mod tests. It has the kinds of state and inputs that no template has, and names that need care in both TypeScript
-// and Rust.
+// A base with the kinds of state and inputs that no template has, and with names that need care in both languages.
 
 import { t } from "rookery";
 
