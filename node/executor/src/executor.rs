@@ -313,11 +313,12 @@ impl Executor {
         self.control(match_id, ControlCommand::Thaw { epoch });
     }
 
-    /// Switches a match to another version of its module, like [`Executor::upgrade`], with `how` selecting the mode. Returns the epoch and
+    /// Switches a match to another version of its module at an event boundary, in the mode `how`. The match then stays frozen until
+    /// [`Executor::thaw`] or [`Executor::drop_match`]. Returns the epoch and
     /// the match's previous version.
     ///
     /// # Errors
-    /// The same as for `Executor::upgrade`.
+    /// Why the match keeps its version: `match.refused` (with the `reason`), `unavailable`.
     pub async fn switch(&self, match_id: MatchId, module: Module, how: Switch) -> Result<(u64, Digest), Refusal> {
         let (reply, answer) = oneshot::channel();
         self.control(match_id, ControlCommand::Upgrade { module, how, reply });
@@ -327,7 +328,7 @@ impl Executor {
     /// Saves a match's state so that another version of its module can be tried on it. The match keeps running.
     ///
     /// # Errors
-    /// As [`Executor::upgrade`].
+    /// As for [`Executor::switch`].
     pub async fn save_for(&self, match_id: MatchId, module: Module) -> Result<Portable, Refusal> {
         let saved = self.ask(match_id, |reply| ControlCommand::SaveFor { module, reply });
         saved.await.ok_or_else(busy)?
