@@ -11,7 +11,7 @@ use super::super::journal::{Journal, Recorded, Records};
 use super::super::machine::IncludeRing;
 use super::super::part::{Admission, StartRecord};
 use super::*;
-use crate::wasm::{EngineConfig, Module};
+use crate::wasm::{Engine, EngineConfig, Module};
 
 const ARENA: &[u8] = include_bytes!("../../../../../examples/arena/arena.wasm");
 const VILLAGE: &[u8] = include_bytes!("../../../../../examples/village/village.wasm");
