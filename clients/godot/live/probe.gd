@@ -1,5 +1,6 @@
 extends SceneTree
-## The Godot client's program for the test cases that all clients share. tests/clients/README.md describes its commands and reports.
+## The Godot client's program for the test cases that all clients share. tests/clients/README.md describes its commands
+## and reports.
 
 const Json := preload("res://addons/rookery/driver/json.gd")
 

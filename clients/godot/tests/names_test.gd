@@ -1,6 +1,6 @@
 extends "case.gd"
-## Checks that no type of the add-on has a name that a game may use. A game's `class_name Entity` hides a script's own type of that name,
-## and the script then does not compile.
+## Checks that no type of the add-on has a name that a game may use. A game's `class_name Entity` hides a script's own
+## type of that name, and the script then does not compile.
 
 
 func test_no_type_of_the_addon_has_a_name_that_a_game_may_use() -> void:

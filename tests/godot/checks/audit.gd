@@ -1,5 +1,6 @@
 extends Node
-## An autoload that tests add to the unchanged template. It simulates the player's input, measures what is drawn, and prints reports.
+## An autoload that tests add to the unchanged template. It simulates the player's input, measures what is drawn, and
+## prints reports.
 ##
 ## Orders: `auto` drives laps, `gas` holds a key, `coast` lets go, `halt` makes no more inputs, `measure` resets the
 ## counts, `shot FILE` saves a picture, and `quit`.
@@ -20,8 +21,8 @@ var _even := 0
 var _predicted_before := Vector2i.ZERO
 ## For each seat: its row and the match time in the previous frame.
 var _before := {}
-## For each seat: where its car was last drawn. `_headings` holds the direction of the car's last movement, and `_backwards` how far it has
-## been drawn moving backwards.
+## For each seat: where its car was last drawn. `_headings` holds the direction of the car's last movement, and
+## `_backwards` how far it has been drawn moving backwards.
 var _drawn := {}
 var _headings := {}
 var _backwards := {}

@@ -1,8 +1,10 @@
 extends RefCounted
-## Imitates the browser behaviour of a Godot web export, following the engine's source. web.mjs copies it into the add-on.
+## Imitates the browser behaviour of a Godot web export, following the engine's source. web.mjs copies it into the
+## add-on.
 
 
-## Imitates `godot_js_eval`, which logs an exception of the code and then returns null. Node.js runs the code, with its own `localStorage`.
+## Imitates `godot_js_eval`, which logs an exception of the code and then returns null. Node.js runs the code, with its
+## own `localStorage`.
 static func eval(code: String, _is_global: bool) -> Variant:
 	var output := []
 	# The engine passes arguments through a shell.
@@ -13,8 +15,8 @@ static func eval(code: String, _is_global: bool) -> Variant:
 	return JSON.parse_string(output[0])
 
 
-## Imitates `GodotWebSocket.close`, which passes the close code to the browser's socket without catching exceptions. An invalid code
-## therefore ends the game.
+## Imitates `GodotWebSocket.close`, which passes the close code to the browser's socket without catching exceptions. An
+## invalid code therefore ends the game.
 static func close(peer: WebSocketPeer, code: int) -> void:
 	if peer.handshake_headers:
 		push_warning("Custom headers are not supported in Web platform.")

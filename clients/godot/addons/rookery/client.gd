@@ -18,7 +18,8 @@ extends Node
 
 ## [member link] has changed.
 signal link_changed(link: RookeryClient.Link)
-## Emitted when the session has ended, on its own or through [method close], and the client will not reconnect automatically.
+## Emitted when the session has ended, on its own or through [method close], and the client will not reconnect
+## automatically.
 signal went_offline(why: RookeryResult)
 ## [member current_match] has changed.
 signal current_match_changed
@@ -61,16 +62,16 @@ const _OPTIONS := {
 # Nodes with a higher priority see each frame's messages.
 const _PRIORITY := -1000
 
-## The address of any node of the server, or of its load balancer. It is read at each sign-in, and signing in with a different address ends
-## the current session. [code]-- --rookery-url=URL[/code] on the command line overrides it.
+## The address of any node of the server, or of its load balancer. It is read at each sign-in, and signing in with a
+## different address ends the current session. [code]-- --rookery-url=URL[/code] on the command line overrides it.
 @export var url := "http://127.0.0.1:7700"
 ## The certificate to trust in place of the usual authorities, for a server with a private one.
 ## [code]--rookery-ca=FILE[/code] overrides it.
 @export var trusted_certificate: X509Certificate
 ## Whether the account is kept in [code]user://[/code], so that the player is the same after a restart.
 @export var remembers_sign_in := true
-## The name under which the account is kept. If it is empty, each running instance of a debug build is a different player,
-## and a release build has one account. [code]--rookery-profile=NAME[/code] overrides it.
+## The name under which the account is kept. If it is empty, each running instance of a debug build is a different
+## player, and a release build has one account. [code]--rookery-profile=NAME[/code] overrides it.
 @export var profile := ""
 ## Whether the client may connect to other nodes that the server names. Turn it off if only [member url] is reachable.
 @export var learns_nodes := true
@@ -157,8 +158,8 @@ func sign_in_with_provider(provider: String, proof: Dictionary) -> RookeryResult
 	return await _sign_in("sign_in_with_provider", _identity.by_call.bind("provider", body), "created")
 
 
-## Signs in with an access token from an external issuer. [param get_token] returns the token and may be a coroutine. It is called again
-## whenever the server rejects the last token.
+## Signs in with an access token from an external issuer. [param get_token] returns the token and may be a coroutine. It
+## is called again whenever the server rejects the last token.
 func sign_in_with_token(get_token: Callable) -> RookeryResult:
 	return await _sign_in("sign_in_with_token", _identity.by_token.bind(get_token))
 
@@ -173,8 +174,8 @@ func claim(account_name: String, password: String) -> RookeryResult:
 	return await _call("claim", _identity.claim.bind(account_name, password))
 
 
-## Changes the player's password. This ends their other sign-ins and unlinks their devices, while this session continues. The result's
-## value is the array of their sign-in methods, including linked providers.
+## Changes the player's password. This ends their other sign-ins and unlinks their devices, while this session
+## continues. The result's value is the array of their sign-in methods, including linked providers.
 func change_password(current: String, password: String) -> RookeryResult:
 	var body := {"current": current, "password": password}
 	return await _call("change_password", _identity.post.bind("password", body), "credentials")
@@ -185,9 +186,10 @@ func remove_password(current: String) -> RookeryResult:
 	return await _call("remove_password", _identity.post.bind("unlink", {"password": current}), "credentials")
 
 
-## Sets a new password with a reset code, and signs the player out everywhere. It needs no sign-in, and does not sign in: pass the
-## [code]name[/code] in the result's value to [method sign_in_with_password]. The value also has [code]player[/code] and
-## [code]credentials[/code]. [param account_name] is for an account without a password whose name is taken.
+## Sets a new password with a reset code, and signs the player out everywhere. It needs no sign-in, and does not sign
+## in: pass the [code]name[/code] in the result's value to [method sign_in_with_password]. The value also has
+## [code]player[/code] and [code]credentials[/code]. [param account_name] is for an account without a password whose
+## name is taken.
 func reset_password(code: String, password: String, account_name := "") -> RookeryResult:
 	var body := {"code": code.strip_edges(), "password": password}
 	if account_name.strip_edges():
@@ -275,8 +277,8 @@ func list_matches(filter := {}) -> RookeryResult:
 	return await _call("list_matches", _driver.request.bind("match.list", filter), "matches")
 
 
-## Lists a page of the matches in which the player has a seat, the newest first, without waking those that sleep. The result's
-## value has [code]matches[/code], and [code]cursor[/code] unless it is the last page. [param query] may have
+## Lists a page of the matches in which the player has a seat, the newest first, without waking those that sleep. The
+## result's value has [code]matches[/code], and [code]cursor[/code] unless it is the last page. [param query] may have
 ## [code]module[/code], [code]limit[/code] and [code]cursor[/code].
 func mine(query := {}) -> RookeryResult:
 	_check_options("mine", query)
@@ -305,8 +307,9 @@ func join_channel(channel: String, since := -1) -> RookeryResult:
 	return await _call("join_channel", _join_channel.bind(channel, since), "channel")
 
 
-## Calls one of a module's functions. The result's value is what the function returns. The call takes effect once, even if it is retried
-## after a lost connection. Pass your own idempotency [param key] to extend that across restarts of the game.
+## Calls one of a module's functions. The result's value is what the function returns. The call takes effect once, even
+## if it is retried after a lost connection. Pass your own idempotency [param key] to extend that across restarts of the
+## game.
 func call_function(module: String, function: String, data: Variant = null, key := "") -> RookeryResult:
 	var fields := {"module": module, "function": function, "data": data, "key": key, "fresh": key.is_empty()}
 	if key.is_empty():
@@ -321,7 +324,8 @@ func leaderboard_top(module: String, board: String, options := {}) -> RookeryRes
 	return await _read_board("leaderboard.top", module, board, options)
 
 
-## Reads the player's leaderboard entry and its neighbours, like [method leaderboard_top]. The array is empty if they have no score.
+## Reads the player's leaderboard entry and its neighbours, like [method leaderboard_top]. The array is empty if they
+## have no score.
 func leaderboard_around(module: String, board: String, options := {}) -> RookeryResult:
 	return await _read_board("leaderboard.around", module, board, options)
 
@@ -345,7 +349,8 @@ func request(type: String, fields := {}) -> RookeryResult:
 	return await _call(type, _driver.request.bind(type, fields), "*")
 
 
-## Posts to [code]/v1/auth/PATH[/code] as the signed-in player, with a path such as [code]link[/code]. The result's value is the answer.
+## Posts to [code]/v1/auth/PATH[/code] as the signed-in player, with a path such as [code]link[/code]. The result's
+## value is the answer.
 func account_request(path: String, fields := {}) -> RookeryResult:
 	return await _call(path, _identity.post.bind(path, fields), "*")
 

@@ -17,7 +17,8 @@ signal player_left(player: Dictionary)
 ## Players have joined, left, disconnected or reconnected. [param change] has the lists [code]joined[/code],
 ## [code]left[/code], [code]away[/code] and [code]back[/code].
 signal players_changed(change: Dictionary)
-## Emitted when the match pauses, with the reason in [param why], and with an empty string when it resumes. See [member waiting].
+## Emitted when the match pauses, with the reason in [param why], and with an empty string when it resumes. See [member
+## waiting].
 signal waiting_changed(why: String)
 ## Missed messages are no longer available: discard what you have built from them. The published values come again.
 signal reset
@@ -69,8 +70,8 @@ var world: RookeryWorld
 var _driver: _Driver
 var _key: int
 var _is_binary := false
-## The events whose signals have not been emitted yet. [code]players[/code] and [code]values[/code] are updated when a signal is emitted,
-## but [code]world[/code] is updated immediately.
+## The events whose signals have not been emitted yet. [code]players[/code] and [code]values[/code] are updated when a
+## signal is emitted, but [code]world[/code] is updated immediately.
 var _held: Array[Dictionary] = []
 var _is_held := true
 var _end := {}

@@ -2,8 +2,9 @@ class_name RookeryPrediction
 extends RefCounted
 ## Client-side prediction of rows, from [method RookeryWorld.predict] or [method RookeryWorld.predict_rows].
 ##
-## Each input is applied to the rows immediately, and is kept until a server frame includes it. On each frame the remaining inputs are
-## replayed on the server's rows. [RookeryPredictor] does all this for the local player without code.
+## Each input is applied to the rows immediately, and is kept until a server frame includes it. On each frame the
+## remaining inputs are replayed on the server's rows. [RookeryPredictor] does all this for the local player without
+## code.
 
 const _Motion := preload("state/motion.gd")
 const _Paths := preload("state/paths.gd")
@@ -22,7 +23,8 @@ const _WRONG_TO_WARN := 30
 var predictions := 0
 ## How many predictions were wrong: the server's row differed in a field that the step function writes.
 var mispredictions := 0
-## The predicted row after all inputs so far, or the whole state if several rows are predicted. It is null while the row does not exist.
+## The predicted row after all inputs so far, or the whole state if several rows are predicted. It is null while the row
+## does not exist.
 var predicted: Variant:
 	get:
 		return _scope.subject(_state) if _scope else null
@@ -32,7 +34,8 @@ var _step: Callable
 var _tick: Callable
 var _scope: _Scope
 var _state := {}
-## The predicted rows as they were in the last server frame. [code]_motions[/code] has each row's motion after the last step.
+## The predicted rows as they were in the last server frame. [code]_motions[/code] has each row's motion after the last
+## step.
 var _known := {}
 var _motions := {}
 var _pending: Array[_Pending] = []
@@ -69,8 +72,8 @@ func _init(host: _Host, step: Callable, tick: Callable) -> void:
 	_tick = tick
 
 
-## Runs the prediction steps that are due. Call it every frame, before [member RookeryWorld.shown] is read. For each step, [param
-## read_input] gets [member predicted] and returns the input, or null to skip the step.
+## Runs the prediction steps that are due. Call it every frame, before [member RookeryWorld.shown] is read. For each
+## step, [param read_input] gets [member predicted] and returns the input, or null to skip the step.
 func advance(read_input: Callable) -> void:
 	if _is_stopped:
 		return

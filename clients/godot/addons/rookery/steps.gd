@@ -8,10 +8,10 @@ const _Layout := preload("state/layout.gd")
 const _Paths := preload("state/paths.gd")
 
 
-## Checks a GDScript step function against steps recorded from the match logic. Returns a description of the first difference, or an empty
-## string.[br] [param schema] is [code]GameState.SCHEMA[/code]. Each of [param steps] is a dictionary with a row of [param table]
-## [code]before[/code] the step, the [code]input[/code], and the row [code]after[/code] it. The fields of a row and of its structs are
-## compared, but not its lists, maps and sets.
+## Checks a GDScript step function against steps recorded from the match logic. Returns a description of the first
+## difference, or an empty string.[br] [param schema] is [code]GameState.SCHEMA[/code]. Each of [param steps] is a
+## dictionary with a row of [param table] [code]before[/code] the step, the [code]input[/code], and the row
+## [code]after[/code] it. The fields of a row and of its structs are compared, but not its lists, maps and sets.
 static func first_difference(schema: String, table: String, step: Callable, steps: Array) -> String:
 	var found := _Layout.new(schema).find(table)
 	if not found or not found.is_struct:

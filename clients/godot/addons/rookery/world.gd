@@ -45,8 +45,9 @@ var is_ready: bool:
 var state: Dictionary:
 	get:
 		return _tree.root
-## The state to draw in this frame: slightly delayed, with smooth fields interpolated and predicted rows at their predicted values. Its
-## dictionaries are separate from those of [member state], and are updated when it is first read in a frame.
+## The state to draw in this frame: slightly delayed, with smooth fields interpolated and predicted rows at their
+## predicted values. Its dictionaries are separate from those of [member state], and are updated when it is first read
+## in a frame.
 var shown: Dictionary:
 	get:
 		_draw_once()
@@ -91,8 +92,8 @@ func rows(table: String) -> RookeryRows:
 	return listener
 
 
-## Like [method rows], but for [member shown]: the signals are emitted when that state is updated for a frame. So a sprite that they create
-## and free exists exactly while its row is drawn. [RookerySpawner] is built on this.
+## Like [method rows], but for [member shown]: the signals are emitted when that state is updated for a frame. So a
+## sprite that they create and free exists exactly while its row is drawn. [RookerySpawner] is built on this.
 func shown_rows(table: String) -> RookeryRows:
 	var listener := _listener_of(table)
 	_shown_listeners.add(listener)

@@ -1,5 +1,6 @@
 extends RefCounted
-## Sends account requests to [code]/v1/auth/...[/code], trying one node after another, and retries a request that a busy node has deferred.
+## Sends account requests to [code]/v1/auth/...[/code], trying one node after another, and retries a request that a busy
+## node has deferred.
 
 const _AddressSearch := preload("address_search.gd")
 const _Json := preload("json.gd")
@@ -62,8 +63,8 @@ static func silence(place: String, problem: String) -> Dictionary:
 	return _Refusal.error("network", "no Rookery server answers at %s: %s" % [place, problem], {"url": place})
 
 
-## Posts an account request. Returns the answer with the [code]type[/code] "answer", or an [code]error[/code] message. [code]token[/code]
-## is an access token.
+## Posts an account request. Returns the answer with the [code]type[/code] "answer", or an [code]error[/code] message.
+## [code]token[/code] is an access token.
 func post(path: String, body: Dictionary, token := "") -> Dictionary:
 	if _Json.objection(body):
 		await _waits.frame()

@@ -1,9 +1,10 @@
 extends RefCounted
-## Stores the account of one server and profile: in [code]user://rookery[/code], in a browser's storage, or only in memory.
+## Stores the account of one server and profile: in [code]user://rookery[/code], in a browser's storage, or only in
+## memory.
 ##
-## A refresh token is single-use, and several processes may share the file. So the file is reread on each use, and is replaced atomically.
-## In a browser the file is used only while the storage has no entry: either the 0.4.0 add-on wrote the file, or the browser refuses to
-## store anything.
+## A refresh token is single-use, and several processes may share the file. So the file is reread on each use, and is
+## replaced atomically. In a browser the file is used only while the storage has no entry: either the 0.4.0 add-on wrote
+## the file, or the browser refuses to store anything.
 
 const _BrowserStorage := preload("browser_storage.gd")
 const _Json := preload("json.gd")

@@ -1,8 +1,8 @@
 extends RefCounted
 ## Finds a responsive IP address of a host while the engine is stuck connecting to an unresponsive one.
 ##
-## The engine tries a name's addresses in sequence, for 30 s each, and caches them forever. A search belongs to one connection. It starts
-## when that connection is slow, and races empty TCP connections, as in Happy Eyeballs (RFC 8305).
+## The engine tries a name's addresses in sequence, for 30 s each, and caches them forever. A search belongs to one
+## connection. It starts when that connection is slow, and races empty TCP connections, as in Happy Eyeballs (RFC 8305).
 
 const _STAGGER_MS := 250
 
@@ -19,8 +19,8 @@ var _untried := []
 var _racing := {}
 
 
-## Prepares a search and clears the host's DNS cache. Call it before the engine connects, so that the engine resolves the name again. In a
-## browser no search is needed.
+## Prepares a search and clears the host's DNS cache. Call it before the engine connects, so that the engine resolves
+## the name again. In a browser no search is needed.
 func _init(host: String, port: int) -> void:
 	_host = host
 	_port = port
@@ -34,7 +34,8 @@ func _notification(what: int) -> void:
 		IP.erase_resolve_item(_query)
 
 
-## Advances the search. Returns, once, the address that connected first, unless the engine tries it first anyway; otherwise "".
+## Advances the search. Returns, once, the address that connected first, unless the engine tries it first anyway;
+## otherwise "".
 func poll() -> String:
 	if _is_over:
 		return ""

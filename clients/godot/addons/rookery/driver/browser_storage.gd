@@ -1,8 +1,9 @@
 extends RefCounted
-## Stores one string in the browser's [code]localStorage[/code], which all tabs share. Outside a web export it stores nothing.
+## Stores one string in the browser's [code]localStorage[/code], which all tabs share. Outside a web export it stores
+## nothing.
 ##
-## A web export's [code]user://[/code] is an in-memory copy that is read from IndexedDB only when the page loads. So a tab never sees what
-## another tab has written there since.
+## A web export's [code]user://[/code] is an in-memory copy that is read from IndexedDB only when the page loads. So a
+## tab never sees what another tab has written there since.
 
 const _Json := preload("json.gd")
 
@@ -28,7 +29,7 @@ func write(text: String) -> bool:
 	return false
 
 
-## Evaluates JavaScript, and returns null if it throws, as it does when the browser's storage is blocked or full. Only [code]eval[/code]
-## can catch that: through a [code]JavaScriptObject[/code] it would be a script error.
+## Evaluates JavaScript, and returns null if it throws, as it does when the browser's storage is blocked or full. Only
+## [code]eval[/code] can catch that: through a [code]JavaScriptObject[/code] it would be a script error.
 static func _evaluate(code: String) -> Variant:
 	return JavaScriptBridge.eval("try { %s } catch { null }" % code, true) if OS.has_feature("web") else null

@@ -1,7 +1,9 @@
 extends RefCounted
-## Does the IO for the session's state machine: opens sockets, writes frames and runs its timers. It has no protocol rules of its own.
+## Does the IO for the session's state machine: opens sockets, writes frames and runs its timers. It has no protocol
+## rules of its own.
 ##
-## Events for the game are queued, and emitted only by [code]poll[/code]. So no handler runs in the middle of a step of the session.
+## Events for the game are queued, and emitted only by [code]poll[/code]. So no handler runs in the middle of a step of
+## the session.
 
 signal link_changed(state: String, why: Dictionary)
 signal match_told(seat: int, event: Dictionary)
@@ -63,7 +65,8 @@ var _unreadable_at := -INF
 var _opened_at := -INF
 var _opening_with := ""
 var _young_breaks := 0
-## The time before which the session's timers are not run. It delays reconnecting after several sockets have broken right after opening.
+## The time before which the session's timers are not run. It delays reconnecting after several sockets have broken
+## right after opening.
 var _held_until := 0.0
 
 
@@ -119,8 +122,8 @@ func feed(input: Dictionary) -> void:
 		_inputs.pop_front()
 
 
-## Passes a call to the session. [code]then[/code] later gets the answer (with [code]seat_key[/code] if it grants a seat), or an
-## [code]error[/code] message.
+## Passes a call to the session. [code]then[/code] later gets the answer (with [code]seat_key[/code] if it grants a
+## seat), or an [code]error[/code] message.
 func ask(then: Callable, input: Dictionary) -> void:
 	_last_call += 1
 	_calls[_last_call] = then
@@ -131,12 +134,14 @@ func ask(then: Callable, input: Dictionary) -> void:
 		_news.append({"do": "refuse", "call": _last_call, "refusal": _Refusal.make("offline", "sign in first")})
 
 
-## Awaitable form of [code]ask[/code]: passes a call to the session, and returns its answer or an [code]error[/code] message.
+## Awaitable form of [code]ask[/code]: passes a call to the session, and returns its answer or an [code]error[/code]
+## message.
 func outcome_of(input: Dictionary) -> Dictionary:
 	return await waits.outcome_of(ask.bind(input))
 
 
-## Sends a request, with its fields copied, once no sign-in is in progress. Returns the answer, or an [code]error[/code] message.
+## Sends a request, with its fields copied, once no sign-in is in progress. Returns the answer, or an [code]error[/code]
+## message.
 func request(type: String, fields := {}) -> Dictionary:
 	var message := {"type": type}
 	for field: Variant in fields:
@@ -155,8 +160,8 @@ func report(refusal: Dictionary) -> void:
 	_news.append({"do": "push", "message": _Refusal.as_error(refusal)})
 
 
-## Reads the sockets, runs the session's timers, and emits the queued events. Reading comes first, so that a pause of the game is not
-## mistaken for a silent server.
+## Reads the sockets, runs the session's timers, and emits the queued events. Reading comes first, so that a pause of
+## the game is not mistaken for a silent server.
 func poll() -> void:
 	_tell()
 	for number: int in _sockets.keys():
@@ -207,7 +212,8 @@ func _perform(effect: Dictionary) -> void:
 			_news.append(effect)
 
 
-## Emits the events queued so far. Those that handlers cause wait for the next call, so a call that keeps failing cannot loop forever.
+## Emits the events queued so far. Those that handlers cause wait for the next call, so a call that keeps failing cannot
+## loop forever.
 func _tell() -> void:
 	for _each in _news.size():
 		if _news.is_empty():
@@ -321,8 +327,8 @@ func _note_break(socket: _Socket) -> void:
 		_held_until = now() + minf(_HOLD_MS * pow(2.0, _young_breaks), _HOLD_MAX_MS) * randf_range(0.5, 1.0)
 
 
-## Builds the session's input for a closed socket. The engine discards messages that arrive together with the close, such as the push that
-## explains it, so that push is reconstructed from the close reason.
+## Builds the session's input for a closed socket. The engine discards messages that arrive together with the close,
+## such as the push that explains it, so that push is reconstructed from the close reason.
 func _end_of(number: int, socket: _Socket) -> Dictionary:
 	var why := socket.close_reason
 	var push := {}

@@ -1,8 +1,8 @@
 extends RefCounted
 ## Manages the player's identity: signs in, starts the session, and renews its tokens.
 ##
-## Sign-ins run one at a time, so the last one wins. Each returns when the session is open, or with an [code]error[/code] message if it
-## cannot be opened.
+## Sign-ins run one at a time, so the last one wins. Each returns when the session is open, or with an
+## [code]error[/code] message if it cannot be opened.
 
 ## Emitted just before a new sign-in ends the current session and starts its own.
 signal replacing
@@ -18,9 +18,9 @@ const _SPARE_ATTEMPTS := 2
 # A player whose socket does not come back can still change their password.
 const _REOPEN_MS := 10_000
 
-## The signed-in account: [code]player[/code], [code]name[/code], [code]access_token[/code] and [code]refresh_token[/code]. For a guest,
-## [code]guest[/code] records how it was created: its [code]name[/code], and either the game's [code]device[/code] id or a random one in
-## [code]drawn[/code].
+## The signed-in account: [code]player[/code], [code]name[/code], [code]access_token[/code] and
+## [code]refresh_token[/code]. For a guest, [code]guest[/code] records how it was created: its [code]name[/code], and
+## either the game's [code]device[/code] id or a random one in [code]drawn[/code].
 var account := {}
 var calls: _AccountCalls
 var store: _AccountStore
@@ -32,9 +32,11 @@ var _token_source := Callable()
 var _closes := 0
 var _has_turn := false
 var _is_renewing := false
-## Whether a new guest may be created if the current guest's account no longer exists. True only until the session has opened.
+## Whether a new guest may be created if the current guest's account no longer exists. True only until the session has
+## opened.
 var _may_replace := false
-## Whether the current tokens come from a later sign-in than the one that opened the socket, as after a guest claims their account.
+## Whether the current tokens come from a later sign-in than the one that opened the socket, as after a guest claims
+## their account.
 var _has_newer_sign_in := false
 var _guest_name := ""
 ## The callbacks that are waiting for [code]_token_source[/code] to return a token.
@@ -138,8 +140,8 @@ func sign_out() -> Dictionary:
 	return {"type": "answer"}
 
 
-## Posts one account request, without renewing the token. Changing the password revokes every sign-in but the caller's, so before that
-## request it makes sure that the request, the store and the session use the same sign-in.
+## Posts one account request, without renewing the token. Changing the password revokes every sign-in but the caller's,
+## so before that request it makes sure that the request, the store and the session use the same sign-in.
 func _post_once(path: String, body: Dictionary) -> Dictionary:
 	if path == "password":
 		account = _newest()
@@ -155,8 +157,8 @@ func _post_once(path: String, body: Dictionary) -> Dictionary:
 	return await calls.post(path, body, account.access_token)
 
 
-## Runs a sign-in once the earlier ones have finished, and opens its session. [code]find[/code] obtains the account: it returns an
-## [code]error[/code] message, or an [code]account[/code] and perhaps more fields for the caller.
+## Runs a sign-in once the earlier ones have finished, and opens its session. [code]find[/code] obtains the account: it
+## returns an [code]error[/code] message, or an [code]account[/code] and perhaps more fields for the caller.
 func _in_turn(find: Callable) -> Dictionary:
 	var closes := _closes
 	_driver.sign_ins += 1
@@ -232,8 +234,8 @@ func _find_guest(who: Dictionary) -> Dictionary:
 	return found
 
 
-## Signs in as a guest, with a random device id if none is given. The device id recovers the guest if the answer to a token refresh is
-## lost, as when the game quits at that moment.
+## Signs in as a guest, with a random device id if none is given. The device id recovers the guest if the answer to a
+## token refresh is lost, as when the game quits at that moment.
 func _make_guest(given: Dictionary) -> Dictionary:
 	var who := given.duplicate()
 	if not who.has("device"):
@@ -246,8 +248,8 @@ func _make_guest(given: Dictionary) -> Dictionary:
 	return {"type": "answer", "is_new": true, "account": _account_of(answer, {"name": who.get("name"), "guest": who})}
 
 
-## Signs a guest whose tokens are invalid in again by device id. The stored name is not sent, since it may belong to an erased player. Only
-## a new guest gets the name passed to the sign-in.
+## Signs a guest whose tokens are invalid in again by device id. The stored name is not sent, since it may belong to an
+## erased player. Only a new guest gets the name passed to the sign-in.
 func _recover_guest(old: Dictionary) -> Dictionary:
 	var who: Dictionary = old.guest.duplicate()
 	who.erase("name")
@@ -356,7 +358,8 @@ func _renew() -> Dictionary:
 	return answer
 
 
-## Returns the stored account if it is this player's, as another process may have renewed its tokens, or else the one in memory.
+## Returns the stored account if it is this player's, as another process may have renewed its tokens, or else the one in
+## memory.
 func _newest() -> Dictionary:
 	var kept := store.read()
 	return kept if kept.get("player") == account.player else account

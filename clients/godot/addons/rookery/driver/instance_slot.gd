@@ -1,8 +1,8 @@
 extends RefCounted
 ## Numbers the running instances of a project, so that each can sign in as a different player.
 ##
-## An instance holds its slot by binding a UDP port on the loopback address, on which nothing is sent or read. The engine has no file
-## locks, and the system frees a port however the process ends.
+## An instance holds its slot by binding a UDP port on the loopback address, on which nothing is sent or read. The
+## engine has no file locks, and the system frees a port however the process ends.
 
 const _SLOTS := 16
 # Below the ports that systems give to outgoing connections. Each project has its own block.

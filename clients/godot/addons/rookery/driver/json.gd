@@ -1,6 +1,7 @@
 extends RefCounted
-## Reads and writes JSON the way the server expects. The engine's own JSON class reads every number as a float, writes [code]5.0[/code],
-## rounds fractions, leaves control characters unescaped, and writes values such as a [code]Vector2[/code] as strings.
+## Reads and writes JSON the way the server expects. The engine's own JSON class reads every number as a float, writes
+## [code]5.0[/code], rounds fractions, leaves control characters unescaped, and writes values such as a
+## [code]Vector2[/code] as strings.
 
 ## The types that are written as a list.
 const LISTS: Array[int] = [
@@ -26,9 +27,9 @@ static func parse(text: String) -> Variant:
 	return _with_integers(parse_with_floats(text))
 
 
-## Parses JSON like [code]parse[/code], but leaves every number a [code]float[/code]. U+FFFD replaces what a String cannot hold: NUL, and a
-## lone surrogate, for which the engine would reject the whole text. If the text is nested too deeply for the engine, arrays and
-## dictionaries below level 128 become null.
+## Parses JSON like [code]parse[/code], but leaves every number a [code]float[/code]. U+FFFD replaces what a String
+## cannot hold: NUL, and a lone surrogate, for which the engine would reject the whole text. If the text is nested too
+## deeply for the engine, arrays and dictionaries below level 128 become null.
 static func parse_with_floats(text: String) -> Variant:
 	var mended := RegEx.create_from_string(_UNREADABLE).sub(text, "\uFFFD", true) if text.contains("\\u") else text
 	var json := JSON.new()
@@ -57,7 +58,8 @@ static func write(value: Variant) -> String:
 	return "[" + ",".join(parts) + "]" if typeof(value) in LISTS else "null"
 
 
-## Returns why a payload cannot be sent, or an empty string. A byte array may be the whole payload, but not nested inside one.
+## Returns why a payload cannot be sent, or an empty string. A byte array may be the whole payload, but not nested
+## inside one.
 static func objection(value: Variant, depth := 0) -> String:
 	var type := typeof(value)
 	if type in _SCALARS or (type == TYPE_PACKED_BYTE_ARRAY and depth == 0):

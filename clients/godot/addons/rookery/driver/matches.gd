@@ -1,5 +1,6 @@
 extends RefCounted
-## Tracks the matches that the player has joined: creates their [code]RookeryMatch[/code] objects, and delivers their events.
+## Tracks the matches that the player has joined: creates their [code]RookeryMatch[/code] objects, and delivers their
+## events.
 
 signal current_changed
 
@@ -22,8 +23,8 @@ func _init(driver: _Driver) -> void:
 	driver.match_told.connect(_hear)
 
 
-## Sends a request that grants a seat. Returns the answer with its [code]game_match[/code], or an [code]error[/code] message. For a match
-## with synced state, it waits for the first full snapshot.
+## Sends a request that grants a seat. Returns the answer with its [code]game_match[/code], or an [code]error[/code]
+## message. For a match with synced state, it waits for the first full snapshot.
 func join(type: String, fields: Dictionary, code := "") -> Dictionary:
 	var answer := await _driver.request(type, fields)
 	if answer.type == "error":
@@ -60,7 +61,8 @@ func poll() -> void:
 			_given.erase(game_match)
 
 
-## Ends all matches for this client without notifying the server. [code]is_told[/code] decides whether signals are emitted.
+## Ends all matches for this client without notifying the server. [code]is_told[/code] decides whether signals are
+## emitted.
 func abandon(is_told: bool) -> void:
 	set_block_signals(not is_told)
 	for game_match: RookeryMatch in _seated.values():

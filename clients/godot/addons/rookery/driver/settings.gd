@@ -1,5 +1,6 @@
 extends RefCounted
-## Resolves the client's properties and command-line arguments into the server's URL, the TLS trust settings and the account store.
+## Resolves the client's properties and command-line arguments into the server's URL, the TLS trust settings and the
+## account store.
 
 const _AccountCalls := preload("account_calls.gd")
 const _AccountStore := preload("account_store.gd")
@@ -23,7 +24,8 @@ static func argument(name: String, otherwise: String) -> String:
 	return otherwise
 
 
-## Applies the client's settings for the next sign-in. Returns an empty dictionary, or an [code]error[/code] if they are invalid.
+## Applies the client's settings for the next sign-in. Returns an empty dictionary, or an [code]error[/code] if they are
+## invalid.
 func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 	var typed := argument("url", client.url)
 	var place := _Places.normalize(typed)

@@ -101,7 +101,8 @@ func _connect() -> void:
 	is_closed = _hurried(_peer.connect_to_url.bind(_url, _tls)) != OK
 
 
-## Restarts the connection if the address search finds that a later address responds than the one that the engine is waiting on.
+## Restarts the connection if the address search finds that a later address responds than the one that the engine is
+## waiting on.
 func _follow_search() -> void:
 	var found := _search.poll()
 	if found and _search.addresses.find(_peer.get_connected_host()) < _search.addresses.find(found):
@@ -109,10 +110,12 @@ func _follow_search() -> void:
 		_connect()
 
 
-## Runs [code]step[/code] with the TCP connect timeout set to zero, so that the engine skips the host's unresponsive addresses.
+## Runs [code]step[/code] with the TCP connect timeout set to zero, so that the engine skips the host's unresponsive
+## addresses.
 ##
-## A [code]WebSocketPeer[/code] takes the [code]Host[/code] header from its URL, so the URL must keep the host name. That leaves only the
-## project's timeout setting to select an address with. The engine reads it each time it starts on an address.
+## A [code]WebSocketPeer[/code] takes the [code]Host[/code] header from its URL, so the URL must keep the host name.
+## That leaves only the project's timeout setting to select an address with. The engine reads it each time it starts on
+## an address.
 func _hurried(step: Callable) -> Variant:
 	if _silent.is_empty():
 		return step.call()

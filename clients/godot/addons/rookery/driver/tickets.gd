@@ -1,5 +1,6 @@
 extends RefCounted
-## Tracks the player's matchmaking tickets. A player has at most one per queue, so a second call for a queue replaces the first.
+## Tracks the player's matchmaking tickets. A player has at most one per queue, so a second call for a queue replaces
+## the first.
 
 const _Driver := preload("driver.gd")
 const _Matches := preload("matches.gd")
@@ -85,7 +86,8 @@ func _hear_link(_state: String, why: Dictionary) -> void:
 			entry.end(_Refusal.as_error(why))
 
 
-## Queues, waits for a match and joins it. [code]then[/code] gets the outcome at once, even if a ticket request is still unanswered.
+## Queues, waits for a match and joins it. [code]then[/code] gets the outcome at once, even if a ticket request is still
+## unanswered.
 func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 	_keep_ticket(entry, fields)
 	while await _driver.waits.frame() and entry.outcome.is_empty():
@@ -97,8 +99,8 @@ func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 		then.call(_Waits.aborted() if _driver.waits.is_closed else entry.outcome)
 
 
-## Obtains a ticket, and withdraws it at the end unless it was used. The server may answer a queue's requests in any order, so entries for
-## the same queue run one at a time.
+## Obtains a ticket, and withdraws it at the end unless it was used. The server may answer a queue's requests in any
+## order, so entries for the same queue run one at a time.
 func _keep_ticket(entry: _Entry, fields: Dictionary) -> void:
 	while _entries.filter(func(other: _Entry) -> bool: return other.queue == entry.queue)[0] != entry:
 		if not await _driver.waits.frame():
@@ -142,7 +144,8 @@ func _join(entry: _Entry) -> void:
 		entry.end(outcome)
 
 
-## Asks the server whether the ticket is still valid. If a match is lost before the player joins, its ticket goes back into the queue.
+## Asks the server whether the ticket is still valid. If a match is lost before the player joins, its ticket goes back
+## into the queue.
 func _is_waiting(entry: _Entry) -> bool:
 	var status := await _driver.request("queue.status", {"ticket": entry.ticket})
 	return status.type != "error" and status.state != "expired"

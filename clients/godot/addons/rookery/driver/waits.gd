@@ -1,6 +1,7 @@
 extends RefCounted
-## Provides all the waits that the client's coroutines use, so that they can be aborted together. When the client leaves the tree all waits
-## end, so no call hangs. They also end when the game quits, because the engine leaks the variables of a suspended coroutine.
+## Provides all the waits that the client's coroutines use, so that they can be aborted together. When the client leaves
+## the tree all waits end, so no call hangs. They also end when the game quits, because the engine leaks the variables
+## of a suspended coroutine.
 
 signal _polled
 
@@ -39,7 +40,8 @@ func sleep(ms: float) -> bool:
 	return not is_closed
 
 
-## Makes a callback-style operation awaitable: gives [code]begin[/code] a callback, and returns the dictionary later passed to it.
+## Makes a callback-style operation awaitable: gives [code]begin[/code] a callback, and returns the dictionary later
+## passed to it.
 func outcome_of(begin: Callable) -> Dictionary:
 	if is_closed:
 		return aborted()

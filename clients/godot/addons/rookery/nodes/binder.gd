@@ -1,14 +1,16 @@
 @tool
 class_name RookeryBinder
 extends RookeryFollower
-## Sets node properties from the fields of a row of synced state, every frame. Smooth fields are interpolated between the server's ticks.
+## Sets node properties from the fields of a row of synced state, every frame. Smooth fields are interpolated between
+## the server's ticks.
 ##
-## In a scene that a [RookerySpawner] creates for [member RookeryFollower.table], the binder uses that scene's row. Elsewhere it uses the
-## player's own row of the table, or the root of the state if no table is set.[br] The inspector lists the row's fields under
-## [b]Fields[/b]. Give a field the path of a property, relative to the binder's parent: [code]position:x[/code], [code]rotation[/code] or
-## [code]Name:text[/code]. Commas separate several paths.
+## In a scene that a [RookerySpawner] creates for [member RookeryFollower.table], the binder uses that scene's row.
+## Elsewhere it uses the player's own row of the table, or the root of the state if no table is set.[br] The inspector
+## lists the row's fields under [b]Fields[/b]. Give a field the path of a property, relative to the binder's parent:
+## [code]position:x[/code], [code]rotation[/code] or [code]Name:text[/code]. Commas separate several paths.
 
-## Emitted when a field that is not smooth (interpolated) gets its first value or changes. The field need not be bound to a property.
+## Emitted when a field that is not smooth (interpolated) gets its first value or changes. The field need not be bound
+## to a property.
 signal field_changed(field: String, value: Variant)
 
 const _Conversion := preload("conversion.gd")

@@ -1,12 +1,14 @@
 @tool
 extends RefCounted
-## Converts a field's value to the type of a node's property. The engine itself would give zeros for types that it cannot convert.
+## Converts a field's value to the type of a node's property. The engine itself would give zeros for types that it
+## cannot convert.
 
 const _NUMBERS: Array[int] = [TYPE_BOOL, TYPE_INT, TYPE_FLOAT]
 const _TEXTS: Array[int] = [TYPE_STRING, TYPE_STRING_NAME, TYPE_NODE_PATH]
 
 
-## Converts the value to this type, or returns null if there is no meaningful conversion. [code]TYPE_NIL[/code] accepts any value.
+## Converts the value to this type, or returns null if there is no meaningful conversion. [code]TYPE_NIL[/code] accepts
+## any value.
 static func convert_to(value: Variant, type: int) -> Variant:
 	if type == TYPE_NIL or typeof(value) == type:
 		return value

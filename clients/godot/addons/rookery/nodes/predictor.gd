@@ -3,10 +3,10 @@ class_name RookeryPredictor
 extends RookeryFollower
 ## Sends the player's inputs at the match's pace, and moves their own row at once instead of a round trip later.
 ##
-## Its [member controller] has two functions. [code]read_input(row)[/code] returns the input for one step, or null for none.
-## [code]step(row, input)[/code] changes the row exactly as the match logic does. A [RookeryBinder] then shows the predicted row, and
-## smooths out the server's corrections. [codeblock] func read_input(_row: Dictionary) -> Variant: return {"type": "move", "dx":
-## Input.get_axis("ui_left", "ui_right")}
+## Its [member controller] has two functions. [code]read_input(row)[/code] returns the input for one step, or null for
+## none. [code]step(row, input)[/code] changes the row exactly as the match logic does. A [RookeryBinder] then shows the
+## predicted row, and smooths out the server's corrections. [codeblock] func read_input(_row: Dictionary) -> Variant:
+## return {"type": "move", "dx": Input.get_axis("ui_left", "ui_right")}
 ##
 ## func step(row: Dictionary, input: Dictionary) -> void:
 ##     row.x += 5.0 * input.dx

@@ -1,6 +1,7 @@
 @tool
 extends RefCounted
-## Gives the editor the schemas of the game's synced state, read from the classes that [code]rookery sdk --lang gdscript[/code] generates.
+## Gives the editor the schemas of the game's synced state, read from the classes that [code]rookery sdk --lang
+## gdscript[/code] generates.
 
 const _Layout := preload("../state/layout.gd")
 const _Table := preload("../state/table.gd")
@@ -41,8 +42,8 @@ static func fields(all: Array[_Table], name: String) -> PackedStringArray:
 	return found
 
 
-## Corrects the spelling of [code]name[/code]: returns the entry of [code]known[/code] that differs only in letter case, spaces and
-## underscores, if there is exactly one. Otherwise returns [code]name[/code].
+## Corrects the spelling of [code]name[/code]: returns the entry of [code]known[/code] that differs only in letter case,
+## spaces and underscores, if there is exactly one. Otherwise returns [code]name[/code].
 static func spelled(name: String, known: PackedStringArray) -> String:
 	if name in known:
 		return name

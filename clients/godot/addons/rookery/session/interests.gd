@@ -1,6 +1,6 @@
 extends RefCounted
-## Tracks the session's subscriptions other than seats, and restores them on each new connection: chat channels, presence, matchmaking
-## tickets, and match results that are not settled yet.
+## Tracks the session's subscriptions other than seats, and restores them on each new connection: chat channels,
+## presence, matchmaking tickets, and match results that are not settled yet.
 
 const _Outbox := preload("outbox.gd")
 
@@ -8,8 +8,8 @@ const _Outbox := preload("outbox.gd")
 var channels := {}
 ## The receipts of match results that the server has announced but not yet confirmed as written, by match id.
 var unconfirmed := {}
-## Whether the previous connection still delivered chat lines while this one was opening. The client may then have newer lines than
-## [code]channel.joined[/code] reports.
+## Whether the previous connection still delivered chat lines while this one was opening. The client may then have newer
+## lines than [code]channel.joined[/code] reports.
 var has_overlapped := false
 
 var _out: _Outbox
@@ -67,7 +67,8 @@ func hear(push: Dictionary) -> bool:
 	return true
 
 
-## Restores on a new connection what [code]session.open[/code] does not: the player's status, watched players, and the state of tickets.
+## Restores on a new connection what [code]session.open[/code] does not: the player's status, watched players, and the
+## state of tickets.
 func ask_again() -> void:
 	if _status != null:
 		_out.ask({"type": "presence.set", "status": _status})
@@ -91,7 +92,8 @@ func _answered_watch(answer: Dictionary) -> void:
 			_out.report(player.merged({"type": "presence.changed"}))
 
 
-## Handles a [code]queue.status[/code] answer after a reconnect: reports [code]queue.expired[/code] if the ticket expired meanwhile.
+## Handles a [code]queue.status[/code] answer after a reconnect: reports [code]queue.expired[/code] if the ticket
+## expired meanwhile.
 func _answered_status(answer: Dictionary, ticket: String) -> void:
 	if (answer.get("state") == "expired" or answer.get("code") == "queue.unknown") and _tickets.erase(ticket):
 		_out.report({"type": "queue.expired", "ticket": ticket})

@@ -1,6 +1,6 @@
 extends RefCounted
-## The connection state machine: tracks the session's socket, detects a dead peer, and decides when to reconnect. It knows nothing about
-## the messages on the socket.
+## The connection state machine: tracks the session's socket, detects a dead peer, and decides when to reconnect. It
+## knows nothing about the messages on the socket.
 
 ## `WAITING` is the pause before an attempt. `CONNECTING` lasts until the session is open. During `RENEWING` the
 ## driver fetches a new access token.
@@ -31,7 +31,8 @@ var lookout: _Lookout
 var is_open: bool:
 	get:
 		return phase == _Phase.OPEN
-## Whether the server is assumed to have stopped and parked its matches: a node drained, and no other node accepted the session.
+## Whether the server is assumed to have stopped and parked its matches: a node drained, and no other node accepted the
+## session.
 var is_parked: bool:
 	get:
 		return _attempts_left <= 0.0
@@ -125,7 +126,8 @@ func asked(now: float) -> void:
 		_due_at = minf(_due_at, now + _every_ms)
 
 
-## Abandons the socket and schedules a reconnect, with backoff. An open session retries its node; a failed attempt tries the next.
+## Abandons the socket and schedules a reconnect, with backoff. An open session retries its node; a failed attempt tries
+## the next.
 func lost(now: float, at_least_ms := 0.0) -> void:
 	var was_open := is_open
 	socket = number()
@@ -139,7 +141,8 @@ func lost(now: float, at_least_ms := 0.0) -> void:
 	_enter(_Phase.WAITING, now + maxf(at_least_ms, pause * (_chance() if was_open else 0.5 + _chance() / 2.0)))
 
 
-## Checks the connection, or retries, without the usual delay. Called when the network may have changed or the game was suspended.
+## Checks the connection, or retries, without the usual delay. Called when the network may have changed or the game was
+## suspended.
 func hint(now: float) -> void:
 	if phase == _Phase.WAITING:
 		_attempts = 0
@@ -152,8 +155,8 @@ func hint(now: float) -> void:
 		_due_at = now
 
 
-## Runs the link's timers, and returns the action that is due: [code]connect[/code], [code]ping[/code], [code]move[/code] (switch nodes),
-## [code]dead[/code] (timed out), or an empty string.
+## Runs the link's timers, and returns the action that is due: [code]connect[/code], [code]ping[/code],
+## [code]move[/code] (switch nodes), [code]dead[/code] (timed out), or an empty string.
 func wake(now: float, is_seated: bool) -> String:
 	var early := lookout.wake(now, is_seated)
 	var duty := early if early == "move" else _due(now)

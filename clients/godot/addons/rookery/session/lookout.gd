@@ -1,8 +1,9 @@
 extends RefCounted
 ## Detects early that the node of an open connection is gone, as when its host has vanished.
 ##
-## Silence alone proves little, since the client's own network may be down. So when a ping goes unanswered, probe sockets to other nodes
-## are opened. The session switches nodes only if a probe opens while the connection is still silent.
+## Silence alone proves little, since the client's own network may be down. So when a ping goes unanswered, probe
+## sockets to other nodes are opened. The session switches nodes only if a probe opens while the connection is still
+## silent.
 
 const _Places := preload("places.gd")
 
@@ -17,7 +18,8 @@ const _PROBES_MAX := 4
 # When a network comes back, what waited on the old socket arrives together with the probe's answer.
 const _CONFIRM_MS := 250.0
 
-## The URLs of the probes: extra sockets that the driver keeps open to test whether other nodes are reachable. Nothing is sent on them.
+## The URLs of the probes: extra sockets that the driver keeps open to test whether other nodes are reachable. Nothing
+## is sent on them.
 var probes: Array[String] = []
 
 var _places: _Places
@@ -52,7 +54,8 @@ func asked(now: float) -> void:
 		_asked_at = minf(_asked_at, now)
 
 
-## Records that a ping was sent. [code]chance[/code] (0 to 1) is jitter, so a node's players do not all probe other nodes at once.
+## Records that a ping was sent. [code]chance[/code] (0 to 1) is jitter, so a node's players do not all probe other
+## nodes at once.
 func pinged(now: float, chance: float) -> void:
 	if _pinged_at == INF:
 		_pinged_at = now
@@ -74,7 +77,8 @@ func stop() -> void:
 	_pinged_at = INF
 
 
-## Returns the action that is due: [code]ping[/code], [code]move[/code] (switch to the node that answered a probe), or an empty string.
+## Returns the action that is due: [code]ping[/code], [code]move[/code] (switch to the node that answered a probe), or
+## an empty string.
 func wake(now: float, is_seated: bool) -> String:
 	if now < next_wake(is_seated):
 		return ""

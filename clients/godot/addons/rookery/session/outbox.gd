@@ -1,6 +1,6 @@
 extends RefCounted
-## State shared by the parts of a session: the time of the current step, the effects that it produces, and the requests that await an
-## answer on the current connection.
+## State shared by the parts of a session: the time of the current step, the effects that it produces, and the requests
+## that await an answer on the current connection.
 
 const _Link := preload("link.gd")
 const _ServerClock := preload("server_clock.gd")
@@ -10,10 +10,11 @@ var effects: Array[Dictionary] = []
 var link: _Link
 var clock: _ServerClock
 var last_id := 0
-## The unanswered requests by id. Each has its [code]message[/code], [code]sent_at[/code], the callback [code]hear[/code], and
-## [code]asker[/code], a reference that keeps the callback's object alive.
+## The unanswered requests by id. Each has its [code]message[/code], [code]sent_at[/code], the callback
+## [code]hear[/code], and [code]asker[/code], a reference that keeps the callback's object alive.
 var asked := {}
-## When to reopen the session because the server has not yet decided the outcome of a player's transfer. INF if not scheduled.
+## When to reopen the session because the server has not yet decided the outcome of a player's transfer. INF if not
+## scheduled.
 var open_again_at := INF
 
 

@@ -1,6 +1,6 @@
 extends RefCounted
-## Keeps the list of node URLs that the client can connect to, and picks the next to try. A place is a base URL (origin and path), such as
-## [code]https://host/game[/code], to which [code]/v1/...[/code] is appended.
+## Keeps the list of node URLs that the client can connect to, and picks the next to try. A place is a base URL (origin
+## and path), such as [code]https://host/game[/code], to which [code]/v1/...[/code] is appended.
 
 ## Whether the client uses the node addresses that the server advertises.
 var learns: bool
@@ -16,16 +16,16 @@ var _at := 0
 var _failed: Array[String] = []
 
 
-## Creates the list from the game's [code]url[/code], which must come from [code]normalize[/code]. That URL is never dropped, because it
-## may be a load balancer's.
+## Creates the list from the game's [code]url[/code], which must come from [code]normalize[/code]. That URL is never
+## dropped, because it may be a load balancer's.
 func _init(url: String, learns_nodes := true) -> void:
 	learns = learns_nodes
 	_first = url
 	_order = [url]
 
 
-## Turns a hand-typed address into a base URL, or returns an empty string if it is invalid. Without a scheme, a domain with no port gets
-## TLS, and anything else does not.
+## Turns a hand-typed address into a base URL, or returns an empty string if it is invalid. Without a scheme, a domain
+## with no port gets TLS, and anything else does not.
 static func normalize(typed: String) -> String:
 	var url := typed.strip_edges()
 	if not url.contains("://"):
@@ -72,8 +72,8 @@ func upcoming() -> Array[String]:
 	return _unique(_order.slice(_at + 1) + _order)
 
 
-## Replaces the list of the cluster's nodes. [code]chance[/code], from 0 to 1, picks the node to try after the current one, so that the
-## players of a failed node spread over the others.
+## Replaces the list of the cluster's nodes. [code]chance[/code], from 0 to 1, picks the node to try after the current
+## one, so that the players of a failed node spread over the others.
 func learn(nodes: Array, chance := 0.0) -> void:
 	_failed = []
 	var here := current
@@ -95,8 +95,8 @@ func prefer(node: String) -> void:
 	_at = _order.find(node)
 
 
-## Reorders the list when the node [code]here[/code] shuts down, so that [code]nodes[/code] are tried first. Nodes that have failed go
-## last, or a dead one would always be next.
+## Reorders the list when the node [code]here[/code] shuts down, so that [code]nodes[/code] are tried first. Nodes that
+## have failed go last, or a dead one would always be next.
 func leave(nodes: Array, here: String) -> void:
 	_fail(here)
 	var known := _unique(reachable(nodes) + all())
@@ -126,8 +126,8 @@ func _fail(node: String) -> void:
 	_failed.append(node)
 
 
-## Sets the order of attempts: [code]begin[/code], then [code]others[/code] with the game's own URL after each. Nodes may advertise
-## addresses that only other nodes can reach, and each of those takes seconds to fail.
+## Sets the order of attempts: [code]begin[/code], then [code]others[/code] with the game's own URL after each. Nodes
+## may advertise addresses that only other nodes can reach, and each of those takes seconds to fail.
 func _line(begin: Array, others: Array) -> void:
 	_order.assign(begin)
 	for node: String in others:

@@ -1,5 +1,6 @@
 extends RefCounted
-## Helpers for refusals: dictionaries with [code]code[/code], [code]message[/code] and [code]details[/code], like the server's errors.
+## Helpers for refusals: dictionaries with [code]code[/code], [code]message[/code] and [code]details[/code], like the
+## server's errors.
 
 # For refusals without `retry`, such as the client's own.
 const _TEMPORARY: Array[String] = [

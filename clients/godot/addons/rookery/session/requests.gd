@@ -1,6 +1,6 @@
 extends RefCounted
-## Tracks the game's unanswered requests, and the seats that its joins have obtained. After a lost connection a request is resent, unless
-## it could then take effect twice.
+## Tracks the game's unanswered requests, and the seats that its joins have obtained. After a lost connection a request
+## is resent, unless it could then take effect twice.
 
 const _Interests := preload("interests.gd")
 const _Outbox := preload("outbox.gd")
@@ -110,8 +110,8 @@ func cancel(call_id: int) -> void:
 			_out.ask({"type": "match.abort", "request": request.id})
 
 
-## Sends the pending leaves and requests. A leave and a join that may concern the same match are never in flight together, because the
-## leave would give up the seat that the join obtains.
+## Sends the pending leaves and requests. A leave and a join that may concern the same match are never in flight
+## together, because the leave would give up the seat that the join obtains.
 func send_waiting() -> void:
 	var leaving: Array[_Seat] = []
 	for key: int in seats:
@@ -183,8 +183,8 @@ func _answered(answer: Dictionary, request: _Request, is_repeat: bool) -> void:
 		_refuse(request, answer)
 
 
-## Handles an error of a function call that has an idempotency key: retries with backoff, or fails the call. Only an error from the
-## function itself proves that no earlier attempt took effect.
+## Handles an error of a function call that has an idempotency key: retries with backoff, or fails the call. Only an
+## error from the function itself proves that no earlier attempt took effect.
 func _call_failed(request: _Request, why: Dictionary, is_repeat: bool) -> void:
 	var is_temporary := _Refusal.is_temporary(why)
 	# A key that the game has chosen may have been sent before.

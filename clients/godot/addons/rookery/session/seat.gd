@@ -1,6 +1,6 @@
 extends RefCounted
-## Tracks one seat in a match across reconnects: which outputs were received, and how to rejoin. Each output without a key is delivered
-## once and in order, or else the game gets a reset.
+## Tracks one seat in a match across reconnects: which outputs were received, and how to rejoin. Each output without a
+## key is delivered once and in order, or else the game gets a reset.
 
 ## Emitted when the session no longer follows the match, so that the seat can be removed.
 signal forgotten(key: int)
@@ -43,23 +43,28 @@ var _status := _Status.SEATED:
 	set(status):
 		_status = status
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
-## The id of the call giving up the seat: 0 if no caller awaits the result, and [code]_NOBODY[/code] if the player is not leaving.
+## The id of the call giving up the seat: 0 if no caller awaits the result, and [code]_NOBODY[/code] if the player is
+## not leaving.
 var _leaving := _NOBODY:
 	set(call_id):
 		_leaving = call_id
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
 ## A reference count: how many of the game's joins hold this seat and have not left it.
 var _holders := 1
-## The earliest time at which [code]match.leave[/code] or [code]match.detach[/code] may be sent. INF while one is in flight.
+## The earliest time at which [code]match.leave[/code] or [code]match.detach[/code] may be sent. INF while one is in
+## flight.
 var _leave_at := INF
-## Whether a detach waits for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges none after it.
+## Whether a detach waits for pending inputs to be acknowledged. The node answers a detach at once, and acknowledges
+## none after it.
 var _drains := false
 var _waits_for := ""
-## Whether the answer to a join has just reset the seat, with no push since. Used to ignore a duplicate [code]match.reset[/code].
+## Whether the answer to a join has just reset the seat, with no push since. Used to ignore a duplicate
+## [code]match.reset[/code].
 var _is_reset := false
 ## The `seq` of each key's value.
 var _values := {}
-## The keys of published values that the server has not resent since the seat was resumed. Those that remain were removed in the meantime.
+## The keys of published values that the server has not resent since the seat was resumed. Those that remain were
+## removed in the meantime.
 var _unconfirmed := {}
 var _join_at := INF
 
@@ -85,7 +90,8 @@ func wake() -> void:
 	inputs.wake()
 
 
-## Adds a holder: another join by the game now shares this seat. A pending leave then completes without giving up the seat.
+## Adds a holder: another join by the game now shares this seat. A pending leave then completes without giving up the
+## seat.
 func hold() -> void:
 	_holders += 1
 	if is_leaving:
@@ -108,7 +114,8 @@ func leave(call_id: int, detach: bool) -> void:
 	_leave_at = _out.now + _DRAIN_MS if _drains else 0.0
 
 
-## Sends the pending leave or detach request if it is due. Called only while no join that might return this seat is in flight.
+## Sends the pending leave or detach request if it is due. Called only while no join that might return this seat is in
+## flight.
 func send_leave() -> void:
 	if _drains and inputs.is_empty():
 		_leave_at = 0.0
@@ -125,13 +132,15 @@ func away() -> void:
 	_join_at = INF
 
 
-## Tells the game that the match is parked because the server stopped. A node that redirected its players could not tell them itself.
+## Tells the game that the match is parked because the server stopped. A node that redirected its players could not tell
+## them itself.
 func park() -> void:
 	if _waits_for != "parked":
 		hear({"type": "match.waiting", "why": "parked"})
 
 
-## Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting automatically.
+## Abandons the pending inputs and completes any pending leave. Called when the session stops reconnecting
+## automatically.
 func stop() -> void:
 	away()
 	inputs.abandon()
@@ -139,7 +148,8 @@ func stop() -> void:
 		left()
 
 
-## Restores the seat after the session has reopened. [code]found[/code] is the server's entry for this match, and may be empty.
+## Restores the seat after the session has reopened. [code]found[/code] is the server's entry for this match, and may be
+## empty.
 func resume(found: Dictionary) -> void:
 	var why: Variant = found.get("why")
 	if found.has("seat") and found.seat == _seat:
@@ -318,7 +328,8 @@ func _answered_leave(answer: Dictionary) -> void:
 		inputs.flush()
 
 
-## Marks the seat as active on the current connection, where the match has applied its inputs up to number [code]n[/code].
+## Marks the seat as active on the current connection, where the match has applied its inputs up to number
+## [code]n[/code].
 func _sit(seat: int, n: int) -> void:
 	_status = _Status.SEATED
 	_go_on()

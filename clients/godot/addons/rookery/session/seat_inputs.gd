@@ -1,5 +1,6 @@
 extends RefCounted
-## Queues and resends one seat's inputs until the match has applied them. Each is applied once and in order, across reconnects.
+## Queues and resends one seat's inputs until the match has applied them. Each is applied once and in order, across
+## reconnects.
 
 const _Outbox := preload("outbox.gd")
 const _Refusal := preload("refusal.gd")
@@ -84,7 +85,8 @@ func forget_latest() -> void:
 	_latest.clear()
 
 
-## Resynchronizes the inputs when the seat becomes active on a connection. The match has applied them up to number [code]n[/code].
+## Resynchronizes the inputs when the seat becomes active on a connection. The match has applied them up to number
+## [code]n[/code].
 func sit(n: int) -> void:
 	_held_until = 0.0
 	for value: Dictionary in _latest.values():
@@ -100,8 +102,8 @@ func acknowledge(n: int) -> void:
 	flush()
 
 
-## Completes the compact inputs up to [code]n[/code], which a frame of synced state has confirmed. Other inputs wait for their own answers,
-## which may still be errors.
+## Completes the compact inputs up to [code]n[/code], which a frame of synced state has confirmed. Other inputs wait for
+## their own answers, which may still be errors.
 func confirm(n: int) -> void:
 	var at := 0
 	while at < _open.size() and _open[at].n <= n:
@@ -139,8 +141,8 @@ func close() -> void:
 	_latest.clear()
 
 
-## Sends the pending inputs. Only [code]fresh[/code], the one just submitted, may go as a compact frame: a delayed or resent input is sent
-## as a request, because it needs the answer that explains a refusal.
+## Sends the pending inputs. Only [code]fresh[/code], the one just submitted, may go as a compact frame: a delayed or
+## resent input is sent as a request, because it needs the answer that explains a refusal.
 func flush(fresh: _Entry = null) -> void:
 	if not may_send or _out.now < _held_until:
 		return
@@ -173,7 +175,8 @@ func _settle_up_to(n: int) -> void:
 	_last = maxi(_last, n)
 
 
-## Renumbers the pending inputs to start at [code]n[/code], if they start later. A gap would block the seat's inputs forever.
+## Renumbers the pending inputs to start at [code]n[/code], if they start later. A gap would block the seat's inputs
+## forever.
 func _renumber(n: int) -> void:
 	if (_open[0].n if _open else _last + 1) <= n:
 		return
@@ -211,7 +214,8 @@ func _answered_latest(answer: Dictionary, name: String, value: Dictionary) -> vo
 		_latest.erase(name)
 
 
-## Completes and removes an input whose sequence number the server has consumed, with the error [code]refusal[/code] if it failed.
+## Completes and removes an input whose sequence number the server has consumed, with the error [code]refusal[/code] if
+## it failed.
 func _take(entry: _Entry, refusal := {}) -> void:
 	_open.erase(entry)
 	_out.settle(entry.call_id, refusal)

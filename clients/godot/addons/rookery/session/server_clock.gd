@@ -1,6 +1,6 @@
 extends RefCounted
-## Estimates the server's time as an offset from the client's monotonic clock. The node reads its clock at an unknown point in a round
-## trip, so the fastest recent round trip gives the best estimate.
+## Estimates the server's time as an offset from the client's monotonic clock. The node reads its clock at an unknown
+## point in a round trip, so the fastest recent round trip gives the best estimate.
 
 # Opening a session takes longer than a ping. So pings follow, until one is this fast.
 const _PINGS_MAX := 3
@@ -12,7 +12,8 @@ const _ROUNDING_MS := 4.0
 
 ## The server's Unix time minus the client's monotonic time, or NAN until a node has reported its time.
 var offset := NAN
-## When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged anyway.
+## When the next ping for clock synchronization is due. No timer is set for it, because an idle connection is pinged
+## anyway.
 var due_at := 0.0
 
 var _trip_ms := 0.0
@@ -30,7 +31,8 @@ func pinged(now: float) -> void:
 	due_at = now + _EVERY_MS
 
 
-## Updates the clock offset from a sample: a request sent at [code]sent_at[/code] was answered with the server time [code]time[/code].
+## Updates the clock offset from a sample: a request sent at [code]sent_at[/code] was answered with the server time
+## [code]time[/code].
 func heard(now: float, sent_at: float, time: float) -> void:
 	var trip_ms := now - sent_at
 	var measured := time + floorf(trip_ms / 2.0) - now

@@ -1,8 +1,8 @@
 extends RefCounted
 ## The state machine of the player's session, across reconnects. It has no clock, sockets or timers of its own.
 ##
-## [code]step[/code] takes the time and one input, and returns effects. Inputs and effects are dictionaries as in the test transcripts that
-## all clients replay, except that a [code]send[/code] has the seat input in [code]input[/code].
+## [code]step[/code] takes the time and one input, and returns effects. Inputs and effects are dictionaries as in the
+## test transcripts that all clients replay, except that a [code]send[/code] has the seat input in [code]input[/code].
 
 const _Interests := preload("interests.gd")
 const _Json := preload("../driver/json.gd")
@@ -33,11 +33,13 @@ var _interests: _Interests
 var _requests: _Requests
 var _token := ""
 var _renewed_at := -INF
-## The connection state that was last reported to the game. Empty forces the next state to be reported, even if it is the same.
+## The connection state that was last reported to the game. Empty forces the next state to be reported, even if it is
+## the same.
 var _state := "offline"
 var _abilities := {}
-## A second socket that moves the session to the node owning its matches: [code]socket[/code], [code]url[/code], [code]due_at[/code],
-## [code]is_open[/code], and its [code]session.open[/code]'s [code]id[/code]. The first socket closes only once the session opens there.
+## A second socket that moves the session to the node owning its matches: [code]socket[/code], [code]url[/code],
+## [code]due_at[/code], [code]is_open[/code], and its [code]session.open[/code]'s [code]id[/code]. The first socket
+## closes only once the session opens there.
 var _shortcut := {}
 
 
@@ -318,7 +320,8 @@ func _offer_shortcut(nodes: Array) -> void:
 		_out.effects.append({"do": "branch", "socket": _shortcut.socket, "url": urls[0]})
 
 
-## Opens the session on the second socket once no request is in flight, whose answer would be lost. Gives up at the deadline.
+## Opens the session on the second socket once no request is in flight, whose answer would be lost. Gives up at the
+## deadline.
 func _advance_shortcut() -> void:
 	if _out.now >= _shortcut.due_at:
 		_drop_shortcut()
@@ -330,7 +333,8 @@ func _advance_shortcut() -> void:
 		_out.effects.append({"do": "say", "socket": _shortcut.socket, "message": message})
 
 
-## Makes the second socket the session's current one, if [code]session.open[/code] was sent on it. Returns whether it switched.
+## Makes the second socket the session's current one, if [code]session.open[/code] was sent on it. Returns whether it
+## switched.
 func _switch() -> bool:
 	if not _shortcut.has("id"):
 		return false
@@ -384,8 +388,8 @@ func _going_away(message: Dictionary) -> void:
 	_lose()
 
 
-## Fails the largest unanswered request, and later ones of that size. Called when a node or proxy has closed the socket because a frame was
-## too large, without having announced its limit.
+## Fails the largest unanswered request, and later ones of that size. Called when a node or proxy has closed the socket
+## because a frame was too large, without having announced its limit.
 func _drop_largest() -> void:
 	var largest := 0
 	var size_max := -1

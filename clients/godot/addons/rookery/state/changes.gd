@@ -7,15 +7,17 @@ const _Table := preload("table.gd")
 
 ## The match time of the frame.
 var time := 0
-## The frame's structural changes, in order: removals with children before parents, then additions and schema changes with parents first.
+## The frame's structural changes, in order: removals with children before parents, then additions and schema changes
+## with parents first.
 var steps: Array[_Step] = []
-## The frame's value changes to existing rows with an unchanged schema. As the bulk of a frame, they are batched, not one object each.
+## The frame's value changes to existing rows with an unchanged schema. As the bulk of a frame, they are batched, not
+## one object each.
 var updates: Array[_Updates] = []
 
 
 class _Step:
-	## The kind of structural change. [code]DROP[/code] removes a row together with its parent. [code]RESHAPE[/code] replaces all of a
-	## row's values, possibly with another schema.
+	## The kind of structural change. [code]DROP[/code] removes a row together with its parent. [code]RESHAPE[/code]
+	## replaces all of a row's values, possibly with another schema.
 	enum _Kind { ADD, RESHAPE, REMOVE, DROP }
 
 	var kind: _Kind
@@ -31,15 +33,16 @@ class _Step:
 			values = of.values()
 
 
-## A batch of new values for some fields of some rows of one table. They are stored column by column, which keeps the loop over rows short.
+## A batch of new values for some fields of some rows of one table. They are stored column by column, which keeps the
+## loop over rows short.
 class _Updates:
 	var table: _Table
 	var entities := []
 	var fields: Array[_Field] = []
 	## For each field, an array or packed array with the new value of each entity.
 	var values := []
-	## For smooth (interpolated) fields: the previous values, by field and row. [code]begin[/code] is the match time at which interpolation
-	## from them starts.
+	## For smooth (interpolated) fields: the previous values, by field and row. [code]begin[/code] is the match time at
+	## which interpolation from them starts.
 	var befores: Array[PackedFloat64Array] = []
 	var begin := INF
 

@@ -1,6 +1,6 @@
 extends RefCounted
-## The synced-state channel of one match on one connection: holds the decoded state, tracks what was acknowledged to the node, and builds
-## acknowledgement and input frames.
+## The synced-state channel of one match on one connection: holds the decoded state, tracks what was acknowledged to the
+## node, and builds acknowledgement and input frames.
 
 const _Copy := preload("copy.gd")
 const _Packer := preload("packer.gd")
@@ -16,7 +16,8 @@ var match_id: String
 var copy: _Copy
 ## The encoder of bit-packed inputs; null until the node offers an input schema.
 var packer: _Packer
-## Whether the seat has rejoined since this channel's schema arrived, so that a new schema and full snapshot are on their way.
+## Whether the seat has rejoined since this channel's schema arrived, so that a new schema and full snapshot are on
+## their way.
 var is_stale := false
 ## The total size in bytes of the received frames that are not acknowledged yet.
 var bytes := 0
@@ -33,8 +34,8 @@ func _init(channel: int, id: String, rows: _Copy) -> void:
 	copy = rows
 
 
-## Returns whether an acknowledgement is due: after enough frames or bytes, and after the first frame, which tells the node that this
-## client sends acknowledgements.
+## Returns whether an acknowledgement is due: after enough frames or bytes, and after the first frame, which tells the
+## node that this client sends acknowledgements.
 func is_confirmation_due() -> bool:
 	return copy.frames == 1 or copy.frames - _confirmed >= CONFIRM_FRAMES or bytes >= CONFIRM_BYTES
 

@@ -1,19 +1,23 @@
 extends RefCounted
 ## The render clock: computes the match time to display, which trails the frames by two ticks plus the observed jitter.
 ##
-## It never runs backwards or past the newest frame, and adapts to network changes by running up to 10% faster or slower.
+## It never runs backwards or past the newest frame, and adapts to network changes by running up to 10% faster or
+## slower.
 
-## The window whose fastest frame gives the offset of match time from local time. It is short, as a take-over shifts that abruptly.
+## The window whose fastest frame gives the offset of match time from local time. It is short, as a take-over shifts
+## that abruptly.
 const LEAD_MS := 500.0
 const JITTER_MS := 3000.0
 const ARRIVALS_MAX := 200
-## A frame delayed by more than this counts as a stall, not as jitter. Buffering for such frames would cost more than a brief freeze does.
+## A frame delayed by more than this counts as a stall, not as jitter. Buffering for such frames would cost more than a
+## brief freeze does.
 const STALL_MS := 250.0
 const COVERED := 0.95
 const CATCH_UP_MS := 400.0
 const SLEW_MAX := 0.1
 
-## The arrival times of recent frames. [code]_leads[/code] has each one's match time minus its arrival time: higher means faster.
+## The arrival times of recent frames. [code]_leads[/code] has each one's match time minus its arrival time: higher
+## means faster.
 var _arrivals := PackedFloat64Array()
 var _leads := PackedFloat64Array()
 ## The target offset of the displayed match time from local time. It is recomputed at the first read after a frame.

@@ -1,5 +1,6 @@
 extends RefCounted
-## Decodes frames of synced state and applies them to a channel's tables, which are lists of rows. It knows nothing of the game's objects.
+## Decodes frames of synced state and applies them to a channel's tables, which are lists of rows. It knows nothing of
+## the game's objects.
 ##
 ## After it rejects a frame, its state is unusable.
 
@@ -13,12 +14,13 @@ const CATCH_UP := 2
 const VIEW := 3
 const ROWS_MAX := 65536
 const CODE_BITS := 13
-## The bias that keeps the values in the lookup table [code]_codes[/code] non-negative, because a negative number cannot be shifted.
+## The bias that keeps the values in the lookup table [code]_codes[/code] non-negative, because a negative number cannot
+## be shifted.
 const CODE_BIAS := 256
 const NO_ROW := "it names a row that is not there"
 
-## A lookup table for decoding variable-length numbers, indexed by the next [code]CODE_BITS[/code] bits. An entry is the biased value times
-## 16 plus the code's length, or 0 for a longer code.
+## A lookup table for decoding variable-length numbers, indexed by the next [code]CODE_BITS[/code] bits. An entry is the
+## biased value times 16 plus the code's length, or 0 for a longer code.
 static var _codes := PackedInt32Array()
 
 var layout: _Layout
@@ -54,7 +56,8 @@ class _Rows:
 	var all: Array[_Row] = []
 	var removed: Array[_Row] = []
 	var changed := []
-	## For each column that is not smooth (interpolated), the rows where the last frame changed it. Catch-up frames do not give this.
+	## For each column that is not smooth (interpolated), the rows where the last frame changed it. Catch-up frames do
+	## not give this.
 	var edited := {}
 	var added: Array[_Row] = []
 
@@ -74,7 +77,8 @@ func _init(schema: _Layout) -> void:
 				_codes[bits] = (((zigzag >> 1) ^ -(zigzag & 1)) + CODE_BIAS) * 16 + length
 
 
-## Applies a state frame's body (kinds 0 to 3: step, rest, catch-up, view). Corruption is recorded in [code]reader.damage[/code].
+## Applies a state frame's body (kinds 0 to 3: step, rest, catch-up, view). Corruption is recorded in
+## [code]reader.damage[/code].
 func apply(kind: int, reader: _Reader) -> void:
 	was_view = kind == VIEW
 	was_catch_up = kind == CATCH_UP

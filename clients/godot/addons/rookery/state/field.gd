@@ -7,7 +7,8 @@ const TYPES: PackedStringArray = ["bool", "int", "enum", "fixed", "angle", "floa
 const FLOAT_MAX := 3.4028234663852886e38
 
 var path: Array
-## The field's name if its path has exactly one element. Empty for a field that is the whole row or is nested in a struct.
+## The field's name if its path has exactly one element. Empty for a field that is the whole row or is nested in a
+## struct.
 var name := ""
 var type: _Type
 var is_optional: bool
@@ -21,7 +22,8 @@ var mask := -1
 var names: Array
 ## The field's index in its table.
 var index: int
-## The index of the first column that holds the field's value. An optional field's presence flag is in the column before it.
+## The index of the first column that holds the field's value. An optional field's presence flag is in the column before
+## it.
 var column: int
 
 
@@ -93,8 +95,8 @@ func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	return value
 
 
-## Decodes a smooth field's values for many rows, each given as its raw columns. [code]befores[/code] gets the previous values, computed
-## from the delta in column [code]last[/code].
+## Decodes a smooth field's values for many rows, each given as its raw columns. [code]befores[/code] gets the previous
+## values, computed from the delta in column [code]last[/code].
 func read_smooth(rows: Array, last: int, befores: PackedFloat64Array) -> Variant:
 	var values := PackedFloat64Array()
 	var at := column

@@ -1,14 +1,15 @@
 extends RefCounted
-## Matches a list's items before and after a frame. Frames address lists by index, so items are recognized by their values.
+## Matches a list's items before and after a frame. Frames address lists by index, so items are recognized by their
+## values.
 ##
-## docs/reference/clients.md has the rules. Items are passed by index, in ascending order. Each is an array: the item's whole content,
-## followed by a struct's own fields that are not smooth.
+## docs/reference/clients.md has the rules. Items are passed by index, in ascending order. Each is an array: the item's
+## whole content, followed by a struct's own fields that are not smooth.
 
 const _Paths := preload("paths.gd")
 
 
-## Maps each list index after the frame to the index that its item had before. [code]id[/code] is the position of the field [code]id[/code]
-## in an item's array, or 0 if there is none.
+## Maps each list index after the frame to the index that its item had before. [code]id[/code] is the position of the
+## field [code]id[/code] in an item's array, or 0 if there is none.
 static func origins_of(before: Dictionary, after: Dictionary, id: int) -> Dictionary:
 	var origins := _pairs(before, after, {}, 0)
 	if after.is_empty() or after.values()[0].size() == 1:

@@ -1,5 +1,6 @@
 extends RefCounted
-## Parses and validates a schema of synced state (docs/reference/state-tables.md) into the tables that clients get, parents first.
+## Parses and validates a schema of synced state (docs/reference/state-tables.md) into the tables that clients get,
+## parents first.
 
 const _Field := preload("field.gd")
 const _Json := preload("../driver/json.gd")
@@ -21,7 +22,8 @@ func _init(schema: String) -> void:
 		tables.clear()
 
 
-## Returns the table with a name like [code]cars[/code] or [code]cars.hand[/code], or null. Nested lists share a name; the outer one wins.
+## Returns the table with a name like [code]cars[/code] or [code]cars.hand[/code], or null. Nested lists share a name;
+## the outer one wins.
 func find(name: String) -> _Table:
 	for table in tables:
 		if table.name == name:

@@ -1,8 +1,8 @@
 extends RefCounted
 ## Turns one frame's changes to a list into signals about its items.
 ##
-## Only items that really entered or left the list are added or removed, and a struct stays the same dictionary wherever it moves. Each
-## signal is an exact operation on a copy of the list that grows and shrinks at its end.
+## Only items that really entered or left the list are added or removed, and a struct stays the same dictionary wherever
+## it moves. Each signal is an exact operation on a copy of the list that grows and shrinks at its end.
 
 const _Entity := preload("entity.gd")
 const _Items := preload("items.gd")
@@ -21,7 +21,8 @@ var _tree: _StateTree
 var _parent: _Entity
 var _array: Array
 var _length: int
-## By changed index: the item object that the game holds. [code]_copies[/code] has a copy of its values from before the frame.
+## By changed index: the item object that the game holds. [code]_copies[/code] has a copy of its values from before the
+## frame.
 var _items := {}
 var _copies := {}
 var _places := []
@@ -38,7 +39,8 @@ func _init(tree: _StateTree, parent: _Entity, of: _Table, array: Array) -> void:
 	_length = array.size()
 
 
-## Snapshots the list items that are about to change. Returns false if per-index changes are enough, so that items need no tracking.
+## Snapshots the list items that are about to change. Returns false if per-index changes are enough, so that items need
+## no tracking.
 func keep() -> bool:
 	var sorted := entities.keys()
 	sorted.sort_custom(func(one: _Entity, other: _Entity) -> bool: return one.key < other.key)
@@ -58,7 +60,8 @@ func keep() -> bool:
 	return true
 
 
-## Matches old and new items after a frame is applied, and moves each struct's dictionary to its new index. False if matching fails.
+## Matches old and new items after a frame is applied, and moves each struct's dictionary to its new index. False if
+## matching fails.
 func settle() -> bool:
 	var present := []
 	for entity: _Entity in entities:

@@ -1,5 +1,6 @@
 extends RefCounted
-## Emits the signals of [code]world.rows[/code]. It first applies a whole frame to the live state, so handlers never see a partial one.
+## Emits the signals of [code]world.rows[/code]. It first applies a whole frame to the live state, so handlers never see
+## a partial one.
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")

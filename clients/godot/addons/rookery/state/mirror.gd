@@ -1,8 +1,9 @@
 extends RefCounted
 ## Works out what actually changed in the decoded state, and gives each row a stable identity (an entity).
 ##
-## A row keeps its identity as long as its table's path, its parent and its key stay the same, unless one frame removes it from a map and
-## adds it again. The mirror creates no objects for the game; [code]tree.gd[/code] does that from its changes.
+## A row keeps its identity as long as its table's path, its parent and its key stay the same, unless one frame removes
+## it from a map and adds it again. The mirror creates no objects for the game; [code]tree.gd[/code] does that from its
+## changes.
 
 const _Changes := preload("changes.gd")
 const _Copy := preload("copy.gd")
@@ -18,7 +19,8 @@ var layout: _Layout
 
 var _copy: _Copy
 var _frames := 0
-## Whether a frame that the mirror has not read, such as a corrupt one, has modified the raw columns that entities share with the decoder.
+## Whether a frame that the mirror has not read, such as a corrupt one, has modified the raw columns that entities share
+## with the decoder.
 var _has_missed := false
 ## Each entity's children, by table id and then by key. Storing them in the entity would create a reference cycle.
 var _below := {}
@@ -29,7 +31,8 @@ func is_behind(copy: _Copy) -> bool:
 	return copy != _copy or copy.frames != _frames
 
 
-## Returns the changes since the last call. If [code]is_another_match[/code] is set, rows count as new even if their keys are the same.
+## Returns the changes since the last call. If [code]is_another_match[/code] is set, rows count as new even if their
+## keys are the same.
 func read(copy: _Copy, is_another_match: bool, tick_ms: float) -> _Changes:
 	var is_step := copy == _copy and copy.frames == _frames + 1 and not copy.was_view
 	# A resume brings the same schema again, whose tables then stay the same objects.

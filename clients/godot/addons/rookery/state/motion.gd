@@ -1,8 +1,9 @@
 extends RefCounted
-## Computes how a predicted row is drawn: interpolated between its last two steps, and offset by the remaining corrections.
+## Computes how a predicted row is drawn: interpolated between its last two steps, and offset by the remaining
+## corrections.
 ##
-## A motion lasts as long as its row is predicted: from when the client spawns the row, and on after the server's version arrives. So it
-## also identifies the row for rendering.
+## A motion lasts as long as its row is predicted: from when the client spawns the row, and on after the server's
+## version arrives. So it also identifies the row for rendering.
 
 const _Entity := preload("entity.gd")
 const _Part := preload("part.gd")
@@ -13,8 +14,8 @@ const FADE_MS := 100.0
 var body: _Body
 var drawn := {}
 
-## How far each field moved in the last prediction step. [code]_errors[/code] has each field's remaining correction: how far from the
-## prediction it is still drawn.
+## How far each field moved in the last prediction step. [code]_errors[/code] has each field's remaining correction: how
+## far from the prediction it is still drawn.
 var _strides := PackedFloat64Array()
 var _errors := PackedFloat64Array()
 
@@ -29,18 +30,20 @@ class _Body:
 	var values: Array
 
 
-## Returns the fraction of a correction that remains after decaying exponentially from [code]since[/code] to [code]now[/code].
-## [code]since[/code] is NAN before the first draw.
+## Returns the fraction of a correction that remains after decaying exponentially from [code]since[/code] to
+## [code]now[/code]. [code]since[/code] is NAN before the first draw.
 static func fade_of(since: float, now: float) -> float:
 	return 1.0 if is_nan(since) else exp(minf(0.0, since - now) / FADE_MS)
 
 
-## Records how far the row moved in a prediction step, from the values [code]before[/code]. If that is empty, the row did not move.
+## Records how far the row moved in a prediction step, from the values [code]before[/code]. If that is empty, the row
+## did not move.
 func step(before: Array) -> void:
 	_strides = body.part.ways(before, body.values)
 
 
-## Records a server frame's correction to the row, so that it can be smoothed out. [code]before[/code] has the row's previous values.
+## Records a server frame's correction to the row, so that it can be smoothed out. [code]before[/code] has the row's
+## previous values.
 func correct(before: Array) -> void:
 	var fields := body.part.fields
 	if _errors.size() != fields.size() or _strides.size() != fields.size():
@@ -55,7 +58,8 @@ func correct(before: Array) -> void:
 			_errors[at] += error
 
 
-## Updates [code]drawn[/code], the row to render. [code]ahead[/code] is the fraction of the last step that is not shown yet.
+## Updates [code]drawn[/code], the row to render. [code]ahead[/code] is the fraction of the last step that is not shown
+## yet.
 func draw(fade: float, ahead: float) -> void:
 	var part := body.part
 	_Paths.assign_structs(drawn, body.row, part.table.shape)

@@ -13,7 +13,8 @@ const DOUBLE := 7
 const DECIMALS: PackedFloat64Array = [1.0, 10.0, 100.0, 1e3, 1e4, 1e5]
 const NUMBER_LIMIT := 1e15
 const STEPS_LIMIT := 1 << 30
-## How far a non-integer input may exceed a bound and still be accepted by the match: absolute for bounds up to 1, relative beyond.
+## How far a non-integer input may exceed a bound and still be accepted by the match: absolute for bounds up to 1,
+## relative beyond.
 const MARGIN := 2.4e-7
 const INT_LIMIT := 2147483648.0
 
@@ -36,13 +37,15 @@ class _Part:
 	var parts: Array
 	var low: float
 	var high: float
-	## The lowest value that the match accepts; [code]most[/code] is the highest. The range may be wider than what can be packed.
+	## The lowest value that the match accepts; [code]most[/code] is the highest. The range may be wider than what can
+	## be packed.
 	var least: float
 	var most: float
 	## The field's quantization: [code]scale[/code] steps per [code]unit[/code].
 	var scale: float
 	var unit: float
-	## How the client rounds the value before sending: "grid" (to the field's steps), "float" (to 32 bits), or empty for not at all.
+	## How the client rounds the value before sending: "grid" (to the field's steps), "float" (to 32 bits), or empty for
+	## not at all.
 	var rounding: String
 	## The value last sent for this field; for an enum, its index.
 	var last := 0.0
@@ -78,7 +81,8 @@ func _init(channel: int, offer: int, types: Array) -> void:
 		_types.append(_Part.all_of(type))
 
 
-## Rounds the input's [code]rounded()[/code] fields in place. Returns whether [code]pack[/code] can encode it; if not, it goes as JSON.
+## Rounds the input's [code]rounded()[/code] fields in place. Returns whether [code]pack[/code] can encode it; if not,
+## it goes as JSON.
 func prepare(input: Variant) -> bool:
 	return knows(input) and _prepare(_types[_place_of(input.type, _tags)], input, 1)
 
@@ -88,14 +92,15 @@ func knows(input: Variant) -> bool:
 	return input is Dictionary and _place_of(input.get("type"), _tags) >= 0
 
 
-## Finds the input's first number that the match will reject although [code]pack[/code] can encode it. Returns its [code]field[/code], and
-## in [code]why[/code] the end of an error sentence. Returns an empty dictionary if there is none.
+## Finds the input's first number that the match will reject although [code]pack[/code] can encode it. Returns its
+## [code]field[/code], and in [code]why[/code] the end of an error sentence. Returns an empty dictionary if there is
+## none.
 func stray_number(input: Variant) -> Dictionary:
 	return _stray_number(_types[_place_of(input.type, _tags)], input, str(input.type)) if knows(input) else {}
 
 
-## Encodes an input that passed [code]prepare[/code] as a binary frame. [code]received[/code] is the number of frames to acknowledge, and
-## [code]shown[/code] the match time on screen, or -1.
+## Encodes an input that passed [code]prepare[/code] as a binary frame. [code]received[/code] is the number of frames to
+## acknowledge, and [code]shown[/code] the match time on screen, or -1.
 func pack(input: Dictionary, received: int, n: int, shown: int) -> PackedByteArray:
 	var writer := _Writer.new()
 	writer.varint(_channel * 8 + PACKED + (FIRST if _is_first else 0))

@@ -1,5 +1,6 @@
 extends RefCounted
-## Describes the predicted rows of one table, or the predicted fields of the root. A part is valid for one schema and one seat.
+## Describes the predicted rows of one table, or the predicted fields of the root. A part is valid for one schema and
+## one seat.
 
 const _Field := preload("field.gd")
 const _Part := preload("part.gd")
@@ -16,7 +17,8 @@ var stepped: Array[bool] = []
 ## The key of the only predicted row, or null.
 var only_key: Variant
 
-## The path of the field that marks a row as predicted when it holds the player's seat. Empty if rows are not selected by a field.
+## The path of the field that marks a row as predicted when it holds the player's seat. Empty if rows are not selected
+## by a field.
 var _owner := []
 var _seat: int
 
@@ -82,7 +84,8 @@ func values_of(row: Variant) -> Array:
 	return paths.map(func(path: Array) -> Variant: return _Paths.read(row, path))
 
 
-## Rounds the table's rows in [code]state[/code] as the node will. Rows still equal to the server's, in [code]truth[/code], are skipped.
+## Rounds the table's rows in [code]state[/code] as the node will. Rows still equal to the server's, in
+## [code]truth[/code], are skipped.
 func round_in(state: Dictionary, truth: Dictionary) -> void:
 	if table.parent < 0:
 		for at in paths.size():
@@ -112,7 +115,8 @@ func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
 			_Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
 
 
-## Multiplies the remaining corrections by [code]fade[/code], in place. One below 1% of the field's quantization step becomes zero.
+## Multiplies the remaining corrections by [code]fade[/code], in place. One below 1% of the field's quantization step
+## becomes zero.
 func fade_out(errors: PackedFloat64Array, fade: float) -> void:
 	for at in errors.size():
 		errors[at] *= fade

@@ -1,13 +1,14 @@
 extends RefCounted
-## The interpolation buffer: holds the slightly delayed state that is rendered. Changes wait here until their time is displayed, and smooth
-## fields are interpolated as docs/reference/protocol.md specifies.
+## The interpolation buffer: holds the slightly delayed state that is rendered. Changes wait here until their time is
+## displayed, and smooth fields are interpolated as docs/reference/protocol.md specifies.
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
 const _Field := preload("field.gd")
 const _StateTree := preload("tree.gd")
 
-## How long frames stay buffered, beyond the two ticks of delay, while nothing is drawn. The render clock never lags that far.
+## How long frames stay buffered, beyond the two ticks of delay, while nothing is drawn. The render clock never lags
+## that far.
 const KEPT_MS := 1000.0
 const FRAMES_MAX := 1000
 

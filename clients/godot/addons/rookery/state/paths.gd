@@ -45,8 +45,8 @@ static func copy_structs(row: Variant, shape: Dictionary) -> Variant:
 	return copy
 
 
-## Copies [code]from[/code] into [code]to[/code], and returns [code]to[/code]. Its nested structs are updated in place, while maps and
-## lists are shared with [code]from[/code].
+## Copies [code]from[/code] into [code]to[/code], and returns [code]to[/code]. Its nested structs are updated in place,
+## while maps and lists are shared with [code]from[/code].
 static func assign_structs(to: Dictionary, from: Dictionary, shape: Dictionary) -> Dictionary:
 	_keep_keys_of(to, from)
 	for name: String in from:
@@ -57,7 +57,8 @@ static func assign_structs(to: Dictionary, from: Dictionary, shape: Dictionary) 
 	return to
 
 
-## Deep-copies [code]from[/code] into [code]to[/code], and returns the result. Existing objects are updated in place where possible.
+## Deep-copies [code]from[/code] into [code]to[/code], and returns the result. Existing objects are updated in place
+## where possible.
 static func assign_all(to: Variant, from: Variant) -> Variant:
 	if to is Dictionary and from is Dictionary:
 		_keep_keys_of(to, from)

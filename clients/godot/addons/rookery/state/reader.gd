@@ -5,7 +5,8 @@ extends RefCounted
 
 const WIDTHS: PackedInt32Array = [0, 2, 5, 9, 13, 18, 32]
 const ENDS_EARLY := "it ends too early"
-## How many zero bytes are appended to the frame, so that a row of 256 fields needs no bounds checks, even if it starts at the last bit.
+## How many zero bytes are appended to the frame, so that a row of 256 fields needs no bounds checks, even if it starts
+## at the last bit.
 const PADDING := 4096
 
 ## How many bits have been read.

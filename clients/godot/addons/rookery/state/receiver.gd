@@ -1,5 +1,6 @@
 extends RefCounted
-## Receives a session's frames of synced state: keeps the decoded state of each match, acknowledges frames, and builds compact inputs.
+## Receives a session's frames of synced state: keeps the decoded state of each match, acknowledges frames, and builds
+## compact inputs.
 ##
 ## It has no clock and no socket of its own.
 
@@ -22,8 +23,8 @@ const PACE := 5
 const OFFER := 6
 const PACE_HOLDS_MS := 1000
 const MATCH_ID_LENGTH := 26
-## The largest payload of a compact input, so that its frame stays within the 1,024 bytes that every node accepts. A larger input is sent
-## as a request, whose size the session checks.
+## The largest payload of a compact input, so that its frame stays within the 1,024 bytes that every node accepts. A
+## larger input is sent as a request, whose size the session checks.
 const COMPACT_MAX := 990
 const ENDS := [
 	"match.left", "match.detached", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"
@@ -51,7 +52,8 @@ func hear_message(message: Dictionary) -> void:
 		channel.is_stale = true
 
 
-## Applies a frame of synced state. Returns false if it is corrupt; the session then resumes on a new connection, with a full snapshot.
+## Applies a frame of synced state. Returns false if it is corrupt; the session then resumes on a new connection, with a
+## full snapshot.
 func hear_frame(frame: PackedByteArray) -> bool:
 	var reader := _Reader.new(frame)
 	reader.bits(8)
@@ -84,13 +86,15 @@ func channel_of(match_id: String) -> _Channel:
 	return channel if channel and channel.copy.frames > 0 and not channel.is_stale else null
 
 
-## Returns the factor by which to scale the seat's input rate, so that inputs reach a paced match just in time. 1 is the normal rate.
+## Returns the factor by which to scale the seat's input rate, so that inputs reach a paced match just in time. 1 is the
+## normal rate.
 func pace_of(match_id: String) -> float:
 	var channel := _find(match_id)
 	return channel.pace if channel and channel.copy.time <= channel.pace_until else 1.0
 
 
-## Builds a seat input from [code]data[/code], which it rounds in place. [code]shown[/code] is the match time on screen, or -1.
+## Builds a seat input from [code]data[/code], which it rounds in place. [code]shown[/code] is the match time on screen,
+## or -1.
 func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	var channel := channel_of(match_id)
 	if not channel:
@@ -108,7 +112,8 @@ func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	return made
 
 
-## Checks whether the match will drop an input for an invalid number. Returns the same dictionary as [code]Packer.stray_number[/code].
+## Checks whether the match will drop an input for an invalid number. Returns the same dictionary as
+## [code]Packer.stray_number[/code].
 func stray_number(match_id: String, data: Variant) -> Dictionary:
 	var channel := _find(match_id)
 	return channel.packer.stray_number(data) if channel and channel.packer else {}

@@ -1,5 +1,6 @@
 extends RefCounted
-## Defines what a prediction covers: one row, or the player's rows in several tables. A scope is valid for one schema and one seat.
+## Defines what a prediction covers: one row, or the player's rows in several tables. A scope is valid for one schema
+## and one seat.
 ##
 ## It copies and rounds the state that the step function works on, and lists the predicted rows in it.
 
@@ -20,8 +21,8 @@ var _seat: int
 var _is_one_row: bool
 
 
-## Creates the scope for the predicted [code]names[/code]. With [code]is_one_row[/code], [code]names[/code] holds one table, and only the
-## seat's row in it is predicted.
+## Creates the scope for the predicted [code]names[/code]. With [code]is_one_row[/code], [code]names[/code] holds one
+## table, and only the seat's row in it is predicted.
 func _init(mirror: _Mirror, truth: Dictionary, names: PackedStringArray, seat: int, is_one_row: bool) -> void:
 	_mirror = mirror
 	_truth = truth
@@ -42,7 +43,8 @@ func is_for(seat: int) -> bool:
 	return seat == _seat and _root == _mirror.root.table
 
 
-## Returns a copy of the server's state that the step function may change. When a single row is predicted, the copy contains only that row.
+## Returns a copy of the server's state that the step function may change. When a single row is predicted, the copy
+## contains only that row.
 func copy() -> Dictionary:
 	if not _is_one_row:
 		return _truth.duplicate(true)
@@ -53,8 +55,8 @@ func copy() -> Dictionary:
 	return state
 
 
-## Returns the step function's argument, taken from a copy of the state: the predicted row (which may be null), or the whole state if
-## several rows are predicted.
+## Returns the step function's argument, taken from a copy of the state: the predicted row (which may be null), or the
+## whole state if several rows are predicted.
 func subject(state: Dictionary) -> Variant:
 	if not _is_one_row:
 		return state

@@ -1,8 +1,8 @@
 extends RefCounted
 ## Overlays predicted rows on the delayed, interpolated state that is rendered.
 ##
-## A row keeps one dictionary for as long as it is shown, whether its values are interpolated or predicted. The screen takes that
-## dictionary over, and the delayed state continues with a hidden copy.
+## A row keeps one dictionary for as long as it is shown, whether its values are interpolated or predicted. The screen
+## takes that dictionary over, and the delayed state continues with a hidden copy.
 
 const _Entity := preload("entity.gd")
 const _Motion := preload("motion.gd")
@@ -16,7 +16,8 @@ var _tree: _StateTree
 var _objects := {}
 ## The entities of the delayed state that a prediction has replaced or hidden in the current draw.
 var _covered := {}
-## The render state of the predicted rows ([code]_Stands[/code]), by prediction and then by the name of the predicted table or field.
+## The render state of the predicted rows ([code]_Stands[/code]), by prediction and then by the name of the predicted
+## table or field.
 var _stands := {}
 var _drawn_at := NAN
 var _fade := 1.0
@@ -28,7 +29,8 @@ class _Stand:
 	## The row's prediction state; null once the row follows the server's delayed state again.
 	var motion: _Motion
 	var entity: _Entity
-	## Each field's remaining visual offset, which fades out after the row switches between interpolation and prediction.
+	## Each field's remaining visual offset, which fades out after the row switches between interpolation and
+	## prediction.
 	var offsets := PackedFloat64Array()
 
 
@@ -44,8 +46,8 @@ func _init(tree: _StateTree) -> void:
 	_tree = tree
 
 
-## Begins rendering a frame; call it before the delayed state is interpolated. Rows of predictions that are not in [code]going[/code] go
-## back to showing the delayed state.
+## Begins rendering a frame; call it before the delayed state is interpolated. Rows of predictions that are not in
+## [code]going[/code] go back to showing the delayed state.
 func begin(now: float, going: Array) -> void:
 	_fade = _Motion.fade_of(_drawn_at, now)
 	_drawn_at = now

@@ -1,6 +1,6 @@
 extends RefCounted
-## Emits the signals of [code]world.shown_rows[/code] by comparing each rendered state with the previous one. It knows nothing of server
-## frames.
+## Emits the signals of [code]world.shown_rows[/code] by comparing each rendered state with the previous one. It knows
+## nothing of server frames.
 ##
 ## So the game is told of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
 
@@ -14,8 +14,8 @@ var is_telling := false
 ## All listeners, sorted so that those of outer tables come first.
 var _all: Array[RookeryRows] = []
 var _has_new := false
-## The pending [code]removed[/code] signals of the current draw, each as the arguments of [code]_emit[/code]. [code]_added[/code] and
-## [code]_changed[/code] hold the other two kinds.
+## The pending [code]removed[/code] signals of the current draw, each as the arguments of [code]_emit[/code].
+## [code]_added[/code] and [code]_changed[/code] hold the other two kinds.
 var _removed: Array[Array] = []
 var _added: Array[Array] = []
 var _changed: Array[Array] = []
@@ -41,8 +41,8 @@ func add(rows: RookeryRows) -> void:
 	_has_new = true
 
 
-## Emits the signals for the current draw: removals with children before parents, then additions with parents first, then changes.
-## Listeners that a handler adds get signals for the same draw.
+## Emits the signals for the current draw: removals with children before parents, then additions with parents first,
+## then changes. Listeners that a handler adds get signals for the same draw.
 func tell(tree: _StateTree) -> void:
 	RookeryRows._prune(_all)
 	_has_new = true

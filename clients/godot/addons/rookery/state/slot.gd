@@ -33,7 +33,8 @@ func place(path: Array, part: Variant) -> void:
 		show(part)
 
 
-## Writes [code]row[/code] into the parent's object at this slot's position. The slot's own [code]value[/code] is unchanged.
+## Writes [code]row[/code] into the parent's object at this slot's position. The slot's own [code]value[/code] is
+## unchanged.
 func show(row: Variant) -> void:
 	if not parent:
 		return

@@ -17,13 +17,15 @@ var name := ""
 var id: String
 ## The type of the table's keys: "none", "int", "seat", "text" or "index".
 var key: String
-## Whether each row is a single plain value. [code]is_struct[/code] says whether it is a struct. If neither, it is a collection.
+## Whether each row is a single plain value. [code]is_struct[/code] says whether it is a struct. If neither, it is a
+## collection.
 var is_plain: bool
 var is_struct := true
 var fields: Array[_Field] = []
 var smooth: Array[_Field] = []
 var children: Array[_Table] = []
-## The tree of structs nested in a row: maps each struct's name to the same kind of dictionary for the structs inside it.
+## The tree of structs nested in a row: maps each struct's name to the same kind of dictionary for the structs inside
+## it.
 var shape := {}
 ## Each column's kind: 0 for an integer, or the field's type for text or bytes.
 var kinds := PackedInt32Array()
@@ -70,8 +72,8 @@ func empty() -> Variant:
 	return {}
 
 
-## Returns each field of a row with its path, as [code][Field, Array][/code]. That includes fields with their own visibility rule, which
-## are stored as child tables.
+## Returns each field of a row with its path, as [code][Field, Array][/code]. That includes fields with their own
+## visibility rule, which are stored as child tables.
 func leaves(prefix := []) -> Array[Array]:
 	var found: Array[Array] = []
 	for field in fields:

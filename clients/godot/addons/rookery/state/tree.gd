@@ -22,8 +22,8 @@ var version := 0
 
 ## The entities of the top-level tables, by table id and then by key.
 var _tops := {}
-## Caches the results of [code]structs_of[/code] for the current [code]version[/code], as [code][entities, structs][/code] keyed by the
-## batch's first field.
+## Caches the results of [code]structs_of[/code] for the current [code]version[/code], as [code][entities,
+## structs][/code] keyed by the batch's first field.
 var _found := {}
 var _found_in := 0
 
@@ -87,7 +87,8 @@ func renew(entity: _Entity) -> void:
 			slot.value = rows if slot.table.key == "none" else rows[slot.key]
 
 
-## Returns the dictionaries of the rows in a batch of updates. A row that the tree lacks, or holds under another schema, gets a dummy.
+## Returns the dictionaries of the rows in a batch of updates. A row that the tree lacks, or holds under another schema,
+## gets a dummy.
 func structs_of(updates: _Changes._Updates) -> Array:
 	if _found_in != version:
 		_found_in = version
@@ -106,7 +107,8 @@ func structs_of(updates: _Changes._Updates) -> Array:
 	return structs
 
 
-## Writes one field's new values to the rows in a batch of updates. [code]structs[/code] is that batch's [code]structs_of[/code].
+## Writes one field's new values to the rows in a batch of updates. [code]structs[/code] is that batch's
+## [code]structs_of[/code].
 func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Variant) -> void:
 	var name := field.name
 	if name:

@@ -47,7 +47,8 @@ func play_later(why: String) -> void:
 	get_tree().create_timer(RETRY_SECONDS).timeout.connect(play)
 
 
-## Returns the player's input for one step. The predictor calls this for each step, and makes no step if it returns null.
+## Returns the player's input for one step. The predictor calls this for each step, and makes no step if it returns
+## null.
 func read_input(row: Dictionary) -> Variant:
 	if state.countdown > 0:
 		return null
