@@ -16,13 +16,13 @@ export type ErrorCode =
   | "unauthenticated"
   /** The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a module's storage is read-only for players, only the party's leader may do it, or a newer connection of the player has the seat. If one of the game's gates refused, `details.reason` has its explanation. Do not retry. */
   | "forbidden"
-  /** The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their share of the node, whose key is in `details.setting`. A limited chat message always gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the numbered ones. Wait for `details.retry_ms`, then retry. */
+  /** The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their quota on the node, whose configuration key is in `details.setting`. A limited chat message always gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the numbered ones. Wait for `details.retry_ms`, then retry. */
   | "rate_limited"
   /** The node has not joined its cluster yet, or the cluster refuses it. A database outage does not cause this code. Open the session on another node, or retry shortly. */
   | "not_ready"
   /** The node is draining and opens no more sessions. The socket is closed with 1001. Open the session on one of `details.nodes`. */
   | "draining"
-  /** The database or another node cannot be reached. A write may still have been applied. An input that arrives ahead of its turn also gets this code, with the expected number in `details.n`. Retry shortly, after `details.retry_ms` if present. For inputs, resend from `details.n`. */
+  /** The database or another node cannot be reached. A write may still have been applied. An input that arrives out of order also gets this code, with the expected number in `details.n`. Retry shortly, after `details.retry_ms` if present. For inputs, resend from `details.n`. */
   | "unavailable"
   /** An internal server error. The node's log has the details. Report it to the operator. */
   | "internal"
@@ -40,7 +40,7 @@ export type ErrorCode =
   | "match.too_many"
   /** The match logic failed on the input or the join, and the call was undone; `details.reason` says how. The input still counts as applied and is acknowledged. An input that is pending when the match fails permanently also gets this code. Continue with the next input. */
   | "match.input_failed"
-  /** The client has taken the join back by `match.abort`, and the match has not heard of it. Join again if the seat is still wanted. */
+  /** The client cancelled the join with `match.abort` before it reached the match. Join again if the seat is still wanted. */
   | "aborted"
   /** No module of this name or version is published. Ask for another module. */
   | "module.not_found"
@@ -103,11 +103,11 @@ export type ErrorCode =
 
 /** The request with this `id` was refused and had no effect, unless the code says otherwise. Without `id` the error concerns a request that had none, or the connection. */
 export interface Refusal {
-  /** What went wrong, for programs. */
+  /** The machine-readable error code. */
   code: ErrorCode;
-  /** A sentence for people. It may change from version to version. */
+  /** A human-readable message. It may change from version to version. */
   message: string;
-  /** More for programs; which keys there are depends on the code. */
+  /** Machine-readable details. Which keys are present depends on the code. */
   details: Record<string, unknown>;
   /** Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. */
   retry?: boolean;
@@ -133,9 +133,9 @@ export interface ResumedMatch {
   match: string;
   /** The player's seat. */
   seat: number;
-  /** Outputs above this number follow. */
+  /** The client will receive the outputs with a `seq` above this one. */
   seq: number;
-  /** The seat's last applied input: resend the inputs above it. */
+  /** The number of the seat's last applied input: resend the inputs above it. */
   n: number;
   /** How payloads of the match are written. */
   codec: "json" | "binary";
@@ -145,7 +145,7 @@ export interface ResumedMatch {
 export interface GoneMatch {
   /** The match, as the client named it. */
   match: string;
-  /** `join_again`: it is unknown whether the player still has a seat, and `match.join` finds out. This is reported when the match's owner does not answer within a second, for all matches beyond the first 64, and for all when `resume.token` is no longer valid. `moved`: the player was transferred to the match `to`; join that one. `moving`: the player was transferred, but the destination was not known within a second; name the match again in another `session.open` shortly. `ended`, `failed`, `lost`: the match is over. */
+  /** Why the session has no seat. `join_again`: it is unknown whether the player still has a seat, and `match.join` finds out. This is reported when the match's owner does not answer within a second, for all matches beyond the first 64, and for all when `resume.token` is no longer valid. `moved`: the player was transferred to the match `to`; join that one. `moving`: the player was transferred, but the destination was not known within a second; name the match again in another `session.open` shortly. `ended`, `failed`, `lost`: the match is over. */
   why: string;
   /** The match's result, as in `match.ended`. Only its players get it. */
   result?: Payload;
@@ -157,9 +157,9 @@ export interface GoneMatch {
 export interface DatagramOffer {
   /** The URL to connect to, with `?ticket=` and the ticket appended. */
   url: string;
-  /** The SHA-256 hashes of the certificates that the node may show, in hexadecimal. If the list is empty, an authority has signed its certificate. */
+  /** The SHA-256 hashes of the certificates that the node may present, in hexadecimal. If the list is empty, a certificate authority has signed the node's certificate. */
   hashes: string[];
-  /** Ties one connection to this socket. It is good once, for 10 s, and on this node only. */
+  /** A token that ties one WebTransport connection to this socket. It is valid once, for 10 s, and on this node only. */
   ticket: string;
 }
 
@@ -179,7 +179,7 @@ export interface ListedMatch {
   joinable: boolean;
   /** `true` if the match has a password; absent otherwise. */
   locked?: boolean;
-  /** The node that runs it. */
+  /** The node that runs the match. */
   node: string;
 }
 
@@ -191,7 +191,7 @@ export interface OwnMatch {
   module: string;
   /** Keys and values that the match logic has set, such as whose turn it is. */
   label: Record<string, string>;
-  /** `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. The label of one that waits is empty, and the player may have left it. */
+  /** The match's status: `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. A waiting match has an empty label, and the player may have left it. */
   status: string;
 }
 
@@ -253,7 +253,7 @@ export interface PlayerPresence {
 export interface StoredValue {
   /** The value's key. */
   key: string;
-  /** The value. What a module of codec `binary` keeps is base64 text, in MessagePack its bytes. */
+  /** The value. If a module with the codec `binary` stored it, it is base64 text in JSON and raw bytes in MessagePack. */
   value: Payload;
   /** The value's version, for `version` of `storage.put` and `storage.delete`. */
   version: string;
@@ -267,7 +267,7 @@ export interface WorldState {
   online: boolean;
   /** Why the world is not online. */
   why?: string;
-  /** Its zones. */
+  /** The world's zones. */
   zones: ZoneState[];
 }
 
@@ -277,9 +277,9 @@ export interface ZoneState {
   zone: string;
   /** The id of the match that currently runs the zone. */
   match?: string;
-  /** `running`, `moving` or `missing`. */
+  /** The zone's state: `running`, `moving` or `missing`. */
   state: string;
-  /** How many players are in it. */
+  /** How many players are in the zone. */
   players: number;
   /** The zones that a player can walk to from here. */
   neighbours?: string[];
@@ -329,9 +329,9 @@ export interface ReservedSeat {
 export interface WaitingTicket {
   /** The ticket. */
   ticket: string;
-  /** Its queue. */
+  /** The name of the ticket's queue. */
   queue: string;
-  /** How long it has waited. */
+  /** How long the ticket has waited. */
   waited_ms: number;
 }
 
@@ -401,21 +401,21 @@ export interface Region {
   nodes: string[];
 }
 
-/** A mod. A stranger has written its texts: show them as text, never as markup. */
+/** A mod. Its texts are untrusted: show them as plain text, never as markup. */
 export interface ListedModule {
-  /** Its name, `MODDER.NAME`. */
+  /** The mod's name, `MODDER.NAME`. */
   module: string;
   /** The modder, as the operator has named them. */
   modder: string;
-  /** The version in its manifest. */
+  /** The version in the mod's manifest. */
   version: string;
-  /** Up to 64 characters; its name if the manifest has none. */
+  /** The mod's title, up to 64 characters; its name if the manifest has no title. */
   title: string;
-  /** Up to 64 characters; the modder if the manifest has none. */
+  /** The mod's author, up to 64 characters; the modder if the manifest has no author. */
   author: string;
-  /** Up to 500 characters. */
+  /** The mod's description, up to 500 characters. */
   description: string;
-  /** The players who are connected to its matches, as of a few seconds ago. */
+  /** How many players are connected to the mod's matches, as of a few seconds ago. */
   players: number;
 }
 
@@ -423,7 +423,7 @@ export interface ListedModule {
 export interface Mark {
   /** The match time. */
   at: number;
-  /** What the match has called it. */
+  /** The text that the match gave the mark. */
   text: string;
 }
 
@@ -435,9 +435,9 @@ export interface Requests {
     token?: string;
     /** The previous session, when reconnecting. Default: none. */
     resume?: Resume;
-    /** 1 asks for synced state in binary frames. Default: 0, with which its rows come as published values. */
+    /** 1 asks for synced state in binary frames. Default: 0, which delivers the state's rows as published values. */
     state?: number;
-    /** The URL by which the client has come. With it the node may offer the owner of its matches. Default: none. */
+    /** The URL that the client connected to. If it is given, the node may offer a direct connection to the owner of the client's matches. Default: none. */
     via?: string;
     /** 1 asks for datagrams beside the socket. Default: 0. */
     datagrams?: number;
@@ -459,14 +459,14 @@ export interface Requests {
     private?: boolean;
     /** A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it. Default: none. */
     name?: string;
-    /** Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
+    /** Whether the node generates a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
     code?: boolean;
     /** A password of at most 256 bytes, which every new seat needs, also the creator's. Default: none, which an empty text also means. */
     password?: string;
   };
-  /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Only matches of the version that a new one would have count. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
+  /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. It considers only matches of the module version that a new match would get. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
   "match.quick": {
-    /** As in `match.create`. */
+    /** The match's module, as in `match.create`. */
     module: string;
     /** Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none. */
     label?: Record<string, string | number | boolean>;
@@ -514,7 +514,7 @@ export interface Requests {
     /** The match's password, if it has one and the player has no seat in it. Without the right one the join is `match.refused`, and `details.password` is `needed` or `wrong`. Default: none. */
     password?: string;
   };
-  /** Takes back a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if the match has not heard of it, and otherwise as usual. Leave the seat then. */
+  /** Cancels a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if it has not reached the match, and otherwise as usual. In the latter case, leave the seat. */
   "match.abort": {
     /** The `id` of the request. */
     request: number;
@@ -550,7 +550,7 @@ export interface Requests {
     party?: string;
     /** The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded. matchmaking.md says how queues use them. Default: none. */
     rtt?: Record<string, number>;
-    /** Whether the player comes back to what they have from this queue. If that is a seat which this session does not hold, the answer is `queue.already_waiting` with `details.match`. If it is a matched ticket, `queue.matched` follows the answer, also if it was sent before. Default: `false`. */
+    /** Whether the player comes back to a seat or matched ticket that they already have from this queue. For a seat that this session does not hold, the answer is `queue.already_waiting` with `details.match`. For a matched ticket, `queue.matched` follows the answer, even if it was sent before. Default: `false`. */
     resume?: boolean;
   };
   /** Cancels a ticket, in any state. A seat that was reserved for it is freed at once. Refused with `queue.unknown`. */
@@ -581,33 +581,33 @@ export interface Requests {
   "channel.join": {
     /** `room:<name>` (1 to 64 characters) is open to everyone. `match:<id>` is for sessions with a seat in that match; they leave it when the seat is freed. `world:<name>` is open to everyone, for a configured world. `dm:<player>` is a direct conversation, which each side names by the other's id; it needs no join, because all sessions of both players receive it. `group:<id>` is for the members of a group. */
     channel: string;
-    /** The last message that the client has. Stored messages above it are delivered first: the newest 500, up to 256 KiB. A number above `last` counts as `last`. In a `dm:`, missed messages arrive before later ones and are not repeated; a refused join does not interrupt delivery. Default: no old messages. */
+    /** The number of the last message that the client has. Stored messages above it are delivered first: the newest 500, up to 256 KiB. A number above `last` counts as `last`. In a `dm:`, missed messages arrive before later ones and are not repeated; a refused join does not interrupt delivery. Default: no old messages. */
     since?: number;
   };
   /** Sends a chat message. It needs no join. If the answer is `unavailable`, the message may still have been stored. Refused with `channel.invalid`, `channel.forbidden`, `too_large`, `rate_limited`. */
   "channel.send": {
-    /** As in `channel.join`. */
+    /** The channel's name, as in `channel.join`. */
     channel: string;
     /** The text: not blank, at most `chat.text_max` bytes, without control characters other than tab and line end. */
     text: string;
   };
   /** Reads a channel's history. Messages are kept for `chat.keep`, up to `chat.keep_lines` in a channel. Refused with `channel.invalid`, `channel.forbidden`. */
   "channel.history": {
-    /** As in `channel.join`. */
+    /** The channel's name, as in `channel.join`. */
     channel: string;
     /** Only messages below this number. Default: the newest. */
     before?: number;
-    /** How many messages, at most 200 and 256 KiB: only an empty page is the last. Default: 50. */
+    /** The page size: at most 200 messages and 256 KiB. Only an empty page marks the end. Default: 50. */
     limit?: number;
   };
   /** Leaves a channel. Leaving twice is no error. Refused with `channel.invalid`. */
   "channel.leave": {
-    /** As in `channel.join`. */
+    /** The channel's name, as in `channel.join`. */
     channel: string;
   };
   /** Sets the player's status. All sessions of the player share it, and the last write wins. It is cleared when the player goes offline. Refused with `too_large`. */
   "presence.set": {
-    /** Any text of at most 128 characters. Default: none, which clears the status. */
+    /** The new status: any text of at most 128 characters. Default: none, which clears the status. */
     status?: string;
   };
   /** Subscribes to the presence of players. After the answer, every change of `online` or `status` arrives as `presence.changed`. The subscriptions end with the session. Refused with `too_large`, `unavailable`. */
@@ -631,9 +631,9 @@ export interface Requests {
   };
   /** Writes one of the player's values. Refused with `storage.conflict`, `storage.too_large`, `forbidden`. */
   "storage.put": {
-    /** As in `storage.get`. */
+    /** The collection, as in `storage.get`. */
     collection: string;
-    /** As in `storage.get`. */
+    /** The key, as in `storage.get`. */
     key: string;
     /** The value: JSON of at most `limits.storage_value` bytes, whatever the codec of any module. */
     value: Payload;
@@ -644,18 +644,18 @@ export interface Requests {
   };
   /** Deletes one of the player's values. Refused with `storage.not_found`, `storage.conflict`, `forbidden`. */
   "storage.delete": {
-    /** As in `storage.get`. */
+    /** The collection, as in `storage.get`. */
     collection: string;
-    /** As in `storage.get`. */
+    /** The key, as in `storage.get`. */
     key: string;
     /** Deletes only if the value still has this version. Default: deletes unconditionally. */
     version?: string;
-    /** As in `storage.put`. Default: the player's own values. */
+    /** Naming a module is `forbidden`, as in `storage.put`. Default: the player's own values. */
     module?: string;
   };
   /** Lists values of a collection in the order of their keys. An answer ends after 256 KiB of values. Refused with `module.not_found`, `module.unsigned`, `module.invalid`. */
   "storage.list": {
-    /** As in `storage.get`. */
+    /** The collection, as in `storage.get`. */
     collection: string;
     /** Only keys with this prefix. Default: all. */
     key?: string;
@@ -663,7 +663,7 @@ export interface Requests {
     limit?: number;
     /** The `cursor` of the previous page. Default: the first value. */
     cursor?: string;
-    /** As in `storage.get`. Default: the player's own values. */
+    /** A module's name, as in `storage.get`. Default: the player's own values. */
     module?: string;
   };
   /** Lists the configured worlds and their zones. The answer is at most a second old. */
@@ -672,12 +672,12 @@ export interface Requests {
   "world.enter": {
     /** The world's name. */
     world: string;
-    /** The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. For a new seat, the world's gate `enter` has the last word. */
+    /** The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. For a new seat, the world's gate `enter` makes the final decision. */
     zone?: string;
-    /** As in `match.join`. Default: nothing. */
+    /** Data that is passed to the match logic's `join`, as in `match.join`. Default: nothing. */
     ctx?: Payload;
   };
-  /** Calls one of a module's functions as this player. Its writes are committed together with its answer. A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer too, also that of the commit. After an error `function.*` no earlier attempt commits. Other errors speak only of their own attempt. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`, `module.unsigned`, `module.invalid`, `too_large`, `rate_limited`, `unavailable`. */
+  /** Calls one of a module's functions as this player. Its writes are committed together with its answer. A call with a `key` is idempotent: a repeat, on any node, gets the first answer. So generate a random key for each call and send it with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal, by the function or of its commit, also counts as an answer. After a `function.*` error, no earlier attempt can still commit. Other errors apply only to the attempt that got them. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`, `module.unsigned`, `module.invalid`, `too_large`, `rate_limited`, `unavailable`. */
   "function.call": {
     /** The module's name. */
     module: string;
@@ -685,9 +685,9 @@ export interface Requests {
     function: string;
     /** The argument: JSON, whatever the module's codec. Default: `null`. */
     data?: Payload;
-    /** The key under which the call counts once, for this player and function, for 7 days. At most 256 bytes. Default: none, and every request is a call of its own. */
+    /** The call's idempotency key, at most 256 bytes. It holds for this player and function, for 7 days. Default: none, and every request is a separate call. */
     key?: string;
-    /** Whether this key was never sent before. The node then keeps no receipt of a call that has nothing to write. Default: `false`. */
+    /** Whether this `key` was never sent before. If so, the node stores no answer for a call that writes nothing. Default: `false`. */
     fresh?: boolean;
   };
   /** Lists the player's own counters, such as currencies. Refused with `module.not_found`. */
@@ -703,7 +703,7 @@ export interface Requests {
     board: string;
     /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
     bucket?: string;
-    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    /** For a board that resets periodically: 0 is the current period, -1 the one before, and so on. Default: 0. */
     period?: number;
     /** The largest number of entries. Default: as leaderboards.md says. */
     limit?: number;
@@ -718,7 +718,7 @@ export interface Requests {
     board: string;
     /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
     bucket?: string;
-    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    /** For a board that resets periodically: 0 is the current period, -1 the one before, and so on. Default: 0. */
     period?: number;
     /** The largest number of entries. Default: as leaderboards.md says. */
     limit?: number;
@@ -731,7 +731,7 @@ export interface Requests {
     board: string;
     /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
     bucket?: string;
-    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    /** For a board that resets periodically: 0 is the current period, -1 the one before, and so on. Default: 0. */
     period?: number;
     /** The largest number of entries. Default: as leaderboards.md says. */
     limit?: number;
@@ -740,10 +740,10 @@ export interface Requests {
   "player.current": Record<never, never>;
   /** Changes the player's name. A player with a password signs in with the new name from then on. accounts.md has the rules and the limit. Refused with `name.taken`, `forbidden`. */
   "player.rename": {
-    /** The new name. The name that the player has already changes nothing, so the request may be repeated. */
+    /** The new name. Sending the current name changes nothing, so the request is safe to repeat. */
     name: string;
   };
-  /** Finds the players who have a name. Banned players are left out, and so are those on the other side of a block. */
+  /** Finds players by name. It leaves out banned players, and those who have blocked the player or whom the player has blocked. */
   "player.find": {
     /** The whole name, in any letter case and Unicode form. */
     name: string;
@@ -839,7 +839,7 @@ export interface Requests {
   };
   /** Marks notifications as read, for all of the player's devices. */
   "notification.read": {
-    /** The number up to which all are read. */
+    /** All notifications up to this number are marked as read. */
     number: number;
   };
   /** Lists the regions and their nodes. Measure the round trip to a node of each, and pass the times as `rtt` of `queue.join`. */
@@ -862,9 +862,9 @@ export interface Requests {
     match: string;
     /** The seat whose view to take. Default: the audience's view, or the viewer's own seat if they play in the match. */
     seat?: number;
-    /** As in `match.join`. Default: none. */
+    /** The match's password, as in `match.join`. Default: none. */
     password?: string;
-    /** JSON for the gate `watch`. Default: nothing. */
+    /** JSON that is passed to the game's `watch` gate, the function that may refuse a watcher. Default: nothing. */
     data?: Payload;
   };
   /** Leaves a match's audience. Refused with `match.not_found`. */
@@ -876,9 +876,9 @@ export interface Requests {
   "replay.open": {
     /** The match's link or id, or its name or room code while it runs. */
     match: string;
-    /** As in `match.join`. Default: none. */
+    /** The match's password, as in `match.join`. Default: none. */
     password?: string;
-    /** JSON for the gate `replay`. Default: nothing. */
+    /** JSON that is passed to the game's `replay` gate, the function that may refuse a viewer. Default: nothing. */
     data?: Payload;
   };
   /** Reads a part of a recording that this connection has opened. After `match.not_joined`, open it again. Refused with `match.not_joined`, `match.not_found`, `match.closed`, `module.not_found`, `forbidden`, `rate_limited`, `unavailable`. */
@@ -889,9 +889,9 @@ export interface Requests {
     seat?: number;
     /** The match time at which the clip begins, with the state after all events of that millisecond. A time outside the recording counts as its nearest end. */
     from: number;
-    /** The match time up to which it should reach. */
+    /** The match time at which the clip should end. */
     until: number;
-    /** That of the clip which ended at `from`. The new clip then continues it, unless the node has forgotten the cursor. Default: the view begins anew. */
+    /** The `cursor` of the clip that ended at `from`. The new clip then continues that one, unless the node has forgotten the cursor. Default: the view begins anew. */
     cursor?: string;
   };
 }
@@ -973,17 +973,17 @@ export interface Answers {
     node: string;
     /** The client URLs of the cluster's nodes. Keep them for reconnecting. */
     nodes: string[];
-    /** For `resume.token` of the next `session.open`. */
+    /** The token to send as `resume.token` in the next `session.open`. */
     resume_token: string;
     /** Whether the session of `resume.token` was resumed. */
     resumed: boolean;
     /** The matches of `resume.matches` in which the session still has a seat. For each, the missed outputs and then the published values follow, or `match.reset` if some outputs are no longer kept. */
     matches: ResumedMatch[];
-    /** The other matches that `resume.matches` named. */
+    /** The matches of `resume.matches` in which the session has no seat. */
     gone: GoneMatch[];
     /** The default grace period: how long a match keeps the seat of a disconnected player. A module may set its own. */
     grace_ms: number;
-    /** A socket that sends nothing and answers no ping for twice this long is closed. */
+    /** The heartbeat interval. A socket that sends nothing and answers no ping for twice this long is closed. */
     heartbeat_ms: number;
     /** The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. */
     frame_max?: number;
@@ -991,7 +991,7 @@ export interface Answers {
     now?: number;
     /** Always 1. A client need not read it. */
     revision?: number;
-    /** The answer to `datagrams`, if the node has `listen.datagrams`. */
+    /** How to connect by WebTransport, if the request asked for `datagrams` and the node has `listen.datagrams`. */
     datagrams?: DatagramOffer;
   };
   /** Answer to `session.ping`. The node is reachable. */
@@ -1032,9 +1032,9 @@ export interface Answers {
     module: string;
     /** The player's seat. */
     seat: number;
-    /** Outputs above this number follow. */
+    /** The client will receive the outputs with a `seq` above this one. */
     seq: number;
-    /** The seat's last applied input: continue with the next number. */
+    /** The number of the seat's last applied input: continue with the next number. */
     n: number;
     /** The match's clock, in milliseconds. */
     at: number;
@@ -1048,10 +1048,10 @@ export interface Answers {
     rejoined?: boolean;
     /** `true` if the module has synced state; absent otherwise. */
     synced?: boolean;
-    /** `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A client should then detach, unless the player wants to give the seat up. */
+    /** `true` if the seat outlives the session, because the match can sleep and has a grace period of over five minutes; absent otherwise. A client should then use `match.detach` rather than leave, unless the player wants to give the seat up. */
     lasting?: boolean;
   };
-  /** Answer to `match.abort`. The node has noted the abort. The answer to the join says whether it came in time. */
+  /** Answer to `match.abort`. The node has received `match.abort`. The answer to the join shows whether the abort came in time. */
   "match.aborting": Record<never, never>;
   /** Answer to `match.leave`. The seat is given up. */
   "match.left": {
@@ -1092,7 +1092,7 @@ export interface Answers {
     queue: string;
     /** Whether the ticket still waits. */
     state: "waiting" | "matched" | "expired";
-    /** How long it has waited. */
+    /** How long the ticket has waited. */
     waited_ms: number;
     /** The estimated remaining wait, based on recent matches. */
     estimate_ms?: number;
@@ -1114,7 +1114,7 @@ export interface Answers {
     channel: string;
     /** The number of the channel's last message. */
     last: number;
-    /** The players who are in the channel on any node, at most 1,000; of a `dm:` the two. */
+    /** The players who are in the channel on any node, at most 1,000. For a `dm:`, its two players. */
     members: string[];
     /** `true` when more messages were missed than are delivered. */
     truncated?: boolean;
@@ -1147,11 +1147,11 @@ export interface Answers {
   };
   /** Answer to `storage.get`. The value that was asked for. */
   "storage.value": {
-    /** As in the request. */
+    /** The collection that the request named. */
     collection: string;
     /** The value's key. */
     key: string;
-    /** The value. What a module of codec `binary` keeps is base64 text, in MessagePack its bytes. */
+    /** The value. If a module with the codec `binary` stored it, it is base64 text in JSON and raw bytes in MessagePack. */
     value: Payload;
     /** The value's version, for `version` of `storage.put` and `storage.delete`. */
     version: string;
@@ -1165,7 +1165,7 @@ export interface Answers {
   "storage.deleted": Record<never, never>;
   /** Answer to `storage.list`. The values that were asked for. */
   "storage.listed": {
-    /** As in the request. */
+    /** The collection that the request named. */
     collection: string;
     /** The values, in the order of their keys. */
     values: StoredValue[];
@@ -1198,7 +1198,7 @@ export interface Answers {
     /** The cursor for the next page of `leaderboard.top`. Absent on the last page. */
     cursor?: string;
   };
-  /** Answer to `player.current`. Where the player is. Join a match to take its seat over. */
+  /** Answer to `player.current`. The player's current seats, reservations and tickets. Join a match to take over the player's seat in it. */
   "player.places": {
     /** The matches in which the player has a seat, connected or not, the newest first. */
     seats: CurrentSeat[];
@@ -1209,16 +1209,16 @@ export interface Answers {
     /** The tickets that wait for a match. */
     tickets: WaitingTicket[];
   };
-  /** Answer to `player.rename`. The player has the name. */
+  /** Answer to `player.rename`. The player's name is changed. */
   "player.renamed": {
     /** The name as others see it. */
     name: string;
   };
-  /** Answer to `player.find`. The players who have the name. */
+  /** Answer to `player.find`. The players who have the requested name. */
   "player.found": {
-    /** At most 20: the one who has registered the name, and then the newest. */
+    /** The players found, at most 20: first the one who has registered the name, then the newest. */
     players: FoundPlayer[];
-    /** Whether further players may have the name. */
+    /** Whether there may be more players with this name than are listed. */
     more: boolean;
   };
   /** Answer to `friend.add`, `friend.remove`, `block.add`, `block.remove`, `group.join`, `group.leave`, `group.add`, `group.remove`, `group.set_role`. The relation after the request. */
@@ -1249,14 +1249,14 @@ export interface Answers {
   "notification.listed": {
     /** The notifications, in the order of their numbers. */
     notifications: Notification[];
-    /** The number up to which all are read. */
+    /** All notifications up to this number are marked as read. */
     read: number;
     /** The number of the player's newest notification, or 0. */
     last: number;
   };
   /** Answer to `notification.read`. The notifications are marked as read. */
   "notification.marked": {
-    /** The number up to which all are read. It never decreases. */
+    /** All notifications up to this number are marked as read. It never decreases. */
     read: number;
   };
   /** Answer to `region.list`. The cluster's regions. */
@@ -1280,9 +1280,9 @@ export interface Answers {
   "watch.joined": {
     /** The match's link. */
     link: string;
-    /** The seat whose view it has, or 0 for the audience's. */
+    /** The seat whose view the session gets, or 0 for the audience's view. */
     seat: number;
-    /** The seats whose views it may take. Absent if it may take all. */
+    /** The seats whose views the session may choose. Absent if it may choose any. */
     seats?: number[];
     /** How far the view is behind the match. */
     delay_ms: number;
@@ -1304,33 +1304,33 @@ export interface Answers {
     marks: Mark[];
     /** The first match time that can be shown. */
     start: number;
-    /** The last one. */
+    /** The last match time that can be shown. */
     end: number;
     /** Whether the match still runs, so that `end` grows. */
     running: boolean;
-    /** Whether the recording has a gap, or has stopped at a bound. */
+    /** Whether the recording has a gap, or has stopped because it reached a limit. */
     partial: boolean;
   };
   /** Answer to `replay.read`. A part of a recording. */
   "replay.clip": {
     /** The cues: base64 in JSON, `bin` in MessagePack. There may be none. */
     data: Payload;
-    /** The match time up to which it reaches, which may be less than was asked for. */
+    /** The match time at which the clip ends, which may be earlier than requested. */
     until: number;
-    /** For the next `replay.read`. It serves once. */
+    /** The cursor for the next `replay.read`. It can be used once. */
     cursor: string;
-    /** As in `replay.opened`. */
+    /** The last match time that can be shown, as in `replay.opened`. */
     end: number;
-    /** As in `replay.opened`. */
+    /** Whether the match still runs, as in `replay.opened`. */
     running: boolean;
   };
 }
 
 /** The fields of what the server says by itself. */
 export interface Pushes {
-  /** Push. The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001, unless the reason is `rebalance` or `direct`. */
+  /** Push. The node asks the client to move to another node. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001, unless the reason is `rebalance` or `direct`. */
   "session.going_away": {
-    /** `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only after `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds. */
+    /** Why the client should move. `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only after `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds. */
     reason: string;
     /** The time left until the socket is closed. 0 with `direct`, which has no deadline. */
     within_ms: number;
@@ -1358,7 +1358,7 @@ export interface Pushes {
   "match.players": {
     /** The match's id. */
     match: string;
-    /** As in `match.data`. */
+    /** The output's sequence number, as in `match.data`. */
     seq: number;
     /** The players who joined. */
     joined: PlayerInfo[];
@@ -1373,7 +1373,7 @@ export interface Pushes {
   "match.kicked": {
     /** The match's id. */
     match: string;
-    /** As in `match.data`. */
+    /** The output's sequence number, as in `match.data`. */
     seq: number;
     /** The reason that the match logic or the operator gave, or one of these. `replaced`: another session of the player has the seat. `restored`: the match was restored from a save older than the seat, and may be joined again. `gone`: the player was transferred to a match that ended before the client learned of the transfer; that match's end follows. */
     reason: string;
@@ -1389,7 +1389,7 @@ export interface Pushes {
   "match.waiting": {
     /** The match's id. */
     match: string;
-    /** `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. `transfer`: the match runs, but this player has waited for 2 s on their way to another; `match.moved` follows. */
+    /** The reason for the wait. `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. `transfer`: the match runs, but this player has waited for 2 s on their way to another; `match.moved` follows. */
     why: string;
   };
   /** Push. Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those inputs. Sent before the next `match.data` to this client, and within 100 ms. */
@@ -1405,9 +1405,9 @@ export interface Pushes {
   "match.reset": {
     /** The match's id. */
     match: string;
-    /** Outputs above this number follow. */
+    /** The client will receive the outputs with a `seq` above this one. */
     seq: number;
-    /** The seat's last applied input: continue with the next number. After a restore it may be lower than an acknowledged one, because everything after the last save is lost. */
+    /** The number of the seat's last applied input: continue with the next number. After a restore it may be lower than an acknowledged one, because everything after the last save is lost. */
     n: number;
     /** The current players. Absent if there are none. */
     players?: PlayerInfo[];
@@ -1422,9 +1422,9 @@ export interface Pushes {
     module: string;
     /** The player's seat. */
     seat: number;
-    /** Outputs above this number follow. */
+    /** The client will receive the outputs with a `seq` above this one. */
     seq: number;
-    /** The seat's last applied input: continue with the next number. */
+    /** The number of the seat's last applied input: continue with the next number. */
     n: number;
     /** The match's clock, in milliseconds. */
     at: number;
@@ -1436,7 +1436,7 @@ export interface Pushes {
     tick_hz: number;
     /** `true` if the module has synced state; absent otherwise. */
     synced: boolean;
-    /** `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A client should then detach, unless the player wants to give the seat up. */
+    /** `true` if the seat outlives the session, because the match can sleep and has a grace period of over five minutes; absent otherwise. A client should then use `match.detach` rather than leave, unless the player wants to give the seat up. */
     lasting?: boolean;
   };
   /** Push. The match is over. */
@@ -1445,16 +1445,16 @@ export interface Pushes {
     match: string;
     /** The outcome, as the match logic gave it. */
     result: Payload;
-    /** Absent if the match's last commits are written, or if it has none. `refused`: one of them was refused. `unconfirmed`: the database has not taken them or the end yet. */
+    /** Absent if the match's last commits are written, or if it has none. `refused`: one of them was refused. `unconfirmed`: they, or the match's end, are not yet stored in the database. */
     commits?: "refused" | "unconfirmed";
-    /** Comes with `unconfirmed`, and promises a `match.settled`. A client that reconnects before that names it in `resume.unconfirmed`. */
+    /** Present when `commits` is `unconfirmed`: a `match.settled` will follow. A client that reconnects before then sends this number in `resume.unconfirmed`. */
     receipt?: number;
   };
-  /** Push. Says what became of a result that `match.ended` has announced as `unconfirmed`. */
+  /** Push. Reports the final outcome of a result that `match.ended` announced as `unconfirmed`. */
   "match.settled": {
     /** The match's id. */
     match: string;
-    /** `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result does not count, and the match will pay nothing more. A match that is restored from a save is settled when it has ended again. */
+    /** `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result does not count, and the match will grant no further rewards. A match that is restored from a save is settled when it has ended again. */
     commits: "written" | "refused" | "lost";
   };
   /** Push. The match was lost with its node. */
@@ -1477,7 +1477,7 @@ export interface Pushes {
     queue: string;
     /** Whether the ticket still waits. */
     state: "waiting" | "matched" | "expired";
-    /** How long it has waited. */
+    /** How long the ticket has waited. */
     waited_ms: number;
     /** The estimated remaining wait, based on recent matches. */
     estimate_ms?: number;
@@ -1540,9 +1540,9 @@ export interface Pushes {
   "presence.changed": {
     /** The player's id. */
     player: string;
-    /** As in `presence.state`. */
+    /** Whether the player is online, as in `presence.state`. */
     online: boolean;
-    /** As in `presence.state`. */
+    /** The player's status, as in `presence.state`. */
     status: string | null;
   };
   /** Push. One of the player's relations has changed. Changes are not kept for a player who is not connected: list the relations after `session.open`. */
