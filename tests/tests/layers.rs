@@ -140,7 +140,9 @@ fn every_folder_is_a_layer() {
 fn an_edit_of_the_server_does_not_rebuild_the_cluster_tests() {
     for table in ["dependencies", "dev-dependencies"] {
         let used = dependencies("tests", table);
-        for layer in LAYERS.map(|layer| format!("rookery-{layer}")) {
+        // The programs of the benchmarks use the runtime, and the layers below it.
+        let above_runtime = LAYERS.iter().skip_while(|layer| **layer != "runtime").skip(1);
+        for layer in above_runtime.map(|layer| format!("rookery-{layer}")) {
             assert!(
                 !used.contains(&layer) && !used.contains("rookery"),
                 "tests depends on {layer}"

@@ -65,10 +65,12 @@ pub(super) fn up(input: &[u8]) {
 }
 
 pub(super) fn up_seeds() -> Vec<Vec<u8>> {
+    let terms = json!({"is_unlocked": false, "is_aborted": false, "via": null, "place": {"Free": {"version": 2}}});
     let bodies = [
         json!({"Join": {"req": 1, "player": PLAYER, "name": "ana", "role": "player", "ctx": {"Json": [123, 125]},
-            "attachment": attachment(), "is_following": true}}),
-        json!({"Join": {"req": 1, "player": PLAYER, "name": "", "role": "spectator", "ctx": "Absent", "attachment": attachment()}}),
+            "attachment": attachment(), "is_following": true, "asked": {"t": 4, "o": 3}, "gate": "NotAsked", "terms": terms}}),
+        json!({"Join": {"req": 1, "player": PLAYER, "name": "", "role": "spectator", "ctx": "Absent", "attachment": attachment(),
+            "asked": {"t": 0}, "gate": {"Refused": {"reason": "no"}}, "terms": terms}}),
         json!({"Leave": {"req": 2, "seat": 1, "attachment": 5}}),
         json!({"Input": {"seat": 1, "a": 5, "n": 7, "id": -1, "d": [1, 2, 3]}}),
         json!({"f": {"s": 1, "a": 5, "n": 7, "t": 900, "d": [1, 2, 3]}}),
@@ -153,7 +155,7 @@ pub(super) fn request_seeds() -> Vec<Vec<u8>> {
         json!({"Kick": {"target": MATCH, "player": PLAYER, "reason": "spam"}}),
         json!({"Drain": {"deadline_ms": 25_000}}),
         json!({"Lines": {"channel": "dm:a:b", "lines": [line()]}}),
-        json!({"Zones": {"targets": [MATCH], "player": PLAYER}}),
+        json!({"Zones": {"targets": [MATCH]}}),
         json!({"Standing": {"target": MATCH, "player": PLAYER}}),
         json!({"WhereIs": {"target": MATCH}}),
         json!({"WhoIs": {"name": "village/square"}}),
@@ -180,7 +182,7 @@ pub(super) fn answer_seeds() -> Vec<Vec<u8>> {
         json!({"Summary": {"sessions": 1, "matches": 2, "players": 3, "players_counted": 4, "version": "1.0", "why": "draining"}}),
         json!({"View": view}),
         json!({"Views": [view, view]}),
-        json!({"Zones": {"zones": [{"target": MATCH, "players": 3, "seated": true}], "moving": ["village/square"],
+        json!({"Zones": {"zones": [{"target": MATCH, "players": 3}], "moving": ["village/square"],
             "trouble": [["village/mill", "no module"]]}}),
         json!({"Whereabouts": whereabouts()}),
         json!({"Standing": {"Went": MATCH}}),

@@ -314,7 +314,8 @@ async fn a_unique_index_that_the_rows_violate_stops_the_migration_and_refuses_no
     run(&database, &twins).await;
 
     let refusal = rookery_store::copy::copy(&place.url, &Place::sqlite().url, |_| {}).await;
-    assert!(format!("{refusal:?}").contains("rookery store migrate"), "{refusal:?}");
+    let refusal = refusal.unwrap_err().to_string();
+    assert!(refusal.contains("rookery store migrate"), "{refusal}");
 
     run(&database, &Sql::both("delete from players where id in ('r', 't')")).await;
     run_to_end(&database, &migrations).await.unwrap();

@@ -1,5 +1,6 @@
 //! JSON with the key that serde_json reserves (RUSTSEC-2026-0650) is refused where it enters, and aborts no node.
 
+use rookery_test_guest::Guest;
 use rookery_tests::harness::placed::{command, create_on, output, seated};
 use rookery_tests::harness::{Encoding, SqlConnection, TestCluster};
 use serde_json::{Value, json};
@@ -37,20 +38,9 @@ async fn a_modders_manifest_with_the_reserved_key_is_refused_and_the_node_lives(
     let token = command(&cluster, 0, "operator add ana --class mod").await;
     let modder = cluster.ops(0).with_token(token.trim());
 
-    // The module is built with a harmless text of the same length, since `rookery build` reads the manifest too.
-    let hostile = format!(r#"{{"unknown":{}}}"#, layered(60));
-    let harmless = format!(r#"{{"unknown":"{}"}}"#, "x".repeat(hostile.len() - 14));
-    let script = write_script(&cluster, json!({"name": "game", "extra": {"backend": harmless}}));
-    let built = cluster.dir().join("game.wasm");
-    command(&cluster, 0, &format!("build {script} --out {}", built.display())).await;
-    let mut component = std::fs::read(built).unwrap();
-    while let Some(at) = component
-        .windows(harmless.len())
-        .position(|bytes| bytes == harmless.as_bytes())
-    {
-        component[at..at + hostile.len()].copy_from_slice(hostile.as_bytes());
-    }
-
+    let guest = Guest::new("game").json().with_backend();
+    let declared = format!(r#"{{"leaderboards":{{"wins":{}}}}}"#, layered(60));
+    let component = guest.extra("backend", declared.leak()).component();
     let (status, refusal) = modder.put("/v1/mod/modules", component).await;
     assert_eq!((status, &refusal["code"]), (400, &json!("module.invalid")), "{refusal}");
     assert!(refusal.to_string().contains(KEY), "{refusal}");
@@ -88,8 +78,8 @@ async fn a_players_input_with_the_reserved_key_is_refused_and_the_timeline_opens
         assert!(refused.message.contains(KEY), "{}", refused.message);
     }
 
-    // The node sorts a ticket's properties, which would bring the key to the front.
-    let ticket = json!({"queue": "any", "properties": {"!": 1, "inner": {KEY: "1"}}});
+    // In MessagePack, a ticket's properties become JSON only in the node.
+    let ticket = json!({"queue": "any", "properties": {KEY: "1", "skill": 1}});
     assert_eq!(ben.ask("queue.join", ticket).await.unwrap_err().code, "bad_message");
 
     let signal = json!({"data": hostile});

@@ -1,5 +1,4 @@
-// Tests classes that define how they are saved, and the errors of saving and loading. tests/games/packages/saving.js does this with
-// Rapier.
+// Tests classes that define how they are saved, and the errors of saving and loading. tests/games/packages/saving.js has Rapier.
 
 import { type Context, defineSave, t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

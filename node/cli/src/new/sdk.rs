@@ -179,7 +179,7 @@ mod tests {
         assert!(features.contains(&"float_roundtrip".into()), "{features:?}");
         let rules: toml::Table = super::manifest(MANIFESTS[3].0, MANIFESTS[3].1).parse().unwrap();
         let used = &rules["dependencies"];
-        assert_eq!(used["rookery-protocol"]["path"].as_str(), Some("../protocol"));
+        assert_eq!(used["rookery-protocol"]["path"].as_str(), Some("../../protocol"));
         assert_eq!(used["schemars"]["optional"].as_bool(), Some(true));
     }
 

@@ -120,6 +120,6 @@ mod tests {
         let (found, gap) = of_trial([&missed, &reading(4), &reading(4)], &modules);
         assert_eq!((found.len(), gap), (0, missed.gap));
         let partial = reading(1).expecting(&["a".into(), "b".into()]);
-        assert!(partial.gap.unwrap().starts_with("no counts came from b;"));
+        assert_eq!(partial.gap.unwrap(), "no counts came from b");
     }
 }
