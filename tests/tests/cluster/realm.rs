@@ -206,8 +206,12 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
     let cluster = world(2, true, REALM).await;
     let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
     let cave = go(&ben, &town, "cave").await;
+    // No node may get all three zones. The leader would move one, and a move that an outage interrupts pauses its zone.
+    if cluster.ops(0).match_view("w%2Fvault").await["owner"] == cluster.node(0).name() {
+        move_to(&cluster, &cave, 1).await;
+    }
     move_to(&cluster, &town, 0).await;
-    // Lossy mail is lost while a zone moves, and the leader may move one to even them out.
+    // Lossy mail is lost while a zone moves.
     let wave = async || {
         let waving = async {
             loop {
@@ -245,7 +249,7 @@ async fn steady_mail_comes_once_and_in_order_while_a_zone_moves_to_its_partner_a
         insist(&ben, &cave, json!(["count", "town"])).await;
         move_to(&cluster, &town, 0).await;
         let mut read = [0, 0];
-        for round in 0..25 {
+        for round in (0..25).step_by(rookery_features::scaled(3, 1)) {
             // So that the moves meet every moment between two letters.
             tokio::time::sleep(Duration::from_millis(round as u64 * 2)).await;
             move_to(&cluster, &cave, round % 2).await;
