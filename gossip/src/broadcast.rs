@@ -15,8 +15,6 @@ pub struct Broadcast {
     pub copies: usize,
     /// The number of nodes whose queue was full. They will not get the broadcast.
     pub refused: usize,
-    /// Always false. A broadcast never has to wait to learn its group's nodes, because gossip publishes every group.
-    pub waiting: bool,
 }
 
 /// The other nodes that have members in each group, according to gossip.

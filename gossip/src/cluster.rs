@@ -22,7 +22,6 @@ use tokio_util::task::TaskTracker;
 use self::gossip::Gossip;
 use self::task::Command;
 use crate::broadcast::{Broadcast, GroupNodes, write_broadcast};
-use crate::changes::feed::{Changes, Feed};
 use crate::config::{CLUSTER_NAME_LEN_MAX, Config};
 use crate::control::{self, Control};
 use crate::data_link::{self, DataLinks};
@@ -79,7 +78,6 @@ struct Shared {
     own: Arc<Mutex<Own>>,
     own_changed: Notify,
     members: watch::Sender<Arc<Members>>,
-    changes: Arc<Feed>,
     isolated: watch::Sender<bool>,
     group_nodes: ArcSwap<GroupNodes>,
     /// The state of the seeds and DNS names, and when it was taken.
@@ -266,7 +264,6 @@ impl Cluster {
         .await?;
         let shared = Arc::new(Shared {
             members: watch::Sender::new(Arc::new(Members::default())),
-            changes: Feed::new(stop.clone()),
             isolated: watch::Sender::new(false),
             local,
             started_at,
@@ -292,7 +289,6 @@ impl Cluster {
         let itself = own_member(&shared);
         let by_node = BTreeMap::from([(itself.peer.node.clone(), itself)]);
         let members = Members { by_node };
-        shared.changes.publish(members.clone());
         shared.members.send_replace(Arc::new(members));
         task::spawn(
             shared.clone(),
@@ -343,17 +339,6 @@ impl Cluster {
     /// Returns a watch on the members. Round-trip times are refreshed without notifying the watchers.
     pub fn members(&self) -> watch::Receiver<Arc<Members>> {
         self.shared.members.subscribe()
-    }
-
-    /// Returns a stream of the changes of members, this node included. It begins with the present members (`Arrived` for each member,
-    /// `Remembered` for each node that has departed and is still listed), so that no second look at `members` is needed; then every
-    /// transition comes once, in order for each node, and what `members` shows is in the stream already. Folding it gives the current
-    /// members, apart from round-trip times.
-    ///
-    /// A subscriber that is more than 512 changes behind gets the difference between the last change that it got and the present members
-    /// instead: the result is the same, but members that came and went meanwhile are left out. Nothing waits for a subscriber.
-    pub fn changes(&self) -> Changes {
-        self.shared.changes.subscribe()
     }
 
     /// Returns whether this node may itself be cut off, and so distrusts its view of the members. When it then finds others dead (`Dead`,
@@ -537,13 +522,8 @@ impl Cluster {
     }
 
     /// Probes a peer whose messages have stopped, and marks it suspect if it does not answer. A dead peer is then detected at the early end
-    /// of the profile's range, however slow its heartbeats were.
-    pub fn check(&self, peer: &Peer) {
-        drop(self.begin_check(peer));
-    }
-
-    /// Probes a peer, as `check` does. The returned future completes when the peer has answered or is marked suspect.
-    pub fn begin_check(&self, peer: &Peer) -> impl Future<Output = ()> + use<> {
+    /// of the profile's range, however slow its heartbeats were. The future, which need not be awaited, completes with the result.
+    pub fn check(&self, peer: &Peer) -> impl Future<Output = ()> + use<> {
         let (under_way, over) = oneshot::channel();
         // With a full queue it is left to gossip.
         let _ = self.shared.commands.try_send(Command::Check(peer.life(), under_way));

@@ -13,7 +13,6 @@ mod broadcast;
 mod bucket;
 mod budget;
 mod certificates;
-mod changes;
 mod cluster;
 mod collision;
 mod config;
@@ -58,8 +57,6 @@ mod view;
 
 pub use broadcast::Broadcast;
 pub use certificates::{CertificateFiles, certificate_ends_s};
-pub use changes::feed::Changes;
-pub use changes::{Change, ChangeKind, Departure};
 pub use cluster::{Cluster, Fault, Membership};
 pub use config::{Config, Limits, Profile};
 pub use directory::{Directory, DirectoryStats, Entry, Key, Message, MessageError, Put, State};

@@ -144,7 +144,7 @@ pub(crate) struct Established {
     pub(crate) identity: Identity,
     pub(crate) kind: Kind,
     pub(crate) begun: Begun,
-    /// What the peer said about addresses.
+    /// The address at which the peer sees this node, and whether the peer only guessed its own.
     pub(crate) sight: Sight,
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::directory::DirectoryStats;
 use crate::identity::NodeId;
 
 /// Counts refused peers by reason.
@@ -24,6 +23,14 @@ pub struct RefusedCounts {
     pub crowded: u64,
     /// Peers refused because the application on either node does not admit the other; see [`Inbound::admit`](crate::Inbound::admit).
     pub not_admitted: u64,
+}
+
+impl RefusedCounts {
+    /// Returns the number of refusals for any reason.
+    pub fn sum(&self) -> u64 {
+        let untrusted = self.secret + self.authority + self.cluster_name + self.certificate;
+        untrusted + self.superseded + self.crowded + self.not_admitted
+    }
 }
 
 /// Counts handshakes, messages and requests that were rejected or delayed because their sender exceeded a limit.
@@ -58,18 +65,8 @@ pub struct Stats {
     pub own_keys_deleted: u64,
     /// How many groups this node publishes in gossip.
     pub groups_in_gossip: u64,
-    /// Unused and always 0. It would count groups that do not fit into gossip, but gossip carries every group.
-    pub groups_in_directory: u64,
     /// Group joins that were refused because this node had reached its limit of groups.
     pub groups_refused_total: u64,
-    /// Unused and always 0. Gossip carries every group, so none has to be looked up.
-    pub groups_watched: u64,
-    /// Unused and always 0. Gossip carries every group, so none has to be watched.
-    pub group_watches_refused_total: u64,
-    /// Unused and always 0. Gossip carries every group, so none has to be looked up.
-    pub group_unanswered_total: u64,
-    /// Unused and always empty: the mesh keeps no directory itself. A directory kept by the application reports its own statistics.
-    pub directory: DirectoryStats,
     /// How many facts and groups all nodes publish together.
     pub cluster_keys: u64,
     /// How many node generations (process runs) gossip tracks and spreads, including this one and those considered dead. A dead node drops
@@ -226,12 +223,7 @@ impl Counters {
             own_keys: self.own_keys.get(),
             own_keys_deleted: self.own_keys_deleted.get(),
             groups_in_gossip: 0,
-            groups_in_directory: 0,
             groups_refused_total: 0,
-            groups_watched: 0,
-            group_watches_refused_total: 0,
-            group_unanswered_total: 0,
-            directory: DirectoryStats::default(),
             cluster_keys: self.cluster_keys.get(),
             gossip_lives: self.gossip_lives.get(),
             gossip_bytes: self.gossip_bytes.get(),

@@ -831,7 +831,6 @@ impl Task {
         if members != self.shown {
             self.note_states(&members);
             self.shown = members.clone();
-            self.shared.changes.publish(members.clone());
             self.shared
                 .members
                 .send_replace(Arc::new(self.with_round_trips(members)));

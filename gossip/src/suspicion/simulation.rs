@@ -14,8 +14,6 @@ use rand::{RngExt, SeedableRng};
 use rookery_features::scaled;
 
 use super::*;
-use crate::changes::tests::Steps;
-use crate::changes::{ChangeKind, Departure, between};
 use crate::identity::{Identity, Life, NodeId, Peer};
 use crate::member::{Member, MemberState, Members};
 use crate::view::{self, Parting, Report, View};
@@ -114,8 +112,6 @@ struct Process {
     asleep_until: Time,
     awake_since: Time,
     shown: Members,
-    steps: Steps,
-    folded: Members,
     /// When each node generation last gave a sign of life.
     signs: BTreeMap<Life, Time>,
     /// The node generations that this process's suspicion machine has declared dead.
@@ -183,8 +179,6 @@ impl Process {
             asleep_until: Time::ZERO,
             awake_since: now,
             shown: Members::default(),
-            steps: Steps::default(),
-            folded: Members::default(),
             signs: BTreeMap::new(),
             judged: BTreeSet::new(),
             suspected: BTreeMap::new(),
@@ -568,38 +562,30 @@ impl World {
         let seed = self.seed;
         let process = self.process(no);
         let members = process.members();
-        for change in between(&process.shown, &members) {
-            process
-                .steps
-                .check(&change)
-                .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-            process.folded.apply(&change);
-            match change.kind {
-                ChangeKind::Arrived { .. } => {
-                    *process.arrivals.entry(change.peer.node.clone()).or_default() += 1;
-                    let newest = process.shown.get(&change.peer.node);
-                    assert!(
-                        newest.is_none_or(|before| before.peer.generation <= change.peer.generation),
-                        "seed {seed}: an older life of {} arrives",
-                        change.peer.node
-                    );
-                }
-                ChangeKind::Departed { why } => {
-                    assert_ne!(why, Departure::Missed, "seed {seed}");
-                    // A verdict on the life before is none on this one.
-                    assert!(
-                        why != Departure::Died || process.judged.contains(&change.peer.life()),
-                        "seed {seed}: n{no} shows {} dead, on which there was no verdict",
-                        change.peer
-                    );
-                }
-                ChangeKind::State { .. }
-                | ChangeKind::Facts { .. }
-                | ChangeKind::Remembered { .. }
-                | ChangeKind::Forgotten => {}
-            }
+        for before in process.shown.iter().filter(|before| !before.departed) {
+            let is_listed = members.get(&before.peer.node).is_some();
+            assert!(is_listed, "seed {seed}: {} vanishes", before.peer);
         }
-        assert_eq!(process.folded, members, "seed {seed}");
+        for member in members.iter() {
+            let (peer, before) = (&member.peer, process.shown.get(&member.peer.node));
+            assert!(
+                before.is_none_or(
+                    |before| before.departed && member.departed || before.peer.generation <= peer.generation
+                ),
+                "seed {seed}: an older life of {} is shown",
+                peer.node
+            );
+            let was_present =
+                before.is_some_and(|before| before.peer.generation == peer.generation && !before.departed);
+            if !was_present && !member.departed {
+                *process.arrivals.entry(peer.node.clone()).or_default() += 1;
+            }
+            // A verdict on the life before is none on this one.
+            assert!(
+                !was_present || member.state != MemberState::Dead || process.judged.contains(&peer.life()),
+                "seed {seed}: n{no} shows {peer} dead, on which there was no verdict"
+            );
+        }
         process.shown = members;
     }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use rookery_gossip::{ChangeKind, Channel, FactError, MemberState, Profile, SendError, StartError};
+use rookery_gossip::{Channel, FactError, MemberState, Profile, SendError, StartError};
 
 use crate::harness::{Node, NodeOptions, ONE, eventually, number, numbers};
 
@@ -111,7 +111,7 @@ async fn a_node_that_is_checked_and_answers_is_not_suspected() {
     };
     let nodes = Node::cluster(2, options).await;
     let before = nodes[0].cluster.stats();
-    nodes[0].cluster.check(&nodes[0].member("n1").unwrap().peer);
+    drop(nodes[0].cluster.check(&nodes[0].member("n1").unwrap().peer));
     eventually(|| nodes[0].cluster.stats().probes_direct_total > before.probes_direct_total).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(nodes[0].cluster.stats().suspicions_total, before.suspicions_total);
@@ -204,9 +204,8 @@ async fn a_killed_node_is_suspected_and_then_dead_on_all_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_changes_of_a_member_come_each_once_and_in_order() {
+async fn a_member_is_shown_through_its_death_its_restarts_and_its_goodbye() {
     let watcher = Node::start("n0", NodeOptions::default()).await;
-    let mut changes = watcher.cluster.changes();
     let seeds = vec![watcher.addr()];
     let options = |generation| NodeOptions {
         generation,
@@ -234,37 +233,6 @@ async fn the_changes_of_a_member_come_each_once_and_in_order() {
     eventually(|| ready(3)).await;
     third.cluster.leave().await;
     eventually(|| watcher.member("n1").is_none()).await;
-    let mut told = Vec::new();
-    while let Some(change) = changes.try_next() {
-        let word = match change.kind {
-            ChangeKind::Arrived { .. } => "arrived".to_owned(),
-            ChangeKind::Departed { why } => format!("departed: {}", why.as_str()),
-            ChangeKind::Forgotten => "forgotten".to_owned(),
-            ChangeKind::Remembered { .. } => "remembered".to_owned(),
-            // How many of these there are depends on how gossip comes in.
-            ChangeKind::State { .. } | ChangeKind::Facts { .. } => continue,
-        };
-        if change.peer.node.as_str() == "n1" {
-            told.push((change.peer.generation, word));
-        }
-    }
-    let expected = [
-        (1, "arrived"),
-        (1, "departed: died"),
-        (1, "forgotten"),
-        (2, "arrived"),
-        (2, "departed: superseded"),
-        (3, "arrived"),
-        (3, "departed: left"),
-        (3, "forgotten"),
-    ];
-    let told: Vec<(u64, &str)> = told
-        .iter()
-        .map(|(generation, word)| (*generation, word.as_str()))
-        .collect();
-    assert_eq!(told, expected);
-    eventually(|| watcher.agrees(&mut changes)).await;
-    eventually(|| watcher.agrees(&mut watcher.cluster.changes())).await;
     assert!(!watcher.cluster.is_isolated());
 }
 

@@ -10,7 +10,6 @@
 //! `plan.rs` generates the faults, `promises.rs` checks the invariants at every step, and `world.rs` checks the final state.
 
 mod entropy;
-mod folded;
 mod log;
 mod node;
 mod plan;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_gossip::sim::Fabric;
 use rookery_gossip::{
-    BoxFuture, Change, Changes, Channel, Cluster, Config, Fault, Inbound, Limits, LinkEvent, MemberState, Members,
-    Membership, Peer, RequestError, Secret,
+    BoxFuture, Channel, Cluster, Config, Fault, Inbound, Limits, LinkEvent, MemberState, Members, Membership, Peer,
+    RequestError, Secret,
 };
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
@@ -80,7 +80,6 @@ pub(crate) struct Life {
     pub(crate) cluster: Cluster,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) members: tokio::sync::watch::Receiver<Arc<Members>>,
-    changes: Changes,
     /// The state that the node advertises for itself.
     pub(crate) state: MemberState,
     pub(crate) facts: BTreeMap<String, String>,
@@ -146,14 +145,13 @@ impl Life {
                 .unwrap();
             (cluster, Instant::now())
         });
-        let (members, changes) = (cluster.members(), cluster.changes());
+        let members = cluster.members();
         let mut life = Self {
             node,
             generation,
             cluster,
             inbox,
             members,
-            changes,
             state: MemberState::Joining,
             facts: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -185,11 +183,6 @@ impl Life {
     /// The network time up to which this node has run.
     pub(crate) fn clock(&self) -> Duration {
         self.clock
-    }
-
-    /// Takes the membership changes since the last call.
-    pub(crate) fn changes(&mut self) -> Vec<Change> {
-        std::iter::from_fn(|| self.changes.try_next()).collect()
     }
 
     pub(crate) fn set_state(&mut self, state: MemberState) {

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_gossip::sim::Path;
-use rookery_gossip::{Change, LinkEvent, Member, MemberState, Members, NodeId, Profile};
+use rookery_gossip::{LinkEvent, Member, MemberState, Members, NodeId, Profile};
 
-use crate::folded::FoldedChanges;
 use crate::log::{Finding, FindingKind};
 use crate::node::{Heard, name};
 
@@ -40,7 +39,6 @@ struct Outside {
 #[derive(Default)]
 struct Shown {
     members: Arc<Members>,
-    folded: FoldedChanges,
     /// When each peer, by name and generation, last answered a probe. `declared_dead` holds when it was last declared dead.
     answered: BTreeMap<(String, u64), Duration>,
     declared_dead: BTreeMap<(String, u64), Duration>,
@@ -67,8 +65,6 @@ pub(crate) struct Counts {
     pub(crate) answers: u64,
     /// Requests that were answered.
     pub(crate) answered: u64,
-    /// The number of membership changes reported to subscribers.
-    pub(crate) changes: u64,
 }
 
 pub(crate) struct Promises {
@@ -347,16 +343,6 @@ impl Promises {
             others.len()
         );
         self.counts.excused += 1;
-    }
-
-    /// Applies the membership changes that `observer` received since the last step, and checks that the result equals its member list.
-    pub(crate) fn changes(&mut self, now: Duration, observer: usize, changes: &[Change], members: &Members) {
-        let folded = &mut self.shown[observer].folded;
-        self.counts.changes += changes.len() as u64;
-        let taken = changes.iter().try_for_each(|change| folded.take(change));
-        if let Err(wrong) = taken.and_then(|()| folded.compare(members)) {
-            panic!("{now:?}: {} was folded wrong: {wrong}", name(observer));
-        }
     }
 
     /// Checks the link events, messages, requests and answers that `observer` received.

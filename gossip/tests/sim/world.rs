@@ -11,7 +11,6 @@ use bytes::Bytes;
 use rookery_gossip::sim::Fabric;
 use rookery_gossip::{Fault, MemberState, Members};
 
-use crate::folded::FoldedChanges;
 use crate::log;
 use crate::node::{CHANNEL, Life, addr, name};
 use crate::plan::{GROUPS, Place, Plan, Step};
@@ -53,7 +52,6 @@ impl fmt::Display for Outcome {
             known_deaths,
             answers,
             answered,
-            changes,
         } = self.counts;
         let (converged_ms, lasted_ms) = (self.converged.as_millis(), self.lasted.as_millis());
         let Outcome {
@@ -66,7 +64,7 @@ impl fmt::Display for Outcome {
         write!(
             f,
             "trace={trace:016x} nodes={nodes} converged_ms={converged_ms} lasted_ms={lasted_ms} datagrams={datagrams} \
-             suspicions={suspicions} verdicts={verdicts} excused={excused} known_deaths={known_deaths} answers={answers} answered={answered} changes={changes} tasks={tasks}"
+             suspicions={suspicions} verdicts={verdicts} excused={excused} known_deaths={known_deaths} answers={answers} answered={answered} tasks={tasks}"
         )
     }
 }
@@ -329,12 +327,8 @@ impl World {
             .enumerate()
             .filter_map(|(node, slot)| slot.life.as_mut().map(|life| (node, life)))
             .filter_map(|(node, life)| {
-                let changes = life.changes();
                 let has_changed = life.members.has_changed().unwrap_or(false);
-                if has_changed || !changes.is_empty() {
-                    let members = life.members.borrow_and_update().clone();
-                    self.promises.changes(self.now, node, &changes, &members);
-                }
+                life.members.mark_unchanged();
                 has_changed.then_some(node)
             })
             .collect();
@@ -429,14 +423,10 @@ impl World {
         self.slots.iter().filter_map(|slot| slot.life.as_ref())
     }
 
-    /// Checks that no node has leaked tasks or data connections, and that a new subscriber to changes gets the correct member list.
+    /// Checks that no node has leaked tasks or data connections.
     fn nothing_leaked(&self) {
         let living: Vec<&Life> = self.living().collect();
         for life in &living {
-            let (mut folded, mut changes) = (FoldedChanges::default(), life.cluster.changes());
-            let taken = std::iter::from_fn(|| changes.try_next()).try_for_each(|change| folded.take(&change));
-            let compared = taken.and_then(|()| folded.compare(&life.cluster.members().borrow()));
-            assert_eq!(compared, Ok(()), "a late subscriber of {}", life.cluster.local());
             let stats = life.cluster.stats();
             // The dead are looked for, so they cost a task or two as well.
             let peers = self.plan.nodes as u64 - 1;

@@ -21,21 +21,18 @@ use prometheus::{
     TextEncoder,
 };
 use rookery_config::{ProviderKind, Quota};
-use rookery_gossip::DirectoryStats;
+use rookery_gossip::{DirectoryStats, LimitedCounts};
 use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::TroubleKind;
 
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
-    CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, ParkingOutcome,
-    PauseReason, Publishing, RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, SleepOutcome, UpgradeOutcome,
+    CallOutcome, CommitOutcome, ModuleFault, ModuleWork, MoveReason, ParkingOutcome, PauseReason, Publishing,
+    RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, SleepOutcome, UpgradeOutcome,
 };
-use labels::{
-    DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, STORE_FAULTS, ZONE_STATES,
-};
+use labels::{DIRECTIONS, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, STORE_FAULTS, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, PasswordEvent, ProviderOutcome, ReadOutcome};
 pub use labels::{GateOutcome, ShareLimit, SharePause};
-pub use mesh::MeshFigures;
 
 pub use self::labels::{BoardView, CompressionOutcome, ScoreRemoval};
 
@@ -85,27 +82,10 @@ metrics! {
         "Keys that this node no longer states and that gossip keeps as deleted for a quarter of an hour.",
     );
     gossip_refused: IntCounter = counter("rookery_gossip_refused_total", "Gossip messages of peers that broke a rule and were not taken.");
-    groups: IntGaugeVec = gauges_from(
-        "rookery_groups",
-        "Groups that this node has members in, by where that is said.",
-        "place",
-        GroupPlace::LABELS,
-    );
+    groups: IntGaugeVec = gauges_from("rookery_groups", "Groups that this node has members in.", "place", &["gossip"]);
     groups_refused: IntCounter = counter(
         "rookery_groups_refused_total",
         "Joins that were refused because this node is in as many groups as it may be.",
-    );
-    group_watches: IntGauge = gauge(
-        "rookery_group_watches",
-        "Groups that this node watches in the directory of groups because it wants to reach them.",
-    );
-    group_entries: IntGauge = gauge(
-        "rookery_group_entries",
-        "Entries of the directory of groups that this node keeps as one of their homes.",
-    );
-    group_unanswered: IntCounter = counter(
-        "rookery_group_unanswered_total",
-        "Groups whose nodes no home named in time: what was told to them went to every node with groups in the directory.",
     );
     suspicions: IntCounter = counter("rookery_suspicions_total", "Members that fell silent and were suspected.");
     false_suspicions: IntCounter = counter("rookery_false_suspicions_total", "Suspected members that turned out to be alive.");
@@ -146,7 +126,7 @@ metrics! {
         "rookery_mesh_limited_total",
         "Handshakes, gossip and requests of peers and strangers beyond one's share.",
         "limit",
-        MeshLimit::LABELS,
+        &mesh::limited(&LimitedCounts::default()).map(|(limit, _)| limit),
     );
     mesh_certificate_expiry: IntGauge = gauge(
         "rookery_mesh_certificate_expiry_timestamp_seconds",
@@ -232,7 +212,7 @@ metrics! {
         "rookery_discovery_failures_total",
         "Seeds and names that could not be resolved or reached.",
         "source",
-        DiscoverySource::LABELS,
+        &["seed", "dns"],
     );
 
     pub connections: IntGauge = gauge("rookery_connections", "Open sockets of clients.");
@@ -273,13 +253,13 @@ metrics! {
         "rookery_directory_repairs_total",
         "Buckets of a directory that were gone through because a holder's digest did not agree with what is kept here.",
         "directory",
-        DirectoryKind::LABELS,
+        &["matches"],
     );
     directory_forwards: IntCounterVec = counters_from(
         "rookery_directory_forwards_total",
         "Entries, withdrawals and watches that came to this node by mistake and were passed on to their homes.",
         "directory",
-        DirectoryKind::LABELS,
+        &["matches"],
     );
     directory_lookups: IntCounterVec = counters_from(
         "rookery_directory_lookups_total",
@@ -1162,7 +1142,14 @@ impl Metrics {
         self.directory_entries.set(stats.kept as i64);
         raise_to(&self.directory_refused, stats.refused_total);
         raise_to(&self.directory_expired, stats.expired_total);
-        self.directory_repairs(DirectoryKind::Matches, stats);
+        raise_to(
+            &self.directory_repairs.with_label_values(&["matches"]),
+            stats.repaired_total,
+        );
+        raise_to(
+            &self.directory_forwards.with_label_values(&["matches"]),
+            stats.forwarded_total,
+        );
     }
 
     /// Updates the CPU counter to the total processor time that the process has used.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use rookery_base::metrics::{MeshFigures, MeshLimit, Metrics};
+use rookery_base::metrics::Metrics;
 use rookery_cluster::node_leases::Standing;
 use rookery_gossip::MemberState;
 use rookery_platform::clock::process_cpu;
@@ -63,71 +63,9 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         metrics.store_refusals(context.store().refused_total());
         metrics.store_clock_steps(context.store().clock_steps_total());
         metrics.trace_failures(rookery_base::traces::failed_total());
-        let stats = context.cluster().stats();
-        let members = context.cluster().members().borrow().clone();
-        let states = [
-            MemberState::Joining,
-            MemberState::Ready,
-            MemberState::Draining,
-            MemberState::Leaving,
-            MemberState::Suspect,
-            MemberState::Dead,
-        ];
-        metrics.mesh(&MeshFigures {
-            members: states
-                .iter()
-                .map(|state| (state.as_str(), members.count(*state) as u64))
-                .collect(),
-            keys: stats.own_keys,
-            gossip_lives: stats.gossip_lives,
-            gossip_bytes: stats.gossip_bytes,
-            peer_connections: stats.control_connections + stats.data_connections,
-            messages_in: stats.messages_received_total,
-            messages_out: stats.messages_sent_total,
-            queue_dropped: stats.queue_full_total + stats.dropped_total,
-            certificate_expiry_s: stats.certificate_expiry_s,
-            limited: mesh_limited(&stats.limited_total),
-            refused: stats.refused_total.secret
-                + stats.refused_total.authority
-                + stats.refused_total.cluster_name
-                + stats.refused_total.certificate
-                + stats.refused_total.superseded
-                + stats.refused_total.crowded
-                + stats.refused_total.not_admitted,
-            suspicions: stats.suspicions_total,
-            false_suspicions: stats.false_suspicions_total,
-            deaths: stats.deaths_total,
-            self_late: stats.self_late_total,
-            gossip_ticks: stats.gossip_ticks_total,
-            gossip_ticks_late: stats.gossip_ticks_late_20ms_total,
-            probes_direct: stats.probes_direct_total,
-            probes_indirect: stats.probes_indirect_total,
-            nacks_missed: stats.nacks_missed_total,
-            local_health: stats.local_health,
-            isolated: context.cluster().is_isolated(),
-            keys_deleted: stats.own_keys_deleted,
-            gossip_refused: stats.gossip_refused_total,
-            groups_in_gossip: stats.groups_in_gossip,
-            groups_in_directory: stats.groups_in_directory,
-            groups_refused: stats.groups_refused_total,
-            group_watches: stats.groups_watched,
-            group_unanswered: stats.group_unanswered_total,
-            directory: stats.directory,
-            seed_failures: stats.discovery_failures_seed_total,
-            dns_failures: stats.discovery_failures_dns_total,
-            rtts: stats.rtt.values().copied().collect(),
-        });
+        let cluster = context.cluster();
+        let members = cluster.members().borrow().clone();
+        let by_state = MemberState::ALL.map(|state| (state.as_str(), members.count(state) as u64));
+        metrics.mesh(&cluster.stats(), &by_state.into(), cluster.is_isolated());
     });
-}
-
-fn mesh_limited(counts: &rookery_gossip::LimitedCounts) -> Vec<(MeshLimit, u64)> {
-    vec![
-        (MeshLimit::Proved, counts.proved),
-        (MeshLimit::Busy, counts.busy),
-        (MeshLimit::TooFast, counts.too_fast),
-        (MeshLimit::Gossip, counts.gossip),
-        (MeshLimit::Requests, counts.requests),
-        (MeshLimit::Slow, counts.slow),
-        (MeshLimit::Malformed, counts.malformed),
-    ]
 }

@@ -11,6 +11,9 @@ use super::released::Released;
 /// does not name.
 const FREE_LABELS: [&str; 2] = ["version", "le"];
 
+/// Parts of the names and labels that the steps of the upgrade list as removed.
+const REMOVED: [&str; 3] = ["rookery_group_", "place=\"directory\"", "directory=\"groups\""];
+
 /// Returns everything in a metrics page that a query can name: families with their type, and samples with their labels.
 fn names(text: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
@@ -62,6 +65,7 @@ async fn every_metric_of_the_released_version_is_there_with_its_labels() {
     };
     let (then, now) = tokio::join!(seen(true), seen(false));
     assert!(then.len() > 100, "{then:?}");
-    let missing: Vec<&String> = then.difference(&now).collect();
+    let is_kept = |name: &&String| !REMOVED.iter().any(|part| name.contains(part));
+    let missing: Vec<&String> = then.difference(&now).filter(is_kept).collect();
     assert!(missing.is_empty(), "not there any more: {missing:#?}");
 }

@@ -79,30 +79,6 @@ labels! {
     pub ResumedFrom { ThisNode = "this_node", OtherNode = "other_node", }
 }
 labels! {
-    /// How a node tried to find others.
-    pub DiscoverySource { Seed = "seed", Dns = "dns", }
-}
-labels! {
-    /// The limit that a peer exceeded in the mesh.
-    pub MeshLimit {
-        Proved = "proved",
-        Busy = "busy",
-        TooFast = "too_fast",
-        Gossip = "gossip",
-        Requests = "requests",
-        Slow = "slow",
-        Malformed = "malformed",
-    }
-}
-labels! {
-    /// Where this node announces its membership in a group.
-    pub(super) GroupPlace { Gossip = "gossip", Directory = "directory", }
-}
-labels! {
-    /// Which of a node's two directories: the mesh's own for groups, or the server's for matches and players.
-    pub(super) DirectoryKind { Groups = "groups", Matches = "matches", }
-}
-labels! {
     /// Why a match changed its owner while both nodes lived.
     pub MoveReason { Drain = "drain", Rebalance = "rebalance", Operator = "operator", }
 }

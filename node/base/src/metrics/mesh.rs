@@ -1,112 +1,76 @@
 //! The mesh's own metrics, which are copied on each scrape.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use prometheus::IntCounterVec;
-use rookery_gossip::DirectoryStats;
+use rookery_gossip::{LimitedCounts, Stats};
 
-use super::labels::{DirectoryKind, DiscoverySource, GroupPlace, MEMBER_STATES, MeshLimit};
+use super::labels::MEMBER_STATES;
 use super::{Metrics, as_gauge, raise_to, set_states};
 
-/// The totals that the mesh counted since it started.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct MeshFigures {
-    /// How many cluster members are in each state. A state that is missing from the map has no members.
-    pub members: BTreeMap<&'static str, u64>,
-    pub keys: u64,
-    pub gossip_lives: u64,
-    pub gossip_bytes: u64,
-    pub peer_connections: u64,
-    pub messages_in: u64,
-    pub messages_out: u64,
-    pub queue_dropped: u64,
-    pub refused: u64,
-    pub certificate_expiry_s: u64,
-    pub limited: Vec<(MeshLimit, u64)>,
-    pub suspicions: u64,
-    pub false_suspicions: u64,
-    pub deaths: u64,
-    pub self_late: u64,
-    pub gossip_ticks: u64,
-    /// The number of gossip ticks that ran more than 20 ms late.
-    pub gossip_ticks_late: u64,
-    pub probes_direct: u64,
-    pub probes_indirect: u64,
-    pub nacks_missed: u64,
-    pub local_health: u64,
-    pub isolated: bool,
-    /// The number of deleted keys that gossip still keeps as tombstones.
-    pub keys_deleted: u64,
-    pub gossip_refused: u64,
-    pub groups_in_gossip: u64,
-    pub groups_in_directory: u64,
-    pub groups_refused: u64,
-    pub group_watches: u64,
-    pub group_unanswered: u64,
-    /// Statistics of this node's part of the distributed directory of groups.
-    pub directory: DirectoryStats,
-    pub seed_failures: u64,
-    pub dns_failures: u64,
-    /// The last measured round trip of each connected peer.
-    pub rtts: Vec<Duration>,
+/// Returns each count with the label of its limit.
+pub(super) fn limited(counts: &LimitedCounts) -> [(&'static str, u64); 7] {
+    [
+        ("proved", counts.proved),
+        ("busy", counts.busy),
+        ("too_fast", counts.too_fast),
+        ("gossip", counts.gossip),
+        ("requests", counts.requests),
+        ("slow", counts.slow),
+        ("malformed", counts.malformed),
+    ]
 }
 
 impl Metrics {
-    /// Copies the mesh's totals into the metrics.
-    pub fn mesh(&self, figures: &MeshFigures) {
-        set_states(&self.members, MEMBER_STATES, &figures.members);
-        self.gossip_keys.set(as_gauge(figures.keys));
-        self.gossip_lives.set(as_gauge(figures.gossip_lives));
-        self.gossip_bytes.set(as_gauge(figures.gossip_bytes));
-        self.gossip_keys_deleted.set(as_gauge(figures.keys_deleted));
-        let groups = |place: GroupPlace| self.groups.with_label_values(&[place.label()]);
-        groups(GroupPlace::Gossip).set(as_gauge(figures.groups_in_gossip));
-        groups(GroupPlace::Directory).set(as_gauge(figures.groups_in_directory));
-        self.group_watches.set(as_gauge(figures.group_watches));
-        self.group_entries.set(as_gauge(figures.directory.kept));
-        self.directory_repairs(DirectoryKind::Groups, &figures.directory);
-        self.peer_connections.set(as_gauge(figures.peer_connections));
-        self.mesh_local_health.set(as_gauge(figures.local_health));
-        self.mesh_isolated.set(i64::from(figures.isolated));
-        self.mesh_certificate_expiry.set(as_gauge(figures.certificate_expiry_s));
-        for (limit, counted) in &figures.limited {
-            raise_to(&self.mesh_limited.with_label_values(&[limit.label()]), *counted);
-        }
-        let failures = |source: DiscoverySource| self.discovery_failures.with_label_values(&[source.label()]);
-        for (counter, counted) in [
-            (&self.peer_messages.with_label_values(&["in"]), figures.messages_in),
-            (&self.peer_messages.with_label_values(&["out"]), figures.messages_out),
-            (&self.peer_queue_dropped, figures.queue_dropped),
-            (&self.peers_refused, figures.refused),
-            (&self.gossip_refused, figures.gossip_refused),
-            (&self.groups_refused, figures.groups_refused),
-            (&self.group_unanswered, figures.group_unanswered),
-            (&self.suspicions, figures.suspicions),
-            (&self.false_suspicions, figures.false_suspicions),
-            (&self.mesh_deaths, figures.deaths),
-            (&self.mesh_self_late, figures.self_late),
-            (&self.mesh_gossip_ticks, figures.gossip_ticks),
-            (&self.mesh_gossip_ticks_late, figures.gossip_ticks_late),
-            (&self.mesh_probes.with_label_values(&["direct"]), figures.probes_direct),
+    /// Copies the mesh's totals into the metrics. `members` has the number of members in each state that has any.
+    pub fn mesh(&self, stats: &Stats, members: &BTreeMap<&'static str, u64>, is_isolated: bool) {
+        set_states(&self.members, MEMBER_STATES, members);
+        for (gauge, value) in [
+            (&self.gossip_keys, stats.own_keys),
+            (&self.gossip_lives, stats.gossip_lives),
+            (&self.gossip_bytes, stats.gossip_bytes),
+            (&self.gossip_keys_deleted, stats.own_keys_deleted),
+            (&self.groups.with_label_values(&["gossip"]), stats.groups_in_gossip),
             (
-                &self.mesh_probes.with_label_values(&["indirect"]),
-                figures.probes_indirect,
+                &self.peer_connections,
+                stats.control_connections + stats.data_connections,
             ),
-            (&self.mesh_nacks_missed, figures.nacks_missed),
-            (&failures(DiscoverySource::Seed), figures.seed_failures),
-            (&failures(DiscoverySource::Dns), figures.dns_failures),
+            (&self.mesh_local_health, stats.local_health),
+            (&self.mesh_isolated, is_isolated.into()),
+            (&self.mesh_certificate_expiry, stats.certificate_expiry_s),
+        ] {
+            gauge.set(as_gauge(value));
+        }
+        let of = |family: &IntCounterVec, label: &str| family.with_label_values(&[label]);
+        for (limit, counted) in limited(&stats.limited_total) {
+            raise_to(&of(&self.mesh_limited, limit), counted);
+        }
+        for (counter, counted) in [
+            (&of(&self.peer_messages, "in"), stats.messages_received_total),
+            (&of(&self.peer_messages, "out"), stats.messages_sent_total),
+            (&self.peer_queue_dropped, stats.queue_full_total + stats.dropped_total),
+            (&self.peers_refused, stats.refused_total.sum()),
+            (&self.gossip_refused, stats.gossip_refused_total),
+            (&self.groups_refused, stats.groups_refused_total),
+            (&self.suspicions, stats.suspicions_total),
+            (&self.false_suspicions, stats.false_suspicions_total),
+            (&self.mesh_deaths, stats.deaths_total),
+            (&self.mesh_self_late, stats.self_late_total),
+            (&self.mesh_gossip_ticks, stats.gossip_ticks_total),
+            (&self.mesh_gossip_ticks_late, stats.gossip_ticks_late_20ms_total),
+            (&of(&self.mesh_probes, "direct"), stats.probes_direct_total),
+            (&of(&self.mesh_probes, "indirect"), stats.probes_indirect_total),
+            (&self.mesh_nacks_missed, stats.nacks_missed_total),
+            (
+                &of(&self.discovery_failures, "seed"),
+                stats.discovery_failures_seed_total,
+            ),
+            (&of(&self.discovery_failures, "dns"), stats.discovery_failures_dns_total),
         ] {
             raise_to(counter, counted);
         }
-        for rtt in &figures.rtts {
+        for rtt in stats.rtt.values() {
             self.peer_rtt_seconds.observe(rtt.as_secs_f64());
         }
-    }
-
-    pub(super) fn directory_repairs(&self, kind: DirectoryKind, stats: &DirectoryStats) {
-        let of = |counters: &IntCounterVec| counters.with_label_values(&[kind.label()]);
-        raise_to(&of(&self.directory_repairs), stats.repaired_total);
-        raise_to(&of(&self.directory_forwards), stats.forwarded_total);
     }
 }

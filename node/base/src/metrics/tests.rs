@@ -85,24 +85,21 @@ fn a_module_has_all_its_series_from_its_first_match_on() {
 #[test]
 fn what_the_mesh_counted_is_copied_and_never_goes_back() {
     let metrics = Metrics::new();
-    let mut figures = MeshFigures {
-        members: BTreeMap::from([("ready", 3), ("suspect", 1)]),
-        messages_out: 10,
-        limited: vec![(MeshLimit::TooFast, 4)],
-        certificate_expiry_s: 1_795_261_356,
-        dns_failures: 2,
-        groups_in_directory: 5,
-        directory: DirectoryStats {
-            repaired_total: 4,
-            ..DirectoryStats::default()
+    let mut stats = rookery_gossip::Stats {
+        messages_sent_total: 10,
+        limited_total: LimitedCounts {
+            too_fast: 4,
+            ..LimitedCounts::default()
         },
-        rtts: vec![Duration::from_micros(300)],
-        ..MeshFigures::default()
+        certificate_expiry_s: 1_795_261_356,
+        discovery_failures_dns_total: 2,
+        groups_in_gossip: 5,
+        rtt: BTreeMap::from([("b".parse().unwrap(), Duration::from_micros(300))]),
+        ..Default::default()
     };
-    metrics.mesh(&figures);
-    figures.messages_out = 7;
-    figures.members.remove("suspect");
-    metrics.mesh(&figures);
+    metrics.mesh(&stats, &[("ready", 3), ("suspect", 1)].into(), false);
+    stats.messages_sent_total = 7;
+    metrics.mesh(&stats, &[("ready", 3)].into(), false);
     let text = metrics.render();
     assert_eq!(value(&text, "rookery_members{state=\"ready\"}"), Some(3.0));
     assert_eq!(value(&text, "rookery_members{state=\"suspect\"}"), Some(0.0));
@@ -118,14 +115,7 @@ fn what_the_mesh_counted_is_copied_and_never_goes_back() {
     assert_eq!(value(&text, too_fast), Some(4.0));
     let expiry = "rookery_mesh_certificate_expiry_timestamp_seconds";
     assert_eq!(value(&text, expiry), Some(1_795_261_356.0));
-    assert_eq!(value(&text, "rookery_groups{place=\"directory\"}"), Some(5.0));
-    let repairs = |directory| {
-        value(
-            &text,
-            &format!("rookery_directory_repairs_total{{directory=\"{directory}\"}}"),
-        )
-    };
-    assert_eq!((repairs("groups"), repairs("matches")), (Some(4.0), Some(0.0)));
+    assert_eq!(value(&text, "rookery_groups{place=\"gossip\"}"), Some(5.0));
     assert_eq!(value(&text, "rookery_peer_rtt_seconds_count"), Some(2.0));
 }
 

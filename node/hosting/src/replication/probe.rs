@@ -58,7 +58,7 @@ impl Schedule {
 /// Probes a peer, and returns whether its port is closed. If so, gossip is told, and decides shortly whether the peer is dead.
 pub(super) async fn check(context: &NodeContext, peer: &Peer) -> bool {
     tokio::select! {
-        () = context.cluster().begin_check(peer) => false,
+        () = context.cluster().check(peer) => false,
         Ok(()) = port_closed(|| context.cluster().open_address(peer)) => {
             context.cluster().check_closed(peer);
             true

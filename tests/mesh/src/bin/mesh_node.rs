@@ -11,8 +11,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use rookery_gossip::{
-    BoxFuture, ChangeKind, Changes, Channel, Cluster, Config, Departure, Inbound, Limits, LinkEvent, MemberState,
-    Membership, Peer, Profile, Secret, SendError, Stats,
+    BoxFuture, Channel, Cluster, Config, Inbound, Limits, LinkEvent, MemberState, Members, Membership, Peer, Profile,
+    Secret, SendError, Stats,
 };
 use rookery_mesh_tests::{Answer, Event, EventKind, Numbered, Order, Pace, Report, Said, Seen, Setup, Tally, Try};
 use rookery_mesh_tests::{now_us, used_us};
@@ -92,7 +92,7 @@ async fn run(setup: Setup) -> Result<(), String> {
         watched: watch::Sender::default(),
     };
     let node = Arc::new(node);
-    tokio::spawn(say_members(node.cluster.changes()));
+    tokio::spawn(say_members(node.cluster.members()));
     tokio::spawn(say_groups(node.clone()));
     let mut orders = orders();
     loop {
@@ -185,24 +185,28 @@ fn print(said: &Said) {
 }
 
 /// Prints an event for each change of a member's state.
-async fn say_members(mut changes: Changes) {
-    while let Some(change) = changes.next().await {
-        let state = match change.kind {
-            ChangeKind::Arrived { state, .. } | ChangeKind::Remembered { state, .. } => Some(state),
-            ChangeKind::State { to, .. } => Some(to),
-            ChangeKind::Facts { .. } => continue,
-            ChangeKind::Departed { why: Departure::Died } => Some(MemberState::Dead),
-            ChangeKind::Departed { why: Departure::Left } => Some(MemberState::Leaving),
-            ChangeKind::Departed {
-                why: Departure::Superseded | Departure::Missed,
-            }
-            | ChangeKind::Forgotten => None,
-        };
-        say(EventKind::Member {
-            node: change.peer.node.to_string(),
-            generation: change.peer.generation,
-            state: state.map(|state| state.to_string()),
-        });
+async fn say_members(mut members: watch::Receiver<Arc<Members>>) {
+    let mut said = BTreeMap::new();
+    members.mark_changed();
+    while members.changed().await.is_ok() {
+        let listed = members.borrow_and_update().clone();
+        let states: BTreeMap<_, _> = listed
+            .iter()
+            .map(|member| ((member.peer.node.to_string(), member.peer.generation), member.state))
+            .collect();
+        let gone = said
+            .keys()
+            .filter(|life| !states.contains_key(*life))
+            .map(|life| (life, None));
+        let changed = states.iter().filter(|(life, state)| said.get(*life) != Some(*state));
+        for ((node, generation), state) in gone.chain(changed.map(|(life, state)| (life, Some(state)))) {
+            say(EventKind::Member {
+                node: node.clone(),
+                generation: *generation,
+                state: state.map(MemberState::to_string),
+            });
+        }
+        said = states;
     }
 }
 
