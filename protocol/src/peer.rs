@@ -713,7 +713,6 @@ pub struct Whereabouts {
     pub owner: NodeLife,
     pub epoch: u64,
     /// How often the match was restored from a state older than outputs that players had seen.
-    #[serde(default)]
     pub incarnation: u64,
 }
 
@@ -756,15 +755,11 @@ pub struct NodeSummary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<AffectedMatches>,
     /// Players with a session here.
-    #[serde(default)]
     pub players: u64,
     /// The players whom this node counts for the cluster's total. Each player online is counted by exactly one node.
-    #[serde(default)]
     pub players_counted: u64,
-    #[serde(default)]
     pub version: String,
     /// Why the node is not ready, if it is not.
-    #[serde(default)]
     pub why: Option<String>,
     /// The resource, such as memory, that the other nodes together would lack to take over this node's matches, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -794,10 +789,8 @@ pub struct ZonesHere {
     /// The zones that the node runs.
     pub zones: Vec<ZoneHere>,
     /// The names of the zones that the cluster leader is moving. Only the leader fills this in.
-    #[serde(default)]
     pub moving: Vec<String>,
     /// The zones that fail to start, each with the reason. Only the cluster leader fills this in.
-    #[serde(default)]
     pub trouble: Vec<(String, String)>,
 }
 
@@ -832,7 +825,6 @@ pub struct MatchView {
     pub saved_as_images: Option<String>,
     pub state_hash: Option<String>,
     /// Once the match is over: its result as text, or why it failed.
-    #[serde(default)]
     pub outcome: Option<String>,
     /// The latest failed calls of the match logic, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -962,9 +954,7 @@ pub struct PlayersNews {
 pub struct SocialNews {
     pub players: Vec<PlayerId>,
     /// New blocks between players. The receiver enforces them at once, before it reads the database.
-    #[serde(default)]
     pub blocked: Vec<(PlayerId, PlayerId)>,
     /// Players who are no longer in a group. The receiver removes them from its chat channel at once, before it reads the database.
-    #[serde(default)]
     pub removed: Vec<(PlayerId, GroupId)>,
 }

@@ -19,10 +19,8 @@ pub struct ClusterView {
     /// The name of the leading node. None while there is none.
     pub leader: Option<String>,
     /// The sessions on all nodes that answered.
-    #[serde(default)]
     pub sessions: u64,
     /// The number of online players, each counted once however many sessions they have. It may lag behind by some seconds.
-    #[serde(default)]
     pub players: u64,
     pub nodes: Vec<NodeView>,
     /// The counts of sleeping and parked matches. Absent if there are none.
@@ -47,7 +45,6 @@ pub struct ClusterView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local: Option<LocalView>,
     /// The seeds and DNS names of the answering node.
-    #[serde(default)]
     pub sources: Vec<SourceView>,
     /// The peers that the answering node refused within the last ten minutes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -99,7 +96,6 @@ pub struct Rebalanced {
     /// Sessions that were asked to move.
     pub sessions: u64,
     /// Matches that ran outside the region in which they were created when the round began.
-    #[serde(default)]
     pub abroad: u64,
 }
 
@@ -140,7 +136,6 @@ pub struct NodeView {
     pub peer: String,
     pub sessions: u64,
     /// Players with a session on the node.
-    #[serde(default)]
     pub players: u64,
     pub matches: u64,
     /// How many of the node's matches should have a backup and have none; left out if there are none.
@@ -191,7 +186,6 @@ pub struct NodeView {
     #[serde(default = "answered_by_default")]
     pub answered: bool,
     /// The latest version of the mesh's protocol that the node understands.
-    #[serde(default)]
     pub wire: u32,
     /// How long the node has been in this state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -200,10 +194,8 @@ pub struct NodeView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heard_ms: Option<u64>,
     /// Whether the answering node can reach this node directly. False for a node that only others can reach, and for dead ones.
-    #[serde(default)]
     pub reachable: bool,
     /// How many keys the node has in gossip.
-    #[serde(default)]
     pub keys: u64,
     /// Set while the node is suspected to be down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -409,7 +401,6 @@ pub struct LeftMatch {
     /// Why the match cannot be reached now, and how to fix that. None if it can.
     pub why: Option<String>,
     /// Whether waiting will not help: the match could not be woken or resumed at the last try.
-    #[serde(default)]
     pub stuck: bool,
 }
 
@@ -571,23 +562,18 @@ pub struct ModuleView {
     /// When the version was published, in Unix milliseconds.
     pub published_at: u64,
     /// The length of the component.
-    #[serde(default)]
     pub bytes: u64,
     /// The key that signed the module: one that this node trusts or, if no keys are configured, the one that was named
     /// when the module was stored.
-    #[serde(default)]
     pub signed_by: Option<String>,
     /// How many signatures are stored with the module, whether or not they were checked.
-    #[serde(default)]
     pub signatures: u64,
     /// Why this node starts no new matches of the module, if it does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// The number of live matches in the cluster.
-    #[serde(default)]
     pub matches: u64,
     /// The nodes that have the module compiled in memory, among those that answered.
-    #[serde(default)]
     pub compiled: Vec<String>,
 }
 
@@ -747,7 +733,6 @@ pub struct DrainOrdered {
     pub generation: u64,
     pub deadline_ms: u64,
     /// The answering node. If it is the one that leaves, the caller knows that it is gone when it no longer answers.
-    #[serde(default)]
     pub told_by: String,
 }
 

@@ -50,13 +50,11 @@ pub struct PlayerView {
     /// The player's latest 100 sign-ins.
     pub sign_ins: Vec<SignInView>,
     /// The history of the player's password, the newest first: the last 20 events of each kind.
-    #[serde(default)]
     pub password_events: Vec<PasswordEventView>,
     pub sessions: Vec<SessionView>,
     /// The live matches in which the player has or had a seat, except zones that they have left.
     pub matches: Vec<LiveMatchView>,
     /// The player's zone in each world that they are in.
-    #[serde(default)]
     pub places: Vec<PlaceView>,
     /// The nodes that did not answer. Sessions on them are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
