@@ -6,7 +6,7 @@ many_seeds='test(=every_seed_keeps_every_promise)'
 
 # tests_that_need NEED: their filterset.
 tests_that_need() {
-    git grep --untracked -h -A 1 -E "^ *#\[ignore = \"needs .*\b$1\b" -- '*.rs' | sed -nE 's/.*fn (\w+).*/test(\/(^|::)\1$\/) | /p' | tr -d '\n'
+    git grep --untracked -h -A 1 -P "^ *#\[ignore = \"needs .*\b$1\b" -- '*.rs' | sed -nE 's/.*fn (\w+).*/test(\/(^|::)\1$\/) | /p' | tr -d '\n'
     echo 'none()'
 }
 
@@ -23,7 +23,8 @@ declare -A tests_of=(
     [cluster]="$processes - binary(upgrade) - $released - test(measured) - $slow"
     [measured]="($processes & test(measured)) - $slow"
     [slow]=$slow
-    [upgrade]="(binary(upgrade) | $released) - $slow"
+    # With its slow tests, except in a short run.
+    [upgrade]="binary(upgrade) | $released"
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )
 
@@ -108,6 +109,7 @@ queued_tests() {
     local step filter='none()'
     for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
     ! asked sim || filter="($filter) - $many_seeds"
+    [ -z "$is_short" ] || filter="($filter) - $slow"
     echo "($filter)"
 }
 

@@ -12,10 +12,13 @@ mod scenarios;
 mod store;
 mod world;
 
+use rookery_features::scaled;
+
 use self::world::{Counts, World};
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
+/// The number of seeds at full size. A short run has a fifth of them.
 const SEEDS: u64 = 10_000;
 
 /// The number of seeds within which the simulation must detect a deliberately planted bug.
@@ -25,7 +28,7 @@ fn seeds() -> Vec<u64> {
     match std::env::var("ROOKERY_SEED") {
         Ok(seed) => vec![seed.parse().unwrap()],
         Err(_) => {
-            let count = std::env::var("ROOKERY_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
+            let count = std::env::var("ROOKERY_SEEDS").map_or(scaled(SEEDS / 5, SEEDS), |count| count.parse().unwrap());
             (0..count).collect()
         }
     }

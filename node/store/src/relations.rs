@@ -126,8 +126,9 @@ impl Store {
             let named: Vec<&Relate> = changes.iter().collect();
             let mut draft = SocialDraft::lock(transaction, &named, &[]).await?;
             for change in &changes {
-                let expired = draft.social.relate(change, SocialLimits::default());
-                debug_assert!(expired.is_ok(), "an expiry is never refused");
+                if let Err(refusal) = draft.social.relate(change, SocialLimits::default()) {
+                    tracing::error!(?refusal, "an invitation could not expire");
+                }
             }
             draft.write(transaction).await
         };

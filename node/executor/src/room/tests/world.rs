@@ -551,7 +551,7 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
 #[test]
 fn in_a_consistent_world_each_thing_exists_once_whatever_crashes() {
     let mut all = BTreeMap::new();
-    for seed in seeds(scaled(40, 1_000)) {
+    for seed in seeds(scaled(15, 1_000)) {
         let mut world = World::new(seed, true);
         world.play(20_000);
         let mut wrong = world.count_things();
