@@ -490,7 +490,7 @@ impl Executor {
         self.control(match_id, ControlCommand::KeepRecording);
     }
 
-    /// How many players are in a match; none if the match is not here, or not released yet.
+    /// How many players are in a match; none if the match is not here, or its start is not cleared for sending yet.
     pub async fn player_count(&self, match_id: MatchId) -> Option<u32> {
         self.ask(match_id, |reply| ControlCommand::PlayerCount { reply })
             .await

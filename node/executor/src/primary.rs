@@ -119,8 +119,9 @@ struct Move {
 #[derive(Debug)]
 pub struct Primary {
     owner: Owner<NodeLife, Changes>,
-    /// The position of the last executed event in the replication log. `released` is the last position cleared for sending.
+    /// The position of the last executed event in the replication log.
     executed: u64,
+    /// The position of the last event whose outputs may be sent.
     cleared: u64,
     /// Inputs for the state machine that arrived since the last loop iteration. It gets them only after all new events, so that any
     /// snapshot corresponds to a position in its log.

@@ -83,6 +83,7 @@ struct Window {
     steps_read: u64,
 }
 
+/// The latest attempt to shorten the pause between writes.
 #[derive(Debug, Clone, Copy)]
 struct Shortening {
     /// When the pause was shortened, or when that was reverted.

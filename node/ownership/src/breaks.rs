@@ -18,7 +18,7 @@ pub(crate) enum Break {
     RetakeWhileRebuilding,
     /// The vote of one witness, instead of a majority, ends the lease of an owner and backup pair. Breaks `given_up_holds_no_lease`.
     GiveUpWithoutMajority,
-    /// A backup that has requested an exchange takes further records. Breaks `cleared_is_kept`.
+    /// A backup still accepts events from the owner after it has asked the database to make it the owner. Breaks `cleared_is_kept`.
     AppendWhileExchanging,
     /// A node holds its lease for longer than the database grants it. Breaks `one_owner_is_heard`.
     HoldTooLong,

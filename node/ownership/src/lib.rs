@@ -25,7 +25,7 @@
 //!
 //! | Module | One for each | Decides |
 //! |---|---|---|
-//! | [`owner`] | match that a node owns | what is released, and who becomes the backup |
+//! | [`owner`] | match that a node owns | what is cleared for sending, and who becomes the backup |
 //! | [`backup`] | match of which a node has a copy | what is acknowledged, and when to take over |
 //! | [`lease`] | node | until when its matches may speak |
 //! | [`watch`] | node | whose lease is over, so that others may claim their matches |
@@ -48,7 +48,7 @@
 //!
 //! - `one_owner_is_heard`: of each event, clients hear one outcome, whichever nodes believe to own the match. Nothing
 //!   new is heard of an incarnation after a later one has begun.
-//! - `cleared_is_kept`: a backup that takes over has every event of which anything was released.
+//! - `cleared_is_kept`: a backup that takes over has every event of which anything was cleared for sending.
 //! - `outputs_follow_each_other`: a client's inputs are acknowledged in their order, each once.
 //! - `no_healthy_match_is_written_off`: no match is lost or reset while its owner renews its lease, whatever other nodes
 //!   think of it, and however long it takes to rebuild a copy.

@@ -147,7 +147,10 @@ impl Store {
                     }
                 }
                 // The ping that follows decides whether this is an outage.
-                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "a pulse has failed"),
+                Err(error) => tracing::debug!(
+                    error = &error as &dyn std::error::Error,
+                    "the poll for changes has failed"
+                ),
             }
             next.await;
         }

@@ -63,7 +63,7 @@ pub async fn ring_alarms(matches: Arc<Matches>) {
             let is_full = due.len() == LISTED_AT_ONCE as usize;
             let own = own_share(&matches, due);
             let woken = wake(&matches, &own).await;
-            // Those that have failed wait for the next pulse.
+            // Those that have failed wait for the next poll.
             if woken == 0 || woken < own.len() && !is_full {
                 break;
             }

@@ -23,7 +23,7 @@ pub(super) fn wake_us(owned: &Owned, now_us: u64, room_us: Option<u64>) -> Optio
     let Some(primary) = owned.primary() else { return room_us };
     let due_us = primary.next_wake_ms(owned.match_ms(now_us));
     let due_us = due_us.map(|due_ms| owned.thread_us(due_ms).max(now_us + 1).next_multiple_of(GRID_US));
-    // A room that is over would be due all the time once it could be dropped, which it cannot before its end is released.
+    // A room that is over would be due all the time once it could be dropped, which it cannot before its end is cleared.
     let is_waiting = owned.room.is_done(owned.match_ms(now_us)) && owned.deferred.is_empty();
     // An earlier wake-up stays. Otherwise each batch and each acknowledgement would add one to the heap.
     [room_us.filter(|_| !is_waiting), due_us, owned.wake_us]
