@@ -230,10 +230,10 @@ declare namespace Api {
     guest: boolean;
     credentials: { kind: string; provider?: string }[];
     sign_ins: unknown[];
-    password_events?: { event: string; at: number; author?: string }[];
+    password_events: { event: string; at: number; author?: string }[];
     sessions: { session: string; node: string; opened_at: number; matches: string[] }[];
     matches: { match: string; module: string; name?: string; owner: string; created_at: number }[];
-    places?: { world: string; zone: string; match: string }[];
+    places: { world: string; zone: string; match: string }[];
   };
   type Warned = { warnings?: string[] };
   type ChatLine = { channel: string; message: number; from: string; name?: string; text: string; at: number };

@@ -569,18 +569,6 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_before_says_less() {
-        let text = r#"{"cluster":"rookery","leader":null,"nodes":[{"name":"n","generation":1,"state":"ready","version":"0.0.9",
-            "client":"","peer":"","sessions":1,"matches":2,"rtt_ms":null}]}"#;
-        let cluster: ClusterView = serde_json::from_str(text).unwrap();
-        let text = print(&cluster, &Ok(Vec::new()), false);
-        assert_eq!(
-            text.lines().last().unwrap(),
-            "n     ready    -  0.0.9           1        2       -"
-        );
-    }
-
-    #[test]
     fn times_are_short() {
         for (ms, text) in [
             (7, "7ms"),

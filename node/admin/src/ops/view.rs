@@ -183,7 +183,6 @@ pub struct NodeView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// Whether the node itself reported its sessions and matches. If it did not, they are 0 here and unknown.
-    #[serde(default = "answered_by_default")]
     pub answered: bool,
     /// The latest version of the mesh's protocol that the node understands.
     pub wire: u32,
@@ -200,10 +199,6 @@ pub struct NodeView {
     /// Set while the node is suspected to be down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<SuspicionView>,
-}
-
-fn answered_by_default() -> bool {
-    true
 }
 
 /// What has been done to find out whether a suspected node is alive.

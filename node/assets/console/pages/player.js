@@ -71,7 +71,7 @@ function sanction(word, given) {
 }
 
 /** @param {Api.Player} player */
-function overview({ player, guest, created_at, seen_at, credentials, sign_ins, password_events = [], sessions, matches, places = [] }) {
+function overview({ player, guest, created_at, seen_at, credentials, sign_ins, password_events, sessions, matches, places }) {
   const ways = credentials.map(({ kind, provider }) => provider ?? kind).join(", ");
   const about = facts([
     ["Id", code(player)],
