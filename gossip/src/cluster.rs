@@ -522,7 +522,8 @@ impl Cluster {
     }
 
     /// Probes a peer whose messages have stopped, and marks it suspect if it does not answer. A dead peer is then detected at the early end
-    /// of the profile's range, however slow its heartbeats were. The future, which need not be awaited, completes with the result.
+    /// of the profile's range, however slow its heartbeats were. The future need not be awaited. It completes when the peer has answered or
+    /// is marked suspect.
     pub fn check(&self, peer: &Peer) -> impl Future<Output = ()> + use<> {
         let (under_way, over) = oneshot::channel();
         // With a full queue it is left to gossip.

@@ -816,7 +816,7 @@ impl Task {
         }
     }
 
-    /// Publishes the member list to watchers and subscribers, if it has changed.
+    /// Publishes the member list to watchers, if it has changed.
     fn show(&mut self) {
         if !std::mem::take(&mut self.changed) {
             return;

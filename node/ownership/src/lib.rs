@@ -56,8 +56,8 @@
 //! - `every_match_goes_on_or_is_lost`: when the faults end, each match runs with the backup that it should have and takes
 //!   inputs, or its row says that it is over.
 //!
-//! A simulation of whole clusters checks them with 10,000 seeds, and a search goes through every state of three nodes and
-//! one match with two faults. Both run with `cargo test`. `ROOKERY_SEEDS` and `ROOKERY_SEARCH=deep` make them longer.
+//! A simulation of whole clusters checks them with 2,000 seeds (10,000 at full size), and a search goes through every state of three
+//! nodes and one match with two faults. Both run with `cargo test`. `ROOKERY_SEEDS` and `ROOKERY_SEARCH=deep` make them longer.
 
 pub mod audit;
 pub mod backup;

@@ -18,8 +18,7 @@ use self::world::{Counts, World};
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
-/// The number of seeds at full size. A short run has a fifth of them.
-const SEEDS: u64 = 10_000;
+const SEEDS: u64 = 2_000;
 
 /// The number of seeds within which the simulation must detect a deliberately planted bug.
 const SEEDS_PER_BREAK: u64 = 2_000;
@@ -28,7 +27,7 @@ fn seeds() -> Vec<u64> {
     match std::env::var("ROOKERY_SEED") {
         Ok(seed) => vec![seed.parse().unwrap()],
         Err(_) => {
-            let count = std::env::var("ROOKERY_SEEDS").map_or(scaled(SEEDS / 5, SEEDS), |count| count.parse().unwrap());
+            let count = std::env::var("ROOKERY_SEEDS").map_or(scaled(SEEDS, 5 * SEEDS), |count| count.parse().unwrap());
             (0..count).collect()
         }
     }
@@ -58,7 +57,8 @@ fn whatever_fails_no_invariant_breaks() {
         all.claimed_early += counts.claimed_early;
     }
     println!("{all:?}");
-    let is_hard = all.taken_over.min(all.claimed).min(all.lost).min(all.moved) > 100 && all.claimed_early > 50;
+    let is_hard =
+        all.taken_over.min(all.claimed).min(all.lost).min(all.moved) > count / 100 && all.claimed_early > count / 200;
     assert!(is_hard || count < SEEDS, "the seeds are too easy: {all:?}");
 }
 
