@@ -23,8 +23,7 @@ declare -A tests_of=(
     [cluster]="$processes - binary(upgrade) - $released - test(measured) - $slow"
     [measured]="($processes & test(measured)) - $slow"
     [slow]=$slow
-    # With its slow tests, except in a short run.
-    [upgrade]="binary(upgrade) | $released"
+    [upgrade]="(binary(upgrade) | $released) - $slow"
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )
 
@@ -54,7 +53,10 @@ build_server() {
 
 build_modules() { ! asked rebuilt || quietly=yes timed modules build_guests; }
 
-build_released() { ! { is_queued "$released" || asked networks; } || timed released scripts/tools/released; }
+build_released() {
+    ! asked upgrade networks || ! short_without 'upgrade, networks: the released version beside this one' || return 0
+    ! { is_queued "$released" || asked networks; } || timed released scripts/tools/released
+}
 
 # The example modules from source, and the conformance match in the languages whose compilers are here.
 build_guests() {
@@ -109,7 +111,7 @@ queued_tests() {
     local step filter='none()'
     for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
     ! asked sim || filter="($filter) - $many_seeds"
-    [ -z "$is_short" ] || filter="($filter) - $slow"
+    [ -z "$is_short" ] || filter="($filter) - $released"
     echo "($filter)"
 }
 

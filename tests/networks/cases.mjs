@@ -15,7 +15,7 @@ export const CASES = new Map(
   ),
 );
 
-/** The cases of a short run: each platform, and the most distinct cases of each other group. */
+/** The cases of a short run: each platform, and the most distinct cases of each other group but `released`. */
 export const SHORT = [
   "addresses/all-change",
   "addresses/own-name-on-loopback",
@@ -30,8 +30,6 @@ export const SHORT = [
   "platforms/fly",
   "platforms/kubernetes-ipv6",
   "doctor/plain",
-  "released/found-by-seeds",
-  "released/finds-by-dns",
   "names/hosts-with-dead-server",
   "names/private-server-before-a-faster-one",
   "names/srv-with-underscored-target",
