@@ -223,7 +223,7 @@ impl Config {
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
-    /// Whether the configuration selects this match for full recording, as in [`Config::records`]. `None` if the module is left to decide.
+    /// Whether the configuration selects this match for full recording. `None` if the module is left to decide.
     pub fn selects_for_recording(&self, module: &str, match_id: MatchId) -> Option<bool> {
         let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
         Some(own.or(self.matches.record)?.includes(match_id))
