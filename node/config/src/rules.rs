@@ -425,6 +425,14 @@ fn check_files(config: &Config, faults: &mut Faults) {
     if is_external && config.auth.key.is_some() && config.auth.issuer.is_none() {
         faults.rule("auth.issuer", "needed, because `auth.registration` is `external`");
     }
+    let names_game = (config.auth.audience.as_deref()).is_some_and(|audience| !audience.trim().is_empty());
+    if is_external && config.auth.key.is_some() && !names_game {
+        faults.rule(
+            "auth.audience",
+            "needed, because `auth.registration` is `external`: set it to the `aud` of this game's tokens, or the \
+             tokens of the issuer's other applications would sign in too (upgrade step \"token audience\")",
+        );
+    }
     let only_external = [
         ("auth.key", config.auth.key.is_some()),
         ("auth.issuer", config.auth.issuer.is_some()),

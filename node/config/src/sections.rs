@@ -280,7 +280,8 @@ section! {
         key: Option<PathBuf> = None,
         /// The `iss` that the other issuer's tokens must carry.
         issuer: Option<String> = None,
-        /// The `aud` that the other issuer's tokens must carry.
+        /// This game's name at the other issuer, which its tokens must carry in `aud`. Needed for `external`, because an issuer signs the
+        /// tokens of all its applications with one key.
         audience: Option<String> = None,
         /// How long a player may play and resume after last showing a valid token of the other issuer. Then the connection is closed, and
         /// the client needs a valid token again; it keeps its seats. Lower it to lock out sooner those whom the issuer refuses. For `external`.
