@@ -181,6 +181,7 @@ async fn the_check_names_what_stops_the_node_in_the_same_words() {
     let external = [
         ("auth.registration", "external"),
         ("auth.issuer", "me"),
+        ("auth.audience", "game"),
         ("auth.key", &file),
     ];
     for (keys, cause) in [
