@@ -5,6 +5,7 @@
 
 mod acme;
 pub mod agreement;
+pub mod env_file;
 mod faults;
 mod game;
 pub mod host_port;
@@ -16,6 +17,7 @@ mod outside;
 mod page_headers;
 mod postgres_hosts;
 mod providers;
+mod published;
 mod raw;
 mod reachable;
 mod reads;
@@ -115,7 +117,7 @@ impl Config {
         for (key, text) in sources.flags {
             raw.set(key, Source::Flag, text);
         }
-        let leftovers = leftovers::Leftovers::find(&mut raw);
+        let leftovers = leftovers::Leftovers::find(&raw);
         let mut config = Self::with_defaults(raw, &mut faults);
         rules::normalize(&mut config);
         rules::read_secret_files(&mut config, &mut faults);
@@ -127,7 +129,8 @@ impl Config {
         config.releases.check(&mut faults);
         config.mods.check(&mut faults);
         providers::check(&config, &mut faults);
-        leftovers.report(config.show(), config.ops.token.as_ref(), &mut faults);
+        published::check(&config, &mut faults);
+        leftovers.report(&mut faults);
         if faults.is_empty() {
             Ok((config, faults.warnings().to_vec()))
         } else {

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use super::faults::{Faults, Source, variable};
-use super::{text, variables};
+use super::{env_file, text, variables};
 
 pub(super) const BACKSLASH_HINT: &str =
     "\nbetween \" and \" a backslash begins an escape; write a path of Windows as 'C:\\game' or \"C:/game\"";
@@ -90,6 +90,10 @@ impl Raw {
         let known = faults.known_keys().to_vec();
         for (name, value) in variables {
             let Some(name) = name.to_str() else { continue };
+            if name == variables::DEFAULT_OPS_GROUP && !self.has("ops.group") {
+                let groups = value.to_string_lossy().into_owned();
+                self.set("ops.group", Source::Variable(name.to_owned()), groups);
+            }
             let Some(key) = variables::key_of(name) else {
                 if let Some(key) = variables::similar_key(name, &known).filter(|_| !value.is_empty()) {
                     let source = Source::Variable(name.to_owned());
@@ -98,12 +102,21 @@ impl Raw {
                 }
                 continue;
             };
-            match value.into_string() {
+            let text = value.to_str().ok_or_else(|| "the value is not UTF-8".to_owned());
+            match text.and_then(|text| env_file::value_of(&key, text)) {
                 Ok(value) if value.trim().is_empty() => {}
-                Ok(value) => self.set(&key, Source::Environment, value),
-                Err(_) => faults.value(&Source::Environment, &key, "the value is not UTF-8"),
+                Ok(value) => self.set(&key, Source::Environment, value.to_owned()),
+                Err(problem) => faults.value(&Source::Environment, &key, problem),
             }
         }
+    }
+
+    fn has(&self, key: &str) -> bool {
+        let found = key.split('.').try_fold(self, |at, segment| match &at.node {
+            Node::Table(table) => table.get(segment),
+            Node::Toml(_) | Node::Text(_) => None,
+        });
+        found.is_some()
     }
 
     pub(super) fn set(&mut self, key: &str, source: Source, text: String) {

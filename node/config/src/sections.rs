@@ -261,6 +261,9 @@ section! {
         token: Option<Secret> = None,
         /// A file that holds the token.
         token_file: Option<PathBuf> = None,
+        /// The groups of `/etc/group` whose members have all rights on a Linux node without `ops.token`, as the node's own user and root
+        /// do. Other accounts need a named token. Under the packaged systemd unit the default is `sudo`, `wheel` and `rookery-ops`.
+        group: Vec<String> = Vec::new(),
         /// How long the entries of the audit log are kept. Give all nodes the same value: the shortest one counts.
         audit_for: Duration = Duration::from_secs(365 * 86_400),
         /// Whether operators may break things on purpose (`POST /v1/faults/cut-data-links`), to see them heal. For tests and game

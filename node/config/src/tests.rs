@@ -278,6 +278,10 @@ fn rules_over_several_keys_name_the_key_to_change() {
             "[auth]\nregistration = \"external\"",
             "auth.key: needed, because `auth.registration` is `external`",
         ),
+        (
+            "[auth]\nregistration = \"external\"\nissuer = \"x\"\nkey = \"https://id.example/jwks\"",
+            "auth.audience: needed, because `auth.registration` is `external`",
+        ),
         ("[auth]\nissuer = \"x\"", "auth.issuer: has an effect only when"),
         (
             "[auth]\nreauthenticate_after = \"1h\"",
@@ -504,7 +508,7 @@ fn secrets_are_read_from_files_and_never_printed() {
     );
 
     let urls = "[store]\nurl = \"postgres://db/rookery?password=hunter2\"\n[telemetry]\notlp = \"http://me:hunter2@collector:4318\"\n\
-                [auth]\nregistration = \"external\"\nissuer = \"x\"\nkey = \"https://me:hunter2@id.example/jwks\"";
+                [auth]\nregistration = \"external\"\nissuer = \"x\"\naudience = \"x\"\nkey = \"https://me:hunter2@id.example/jwks\"";
     let shown = load(urls, &[], &[]).unwrap().to_toml();
     assert!(
         !shown.contains("hunter2") && shown.matches(Secret::MASK).count() == 3,
@@ -886,4 +890,39 @@ fn what_sets_nothing_and_was_meant_to_is_named_in_a_warning() {
     assert!(of_secret[0].starts_with("cluster.secret: has space"), "{of_secret:?}");
     assert!(!of_secret[0].contains(SECRET));
     assert_eq!(warnings(&[("ROOKERY_CLUSTER__SECRET", SECRET)]), [""; 0]);
+}
+
+#[test]
+fn a_comment_in_an_env_file_is_no_part_of_the_value() {
+    let config = load("", &[("ROOKERY_NODE__REGION", "eu  # checked")], &[]).unwrap();
+    assert_eq!(config.node.region.as_deref(), Some("eu"));
+    let refused = problems("", &[("ROOKERY_NODE__ZONE", "rack #1")]);
+    assert!(refused[0].starts_with("ROOKERY_NODE__ZONE: has a `#`"), "{refused:?}");
+}
+
+#[test]
+fn the_groups_of_the_package_give_way_to_those_of_the_operator() {
+    let (package, own) = (
+        ("ROOKERY_DEFAULT_OPS_GROUP", "sudo,wheel"),
+        ("ROOKERY_OPS__GROUP", "games"),
+    );
+    let groups = |file, environment: &[_]| load(file, environment, &[]).unwrap().ops.group.join(" ");
+    assert_eq!(groups("", &[package]), "sudo wheel");
+    assert_eq!(groups("[ops]\ngroup = []", &[package]), "");
+    assert_eq!([groups("", &[package, own]), groups("", &[own, package])], ["games"; 2]);
+}
+
+#[test]
+fn a_secret_that_was_published_is_refused() {
+    const COMPOSE: &str = "compose-only-secret-change-me-please-0123456789";
+    for (key, secret) in [
+        ("cluster.secret", COMPOSE),
+        ("cluster.secret_next", COMPOSE),
+        ("ops.token", "compose-only-token"),
+        ("hooks.paid.secret", "example-only-make-your-own"),
+    ] {
+        let refused = problems("", &[(&faults::variable(key), secret)]);
+        let is_named = |it: &String| it.starts_with(key) && it.ends_with("(upgrade step \"published secrets\")");
+        assert!(refused.iter().any(is_named), "{refused:?}");
+    }
 }

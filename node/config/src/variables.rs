@@ -10,6 +10,9 @@ const OF_COMMANDS: [&str; 4] = [
     rookery_platform::VARIABLE,
 ];
 
+/// The variable by which the packaged systemd unit gives `ops.group` a default. The key's own variable would override the operator's file.
+pub(super) const DEFAULT_OPS_GROUP: &str = "ROOKERY_DEFAULT_OPS_GROUP";
+
 /// How many typing errors a variable may have and still be taken for a key.
 const ERRORS_MAX: usize = 1;
 

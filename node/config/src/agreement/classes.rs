@@ -67,6 +67,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("tls.acme.staging", MayDiffer),
     ("ops.token", MayDiffer),
     ("ops.token_file", MayDiffer),
+    ("ops.group", MayDiffer),
     ("ops.audit_for", MustAgree),
     ("ops.faults", MayDiffer),
     ("auth.registration", MustAgree),

@@ -73,6 +73,14 @@ fn a_variable_that_was_not_expanded_is_a_fault_where_it_stops_a_node() {
 }
 
 #[test]
+fn the_name_of_a_variable_is_no_secret() {
+    for text in ["${OPS_TOKEN}", "$OPS_TOKEN", "\"$(OPS_TOKEN)\""] {
+        let faults = of(&[("ops.token", text)]).unwrap_err();
+        assert!(faults.contains("was not expanded"), "{faults}");
+    }
+}
+
+#[test]
 fn a_dollar_in_a_secret_is_neither_shown_nor_blamed_and_a_games_own_values_are_left_alone() {
     for (key, value, cause) in [
         ("store.password", "x$Hunter2", "unknown key"),
@@ -96,13 +104,10 @@ fn a_dollar_in_a_secret_is_neither_shown_nor_blamed_and_a_games_own_values_are_l
 }
 
 #[test]
-fn quotation_marks_stay_with_a_warning_where_a_running_cluster_may_depend_on_them() {
-    for key in ["cluster.name", "node.zone", "node.region", "node.data_dir", "ops.token"] {
-        let (_, warnings) = of(&[(key, "\"prod\"")]).unwrap();
-        let expected = format!("{}: has quotation marks", variable(key));
-        assert!(warnings.starts_with(&expected), "{warnings}");
+fn quotation_marks_are_no_part_of_a_value() {
+    for key in ["node.zone", "node.region", "node.data_dir", "ops.token"] {
+        assert_eq!(of(&[(key, "\"prod\"")]), of(&[(key, "prod")]));
     }
-    assert_eq!(of(&[("cluster.name", "'prod'")]).unwrap().0.cluster.name, "'prod'");
 
     let token = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(token.path(), "swordfish").unwrap();
