@@ -19,7 +19,7 @@ const NAMES = [
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 export class Visit {
-  game = new Rookery(location.origin, { keep: "tab" });
+  game = new Rookery(location.origin);
   /** The match that the player sits in, or null. */
   match = null;
   /** The node whose connection was lost last. */
@@ -37,7 +37,7 @@ export class Visit {
    */
   constructor(hooks) {
     this.#hooks = hooks;
-    // A duplicated tab is meant to be a new guest, and a demo's guests have nothing to lose.
+    // Each start of the demo has a new database, which knows none of the stored guests.
     this.game.on("error", (error) => error.code !== "account_replaced" && console.warn(error));
     this.game.on("link", (state, why) => this.#linked(state, why));
     setInterval(() => this.#measure(), PING_EVERY_MS);

@@ -53,6 +53,7 @@ export class Player {
   async join(base, match) {
     const player = this;
     this.#game = new Rookery(base, {
+      keep: "memory",
       // The page drops it as a bad network does.
       WebSocket: class extends WebSocket {
         constructor(...where) {

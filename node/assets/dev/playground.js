@@ -142,7 +142,7 @@ on("add-spectator", "click", () => add("spectator"));
 /** Runs the playground against the node at the URL `server`, which it polls only while the panel is open. */
 export async function startPlayground(server) {
   base = server;
-  desk = new Rookery(base);
+  desk = new Rookery(base, { keep: "memory" });
   for (;;) {
     if (find("playground").open) await look().catch((error) => stand("connecting", `The node does not answer: ${error.message}`));
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));

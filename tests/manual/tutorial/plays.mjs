@@ -216,7 +216,7 @@ async function goOnline(reader) {
   const coins = await winAndGetPaid(ada, bob);
   await reader.picture(ada.frame.page());
   await restart();
-  // A reload would keep the guest of `keep: "tab"` too.
+  // Without its tab's storage, the page is like one that was closed and opened again.
   await ada.frame.evaluate(() => sessionStorage.clear());
   await ada.frame.page().reload();
   await ada.reads(coins);

@@ -2,7 +2,7 @@
 import { Rookery } from "@rookery/client";
 import { name, server, type Types } from "rookery/game";
 
-const game = new Rookery(server, { keep: "tab" });
+const game = new Rookery(server);
 await game.guest(new URLSearchParams(location.search).get("name") ?? "Guest");
 const match = await game.quick<Types>(name);
 

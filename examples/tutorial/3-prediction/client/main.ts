@@ -7,7 +7,7 @@ import { State } from "../shared/state.ts";
 import { draw } from "./draw.ts";
 import { readKeys } from "./keys.ts";
 
-const game = new Rookery(server, { keep: "tab" });
+const game = new Rookery(server);
 await game.guest(new URLSearchParams(location.search).get("name") ?? "Guest");
 const match = await game.quick<Types>(name);
 const synced = await sync(match, State);

@@ -8,7 +8,7 @@ import { draw } from "./draw.ts";
 import { readKeys } from "./keys.ts";
 import { findMatch } from "./lobby.ts";
 
-const game = new Rookery(server, { keep: "tab" });
+const game = new Rookery(server);
 await game.guest(new URLSearchParams(location.search).get("name") ?? "Guest");
 const match = await findMatch(game);
 const synced = await sync(match, State);

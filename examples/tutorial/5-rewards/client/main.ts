@@ -9,7 +9,7 @@ import { readKeys } from "./keys.ts";
 import { findMatch } from "./lobby.ts";
 import { showRewards } from "./rewards.ts";
 
-const game = new Rookery(server, { keep: "tab" });
+const game = new Rookery(server);
 await game.guest(new URLSearchParams(location.search).get("name") ?? "Guest");
 await showRewards(game);
 const match = await findMatch(game);

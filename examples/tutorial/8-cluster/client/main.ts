@@ -9,7 +9,7 @@ import { readKeys } from "./keys.ts";
 import { findMatch, show } from "./lobby.ts";
 import { showRewards } from "./rewards.ts";
 
-const game = new Rookery(server, { keep: "tab" });
+const game = new Rookery(server);
 game.on("link", (link, why) => {
   if (link === "online") show("link", `Connected to ${game.node}`);
   else if (link === "offline") show("link", why?.message ?? "Offline");

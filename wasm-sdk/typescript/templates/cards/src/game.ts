@@ -10,7 +10,7 @@ const BIRDS = ["Rook", "Wren", "Finch", "Heron", "Swift", "Jay", "Kite", "Lark",
 const url: string = import.meta.env.VITE_SERVER ?? (import.meta.hot ? server : import.meta.env.BASE_URL);
 
 // Behind a proxy the nodes' own addresses are of no use. Without one, `learnNodes` lets players leave a node that has died.
-export const game = new Rookery<Modules>(url, { keep: "browser", learnNodes: import.meta.hot !== undefined });
+export const game = new Rookery<Modules>(url, { learnNodes: import.meta.hot !== undefined });
 export const backend = new Backend(game);
 
 /** Signs in as the guest that this browser has kept, or as a new one. */

@@ -55,12 +55,12 @@ export async function showLink<T extends MatchTypes>(game: Rookery, match: Match
 }
 
 /**
- * Creates the client and signs in as a guest. By default each tab is a separate guest, and stays that guest when it is reloaded. The
+ * Creates the client and signs in as this browser's guest. While the server runs on this computer, each open tab is another guest. The
  * client reconnects by itself.
  */
-export async function signIn(keep: "tab" | "browser" = "tab"): Promise<Rookery> {
+export async function signIn(): Promise<Rookery> {
   addEventListener("error", (event) => showStatus(event.message));
-  const game = new Rookery(server, { keep });
+  const game = new Rookery(server);
   game.on("link", (state) => showBanner({ link: state }));
   await game.guest(new URLSearchParams(location.search).get("name") ?? BIRDS[Math.floor(Math.random() * BIRDS.length)]);
   return game;

@@ -5,7 +5,7 @@ import { boxesOf, freeLines, isBox, placeOf, SIDE } from "../shared/board.ts";
 import { State } from "../shared/state.ts";
 import { colourOf, element, showPauses, showScores, showStatus, signIn } from "./page.ts";
 
-const game = await signIn(await whereToKeep());
+const game = await signIn();
 // A player goes on with their newest game, which wakes if it sleeps. One who is alone in it looks for others instead.
 const [own] = isInTimeline ? [] : (await game.mine({ module: name })).matches;
 const isAlone = own?.label.players === "1";
@@ -55,18 +55,4 @@ function show(): void {
   else if (turn) showStatus(turn === match.seat ? "Your turn" : `${players.get(turn)?.name} is thinking`);
   else showStatus(result || "The next round begins soon");
   showScores([...players].map(([seat, { name }]) => ({ seat, text: `${name}: ${boxesOf(board, seat)}` })));
-}
-
-/**
- * Chooses where the guest account is stored. The first tab's player survives closing the browser. Further tabs are separate players, so
- * you can try the game alone.
- */
-async function whereToKeep(): Promise<"tab" | "browser"> {
-  if (window !== top || sessionStorage.isFurtherTab) return "tab";
-  const isFirst = await new Promise((tell) => {
-    const hold = (lock: Lock | null) => new Promise(() => tell(lock));
-    navigator.locks?.request("first-tab", { ifAvailable: true }, hold) ?? tell(true);
-  });
-  if (!isFirst) sessionStorage.isFurtherTab = true;
-  return isFirst ? "browser" : "tab";
 }
