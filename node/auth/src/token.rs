@@ -26,7 +26,7 @@ pub const ACCESS_LIFETIME: Duration = Duration::from_secs(60 * 60);
 /// How long a resume token is valid. Each can be exchanged for a new one, so `accounts/admission.rs` bounds the total time.
 pub(super) const RESUME_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long a refresh token is valid if it is not used.
+/// How long a refresh token is valid if it is not used, unless it is the only way to its account.
 pub const REFRESH_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// How far the clocks of two nodes may differ. A token is valid on every node for at least as long as its client was

@@ -15,6 +15,7 @@ use serde_json::json;
 use super::basis::Basis;
 use super::claims::LOCK_PLAYER;
 use super::grouped::{Key, Kind, Rank};
+use super::sign_ins::is_of_guest;
 use super::sql::{Row, Sql, Transaction, args};
 use super::text::is_storable;
 use super::{Store, StoreError};
@@ -223,37 +224,58 @@ const DELETE_FAMILY: Sql = Sql::both("delete from refresh_tokens where family = 
 const REVOKED_SINCE: Sql =
     Sql::both("select c.now_ms, r.family from clock c left join revocations r on r.revoked_at >= $1");
 
-/// Deletes at most $2 rows of a table whose time lies more than $1 back.
+/// Applies an action to the $2 oldest rows of a table whose time lies more than $1 back, or to those of them that meet a condition.
 macro_rules! sweep {
-    ($table:literal, $time:literal) => {
+    ($action:literal, $table:literal, $time:literal, $condition:expr) => {
         Sql {
-            sqlite: sweep!($table, $time, "rowid", " in (", ")"),
-            postgres: sweep!($table, $time, "ctid", " = any (array(", " for update skip locked))"),
+            sqlite: concat!(
+                $action,
+                " where rowid in (select rowid",
+                sweep!($table, $time),
+                ")",
+                $condition
+            ),
+            postgres: concat!(
+                $action,
+                " where ctid = any (array(select ctid",
+                sweep!($table, $time),
+                " for update skip locked))",
+                $condition
+            ),
         }
     };
-    ($table:literal, $time:literal, $row:literal, $open:literal, $close:literal) => {
+    ($table:literal, $time:literal) => {
         concat!(
-            "delete from ",
-            $table,
-            " where ",
-            $row,
-            $open,
-            "select ",
-            $row,
             " from ",
             $table,
             " where ",
             $time,
             " < (select now_ms from clock) - $1 order by ",
             $time,
-            " limit $2",
-            $close
+            " limit $2"
         )
     };
 }
 
-const SWEEP_REVOCATIONS: Sql = sweep!("revocations", "revoked_at");
-const SWEEP_FAMILIES: Sql = sweep!("refresh_tokens", "expires_at");
+const SWEEP_REVOCATIONS: Sql = sweep!("delete from revocations", "revocations", "revoked_at", "");
+
+const SWEEP_FAMILIES: Sql = sweep!(
+    "delete from refresh_tokens",
+    "refresh_tokens",
+    "expires_at",
+    concat!(" and not ", is_of_guest!("refresh_tokens"))
+);
+
+/// Moves guests' own families out of the sweep's way for $3, since they never expire.
+const SPARE_FAMILIES: Sql = sweep!(
+    "update refresh_tokens set expires_at = (select now_ms from clock) + $3",
+    "refresh_tokens",
+    "expires_at",
+    concat!(" and ", is_of_guest!("refresh_tokens"))
+);
+
+/// How long the sweep leaves a spared family alone. If its player gains a credential, it expires then at the latest.
+const SPARED_FOR_MS: u64 = 30 * 86_400_000;
 
 /// The maximum number of rows that one transaction of the token sweep deletes from each table. With `SWEEP_STEPS_MAX` transactions per
 /// sweep and a sweep every ten minutes, a node can delete seven million tokens a day.
@@ -393,7 +415,8 @@ impl Store {
         Ok(revocations)
     }
 
-    /// Deletes expired families, and revocations whose access tokens have expired. A backlog may take several calls.
+    /// Deletes expired families, except a guest's own, and revocations whose access tokens have expired. A backlog may take
+    /// several calls.
     #[near]
     pub async fn sweep_tokens(&self, access_lifetime_ms: u64) -> Result<(), StoreError> {
         for _ in 0..SWEEP_STEPS_MAX {
@@ -401,7 +424,10 @@ impl Store {
                 let old = args![access_lifetime_ms, SWEPT_AT_ONCE];
                 let revocations = transaction.change(&SWEEP_REVOCATIONS, old).await?;
                 let families = transaction.change(&SWEEP_FAMILIES, args![0_u64, SWEPT_AT_ONCE]).await?;
-                Ok(revocations.max(families))
+                let spared = transaction
+                    .change(&SPARE_FAMILIES, args![0_u64, SWEPT_AT_ONCE, SPARED_FOR_MS])
+                    .await?;
+                Ok(revocations.max(families + spared))
             });
             if step.await? < SWEPT_AT_ONCE {
                 break;

@@ -10,7 +10,7 @@ use super::sql::{Arg, Row, Sql, args};
 use super::text::is_storable;
 use super::{Store, StoreError};
 
-/// A sign-in that has neither expired nor been revoked.
+/// A sign-in that has neither expired nor been revoked. A guest's own sign-in never expires.
 #[derive(Debug, Clone, Serialize, Deserialize, PartialEq)]
 pub struct SignInRow {
     pub family: String,
@@ -36,13 +36,30 @@ pub struct TokenStep {
     pub expires_in_ms: u64,
 }
 
+/// Expands to the SQL condition that a row of `refresh_tokens` is the sign-in with which a guest was made, and their client's only way to
+/// the account: they have no credential, except devices that were linked later. A player has at most one such row.
+macro_rules! is_of_guest {
+    ($row:literal) => {
+        concat!(
+            "(select count(*) from credentials c where c.player = ",
+            $row,
+            ".player and (c.kind <> 'device' or c.created_at <= ",
+            $row,
+            ".created_at)) = 0"
+        )
+    };
+}
+pub(super) use is_of_guest;
+
 macro_rules! select {
     ($family:literal) => {
         concat!(
             "select t.family, t.hash, t.previous, p.id, p.name, s.reason, s.until from refresh_tokens t join players p on p.id = t.player
              left join sanctions s on s.player = t.player and s.kind = 'ban' and ",
             in_force!("s"),
-            " where t.expires_at + 0 > (select now_ms from clock) and t.family ",
+            " where (t.expires_at + 0 > (select now_ms from clock) or ",
+            is_of_guest!("t"),
+            ") and t.family ",
             $family
         )
     };

@@ -216,4 +216,19 @@ async fn a_refresh_token_counts_once(place: &Place) {
     tokio::time::sleep(Duration::from_millis(5)).await;
     store.sweep_tokens(0).await.unwrap();
     assert_eq!(store.revocations_since(0).await.unwrap().families.len(), 0);
+
+    // The only way to an account does not expire, and does not keep the sweep from the tokens behind it.
+    let guests = "insert into players (id, name, created_at) values ('01hf7yat010000000000000008', 'guest', 1)";
+    relations::execute(&store, guests).await;
+    let tokens = "with recursive n (i) as (select 1 union all select i + 1 from n where i < 1500)
+                  insert into refresh_tokens (family, player, hash, rotated_at, expires_at, created_at)
+                  select 'only' || i, '01hf7yat010000000000000008', '', 1, i, 1 from n";
+    relations::execute(&store, tokens).await;
+    store.start_family_on(player.id, &expired, None).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    let asked = ["only1", "only1500", "e"].map(String::from);
+    assert_eq!(store.read_sign_ins(&asked).await.unwrap().len(), 2);
+    store.sweep_tokens(0).await.unwrap();
+    relations::execute(&store, "delete from credentials").await;
+    assert_eq!(store.read_sign_ins(&asked).await.unwrap().len(), 2, "only `e` is swept");
 }

@@ -1,8 +1,10 @@
 //! Rotates refresh tokens, and detects their reuse.
 //!
 //! A token is valid if it is the one in its sign-in's database row, or descends from that one. The previous token may be presented again
-//! for a short while, and at any time by a guest who has no other way to sign in. Any other token means that somebody has a copy, and the
-//! whole sign-in is revoked.
+//! for a short while. Any other token means that somebody has a copy, and the whole sign-in is revoked.
+//!
+//! That would cost a guest without a credential the account. So their earlier tokens stay valid and yield the current one, and no refresh
+//! revokes their sign-in.
 
 use std::time::{Duration, Instant};
 
@@ -40,21 +42,28 @@ impl Accounts {
             let is_previous = row.previous.as_ref() == Some(&hash);
             let counts = row.hash == hash || !is_previous && chain.descends_from(&shown, &row.hash);
             if counts || is_previous {
-                refuse(row.ban)?;
+                refuse(row.ban.clone())?;
                 self.unless_ban_is_lost(row.player.id)?;
             }
             if !counts {
                 if !is_previous && self.store.await_lost_sign_ins().await {
                     continue;
                 }
-                let issued = chain.find_successor(&shown, &row.hash).unwrap_or(successor);
-                // The answer was cut, and the client has been offline since. Revoking the sign-in would lose the account.
-                let is_only_way_in = is_previous && self.store.held_credentials(row.player.id).await?.is_empty();
-                let within = match is_only_way_in {
-                    true => REFRESH_LIFETIME,
-                    false => self.repeats.lock().length(Instant::now()),
-                };
-                return self.repeat_or_revoke(&shown, &issued, within).await;
+                if !self.store.held_credentials(row.player.id).await?.is_empty() {
+                    let issued = chain.find_successor(&shown, &row.hash).unwrap_or(successor);
+                    let within = self.repeats.lock().length(Instant::now());
+                    return self.repeat_or_revoke(&shown, &issued, within).await;
+                }
+                // The client has lost an answer, could not store it, or has got its storage back from a backup.
+                if let Some(current) = chain.find_descendant(&shown, &row.hash) {
+                    refuse(row.ban)?;
+                    self.unless_ban_is_lost(row.player.id)?;
+                    return Ok(self.issue_tokens(row.player, &current));
+                }
+                // The previous token has no known successor if the cluster's secret has changed since. It gets a new one.
+                if !is_previous {
+                    return Err(TokenError::Expired.into());
+                }
             }
             if self
                 .store

@@ -51,6 +51,16 @@ impl Chain {
         all.find(|successor| successor.hash() == hash)
     }
 
+    /// Finds the later link in the chain of `token` that has this hash.
+    pub(crate) fn find_descendant(&self, token: &RefreshToken, hash: &str) -> Option<RefreshToken> {
+        let search = |key| {
+            let later = std::iter::successors(Some(forward(key, token)), |token| Some(forward(key, token)));
+            later.take(STEPS_MAX).find(|later| later.hash() == hash)
+        };
+        self.find_successor(token, hash)
+            .or_else(|| self.0.iter().find_map(search))
+    }
+
     /// Whether `token` is a later link in the chain than the refresh token with this hash.
     pub(crate) fn descends_from(&self, token: &RefreshToken, hash: &str) -> bool {
         let Some(start) = halves(token) else { return false };

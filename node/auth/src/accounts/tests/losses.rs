@@ -37,7 +37,8 @@ async fn next(node: &Accounts, tokens: &IssuedTokens) -> Result<IssuedTokens, &'
 async fn a_token_ahead_of_its_row_counts_and_a_used_or_forged_one_does_not() {
     let cluster = Cluster::start(Policy::Open).await;
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
-    let (ana, ben, cleo) = (guest(a).await, guest(a).await, guest(a).await);
+    let (ana, cleo) = (guest(a).await, guest(a).await);
+    let ben = a.guest(Some("phone"), None).await.unwrap();
     run(a, &KEEP).await;
     let twice = async |tokens| next(b, &next(a, tokens).await.unwrap()).await.unwrap();
     let ahead = twice(&ana).await;
@@ -141,6 +142,47 @@ async fn a_guest_with_nothing_but_a_token_repeats_a_refresh_whose_answer_was_los
     run(a, &DAYS_LATER).await;
     assert_eq!(next(a, &ana).await.unwrap().refresh_token, lost.refresh_token);
     assert_eq!(next(a, &ben).await, Err("unauthenticated"));
-    next(a, &lost).await.unwrap();
-    assert_eq!(next(a, &ana).await, Err("unauthenticated"));
+}
+
+#[tokio::test]
+async fn a_guest_with_nothing_but_a_token_comes_back_after_a_year() {
+    const A_YEAR_LATER: Sql = Sql::both(
+        "update refresh_tokens set created_at = created_at - 31536000000, expires_at = expires_at - 31536000000;
+         update credentials set created_at = created_at - 31536000000",
+    );
+    let cluster = Cluster::start(Policy::Open).await;
+    let a = &cluster.nodes[0];
+    for is_swept in [false, true] {
+        let (ana, ben) = (guest(a).await, a.guest(Some("phone"), None).await.unwrap());
+        run(a, &A_YEAR_LATER).await;
+        // A device that the guest links later may be another one than the client's.
+        let holder = a.account_holder(&ana.access_token).await.unwrap();
+        a.link_device(&holder, &format!("tablet {is_swept}")).await.unwrap();
+        if is_swept {
+            a.store.sweep_tokens(0).await.unwrap();
+        }
+        assert_eq!(next(a, &ana).await.unwrap().player, ana.player);
+        assert_eq!(next(a, &ben).await, Err("unauthenticated"));
+    }
+}
+
+#[tokio::test]
+async fn no_refresh_ends_the_only_sign_in_of_a_guest() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let a = &cluster.nodes[0];
+    let (first, other) = (guest(a).await, guest(a).await);
+    let mut latest = first.clone();
+    for _ in 0..5 {
+        latest = next(a, &latest).await.unwrap();
+    }
+    assert_eq!(next(a, &first).await.unwrap().refresh_token, latest.refresh_token);
+    let forged = format!("{}{}", &first.refresh_token[..22], &other.refresh_token[22..]);
+    assert_eq!(a.refresh(&forged).await.map_err(code), Err("unauthenticated"));
+    latest = next(a, &latest).await.unwrap();
+
+    // With a password there is another way in, so an old token counts as stolen.
+    let claiming = a.claim(&latest.access_token, "Ana", "correct horse", UNKNOWN_ADDRESS);
+    claiming.await.unwrap();
+    assert_eq!(next(a, &first).await, Err("unauthenticated"));
+    assert_eq!(next(a, &latest).await, Err("unauthenticated"));
 }
