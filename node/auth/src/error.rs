@@ -47,7 +47,7 @@ pub enum AuthError {
     Hashing,
     #[error("the keys by which players' tokens are checked cannot be had now, try again")]
     NoIssuerKeys,
-    /// A sign-in provider has refused or cannot be asked, or a link conflicts.
+    /// The external issuer's token is not for this game, a sign-in provider has refused or cannot be asked, or a link conflicts.
     #[error(transparent)]
     Linking(Refusal),
     /// A gate of the game has refused or did not answer, the player's quota is used up, or the password hashing queue is full.

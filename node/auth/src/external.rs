@@ -4,6 +4,7 @@
 //! No IO: `external/source.rs` reads the keys, and `issuer.rs` decides when. The key determines which algorithms are
 //! accepted, never the token.
 
+mod claims;
 mod platform;
 pub(super) mod source;
 
@@ -12,13 +13,13 @@ use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, Validation};
 use rookery_config::{KeySource, text};
 use rustls_pki_types::SubjectPublicKeyInfoDer;
 use rustls_pki_types::pem::PemObject;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use x509_parser::oid_registry::{OID_EC_P256, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION, OID_SIG_ED25519};
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
 use x509_parser::public_key::RSAPublicKey;
 
+pub(super) use self::claims::{Misfit, Subject, id};
 use super::error::{KeyError, TokenError};
 use super::token::TOKEN_LEN_MAX;
 
@@ -45,40 +46,20 @@ pub struct ExternalOptions {
     pub key: KeySource,
     /// `auth.issuer`: the required `iss`.
     pub issuer: String,
-    /// `auth.audience`: what `aud` must contain. Without it `aud` is not checked.
-    pub audience: Option<String>,
+    /// `auth.audience`: what `aud` must contain.
+    pub audience: String,
 }
 
 impl ExternalOptions {
     /// Validates the issuer's keys if they are in a file; a node does not start without valid ones. Keys at a URL are not fetched here.
     pub fn check_file(&self) -> Result<(), KeyError> {
         let KeySource::File(_) = self.key else { return Ok(()) };
-        let keys = source::read(&self.key).and_then(|text| KeySet::read(&text, self));
+        let keys = source::read(&self.key).and_then(|text| KeySet::read(&text));
         keys.map(drop).map_err(|problem| KeyError::External {
             source_name: self.key.to_string(),
             problem,
         })
     }
-}
-
-/// What a token of an external issuer says about a player.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Subject {
-    pub(super) issuer: String,
-    pub(super) subject: String,
-    pub(super) name: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Claims {
-    sub: String,
-    name: Option<String>,
-    preferred_username: Option<String>,
-    // Of any type, so that an odd one refuses nobody.
-    #[serde(default)]
-    email: serde_json::Value,
-    #[serde(default)]
-    phone_number: serde_json::Value,
 }
 
 struct Key {
@@ -100,7 +81,6 @@ impl Key {
 
 /// The keys of an external issuer.
 pub(super) struct KeySet {
-    issuer: String,
     keys: Vec<Key>,
 }
 
@@ -113,28 +93,11 @@ pub(super) enum CheckError {
 }
 
 impl KeySet {
-    /// Reads the keys that an issuer publishes.
+    /// Reads the keys that an issuer publishes. They check a token's signature and times, but neither `iss` nor `aud`.
     ///
     /// # Errors
     /// It has no key that can be used.
-    pub(super) fn read(published: &[u8], options: &ExternalOptions) -> Result<Self, String> {
-        let mut set = Self::read_for_any_issuer(published)?;
-        set.issuer.clone_from(&options.issuer);
-        for Key { validation, .. } in &mut set.keys {
-            validation.set_issuer(&[&options.issuer]);
-            // Claims that are checked must also be present.
-            validation.set_required_spec_claims(&["exp", "iss", "sub"]);
-            if let Some(audience) = &options.audience {
-                validation.set_required_spec_claims(&["exp", "iss", "sub", "aud"]);
-                validation.set_audience(&[audience]);
-                validation.validate_aud = true;
-            }
-        }
-        Ok(set)
-    }
-
-    /// Reads keys that check a token's signature and times, but neither `iss` nor `aud`.
-    pub(super) fn read_for_any_issuer(published: &[u8]) -> Result<Self, String> {
+    pub(super) fn read(published: &[u8]) -> Result<Self, String> {
         let json = text::decode(published).ok();
         let json = json.and_then(|text| serde_json::from_str::<Value>(&text).ok());
         let found = match json {
@@ -144,30 +107,11 @@ impl KeySet {
         let keys = found
             .into_iter()
             .map(|(id, key, algorithms)| Key::new(id, key, algorithms));
-        Ok(Self {
-            issuer: String::new(),
-            keys: keys.collect(),
-        })
+        Ok(Self { keys: keys.collect() })
     }
 
     pub(super) fn len(&self) -> usize {
         self.keys.len()
-    }
-
-    /// Checks a token and returns whom it stands for.
-    pub(super) fn check(&self, token: &str) -> Result<Subject, CheckError> {
-        let claims: Claims = self.claims(token)?;
-        if !is_subject(&claims.sub) {
-            return Err(CheckError::Invalid(TokenError::Malformed));
-        }
-        Ok(Subject {
-            issuer: self.issuer.clone(),
-            subject: claims.sub,
-            name: crate::name::claimed(
-                [claims.name.as_deref(), claims.preferred_username.as_deref()],
-                [claims.email.as_str(), claims.phone_number.as_str()],
-            ),
-        })
     }
 
     /// Checks a token and returns its claims.
@@ -205,7 +149,6 @@ fn check_by<C: DeserializeOwned>(key: &Key, token: &str) -> Option<Result<C, Tok
             // A damaged key must not hide the next one.
             ErrorKind::InvalidEcdsaKey | ErrorKind::InvalidEddsaKey => None,
             ErrorKind::ExpiredSignature => Some(Err(TokenError::Expired)),
-            ErrorKind::InvalidIssuer | ErrorKind::InvalidAudience => Some(Err(TokenError::Forged)),
             _ => Some(Err(TokenError::Malformed)),
         },
     }

@@ -12,7 +12,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use rookery_config::KeySource;
 
 use super::accounts::check_password;
-use super::external::{ExternalOptions, KeySet};
+use super::external::{ExternalOptions, KeySet, Subject};
 use super::http::{GuestRequest, LogoutRequest, PasswordRequest, RefreshRequest, bearer, read_object};
 use super::key::{TokenKeys, derive};
 use super::name::display;
@@ -39,7 +39,7 @@ static KEYS: LazyLock<Keys> = LazyLock::new(|| {
         access: key(b"access"),
         resume: key(b"resume"),
         tokens: Tokens::new(&keys),
-        external: KeySet::read(pem.as_bytes(), &options()).expect("this is a key"),
+        external: KeySet::read(pem.as_bytes()).expect("this is a key"),
         issuer,
     }
 });
@@ -48,7 +48,7 @@ fn options() -> ExternalOptions {
     ExternalOptions {
         key: KeySource::File("key.pem".into()),
         issuer: "https://issuer.example".into(),
-        audience: Some("game".into()),
+        audience: "game".into(),
     }
 }
 
@@ -81,14 +81,19 @@ pub fn token(text: &str) {
         let again = keys.tokens.resume(&resumed, NOW_S);
         assert_eq!(keys.tokens.check_resume(&again, NOW_S).ok(), Some(resumed));
     }
-    if let Ok(subject) = keys.external.check(&external) {
+    if let Ok(claims) = keys.external.claims(&external)
+        && let Ok(subject) = Subject::of(&claims, &options())
+    {
         assert_eq!(subject.issuer, "https://issuer.example");
         assert!(!subject.subject.is_empty());
     }
     assert!(keys.tokens.check_access(&resume, NOW_S).is_err(), "a key too many");
     assert!(keys.tokens.check_resume(&access, NOW_S).is_err(), "a key too many");
     for foreign in [&access, &resume] {
-        assert!(keys.external.check(foreign).is_err(), "a key too many");
+        assert!(
+            keys.external.claims::<serde_json::Value>(foreign).is_err(),
+            "a key too many"
+        );
     }
 }
 
@@ -100,7 +105,7 @@ fn any_token(text: &str) {
         keys.tokens.check_resume(text, NOW_S).is_ok(),
     );
     assert_ne!(checked, (true, true), "one token for two purposes");
-    drop(keys.external.check(text));
+    drop(keys.external.claims::<serde_json::Value>(text));
     if let Ok(refresh) = RefreshToken::parse(text) {
         assert_eq!(refresh.to_text(), text);
         let next = keys.tokens.refresh.successor(&refresh);
@@ -156,7 +161,7 @@ pub fn headers(headers: &HeaderMap) {
 
 /// Fuzz target: parses the bytes as an external issuer's key file.
 pub fn key_file(text: &[u8]) {
-    drop(KeySet::read(text, &options()));
+    drop(KeySet::read(text));
 }
 
 /// The seed corpus for fuzzing key files, in PEM and as a JWKS.
@@ -178,7 +183,7 @@ pub fn provider(input: &[u8]) {
         let token = [&format!(r#"{{"alg":"{algorithm:?}"}}"#), "{}", &"s".repeat(64)];
         let token = token.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part)).join(".");
         if let Ok(keys) = KeySet::of_platform(input, algorithm) {
-            assert!(keys.check(&token).is_err());
+            assert!(keys.claims::<serde_json::Value>(&token).is_err());
         }
     }
     assert!(

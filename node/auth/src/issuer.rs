@@ -5,17 +5,21 @@
 //! While the source is unavailable or has no usable key, the last good keys stay in use.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use prometheus::IntCounter;
 use rookery_config::KeySource;
+use rookery_protocol::ErrorCode;
+use rookery_protocol::error::Refusal;
+use serde_json::Value;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::error::{AuthError, KeyError, TokenError};
-use super::external::{CheckError, ExternalOptions, KeySet, Subject, source};
+use super::external::{CheckError, ExternalOptions, KeySet, Misfit, Subject, source};
 
 /// How long a sign-in waits for new keys.
 const WAIT_FOR_KEYS: Duration = Duration::from_secs(5);
@@ -65,6 +69,8 @@ pub(super) struct Issuer {
     refresh_wanted: Notify,
     refreshed: watch::Sender<()>,
     failures: IntCounter,
+    /// How many tokens with a good signature were refused for their claims.
+    misfits: AtomicU32,
 }
 
 struct State {
@@ -98,6 +104,7 @@ impl Issuer {
             refresh_wanted: Notify::new(),
             refreshed: watch::Sender::new(()),
             failures,
+            misfits: AtomicU32::new(0),
         });
         match issuer.refresh().await {
             Err(problem) if matches!(issuer.options.key, KeySource::File(_)) => Err(KeyError::External {
@@ -124,6 +131,18 @@ impl Issuer {
 
     /// Checks a token and returns whom it stands for. Waits only if it is signed by an unknown key.
     pub(super) async fn check(&self, token: &str) -> Result<Subject, AuthError> {
+        let claims = self.claims(token).await?;
+        Subject::of(&claims, &self.options).map_err(|Misfit { reason, message }| {
+            // The issuer has signed it, so a setting may well be wrong. Logged for the first token and then ever more rarely.
+            let so_far = self.misfits.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+            if so_far.is_power_of_two() {
+                tracing::warn!(problem = message, so_far, "a token of the issuer is refused");
+            }
+            AuthError::Linking(Refusal::new(ErrorCode::Unauthenticated, message).with("reason", reason))
+        })
+    }
+
+    async fn claims(&self, token: &str) -> Result<Value, AuthError> {
         match self.check_now(token) {
             Err(CheckError::UnknownKey) if self.may_refresh() => {
                 let mut refreshed = self.refreshed.subscribe();
@@ -141,8 +160,8 @@ impl Issuer {
         })
     }
 
-    fn check_now(&self, token: &str) -> Result<Subject, CheckError> {
-        self.keys.load().as_ref().ok_or(CheckError::UnknownKey)?.check(token)
+    fn check_now(&self, token: &str) -> Result<Value, CheckError> {
+        self.keys.load().as_ref().ok_or(CheckError::UnknownKey)?.claims(token)
     }
 
     fn may_refresh(&self) -> bool {
@@ -166,7 +185,7 @@ impl Issuer {
         if !text.is_empty() && self.state.lock().text == text {
             return Ok(());
         }
-        let keys = KeySet::read(&text, &self.options)?;
+        let keys = KeySet::read(&text)?;
         let count = keys.len();
         self.keys.store(Some(Arc::new(keys)));
         self.state.lock().text = text;

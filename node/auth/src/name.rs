@@ -7,6 +7,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use rookery_rules::names::{TAG_END, fold, is_hidden, is_joiner, is_selector, is_tag, is_visible, spellings};
+use serde_json::Value;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::canonical_combining_class;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeEmoji, UnicodeGeneralCategory};
@@ -74,9 +75,18 @@ pub fn keys(name: &str) -> Vec<String> {
     keys
 }
 
+/// Picks a public name from a token's standard claims. OpenID's `name` is the person's real name, so only their handle is taken, and only if
+/// it does not give the real name away.
+pub(super) fn of_token(claims: &Value) -> Option<String> {
+    let text = |claim: &str| claims[claim].as_str();
+    let last_name = text("name").and_then(|name| name.split_whitespace().skip(1).last());
+    let private = [text("email"), text("phone_number"), text("family_name"), last_name];
+    claimed(&[text("preferred_username")], &private)
+}
+
 /// Picks a public name from a provider's claims: the first valid one that reveals no e-mail address or telephone number, which many issuers
-/// put there. `private` are the claims that hold those two.
-pub(super) fn claimed(claims: [Option<&str>; 2], private: [Option<&str>; 2]) -> Option<String> {
+/// put there, and contains none of the texts in `private`.
+pub(super) fn claimed(claims: &[Option<&str>], private: &[Option<&str>]) -> Option<String> {
     let is_private = |claim: &str| {
         let claim = fold(claim);
         let is_address = |word: &str| {
@@ -87,13 +97,13 @@ pub(super) fn claimed(claims: [Option<&str>; 2], private: [Option<&str>; 2]) -> 
             && claim.starts_with('+')
             && !claim.contains(char::is_alphabetic);
         let mut known = private
-            .into_iter()
+            .iter()
             .flatten()
-            .map(fold)
+            .map(|known| fold(known))
             .filter(|known| !known.is_empty());
         claim.split(' ').any(is_address) || is_number || known.any(|known| claim.contains(&known))
     };
-    let mut claims = claims.into_iter().flatten();
+    let mut claims = claims.iter().copied().flatten();
     claims
         .find(|claim| !is_private(claim) && display(claim).is_ok())
         .map(str::to_owned)

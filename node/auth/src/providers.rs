@@ -59,6 +59,8 @@ struct Provider {
     admitted: Semaphore,
     /// How many checks in a row have failed because the provider was unavailable.
     failed: AtomicU32,
+    /// How many proofs were of another issuer or for another game.
+    misfits: AtomicU32,
 }
 
 impl Providers {
@@ -94,6 +96,7 @@ impl Providers {
                 running: Arc::new(Semaphore::new(RUNNING_MAX)),
                 admitted: Semaphore::new(ADMITTED_MAX),
                 failed: AtomicU32::new(0),
+                misfits: AtomicU32::new(0),
             };
             Some((name.clone(), Arc::new(provider)))
         });
@@ -120,6 +123,18 @@ impl Providers {
             Ok(_) => {
                 provider.failed.store(0, Ordering::Relaxed);
                 ProviderOutcome::Accepted
+            }
+            // The provider vouches for the proof, so the table may well have a wrong value.
+            Err(Failure::Refused {
+                reason: "issuer" | "audience",
+                message,
+            }) => {
+                let so_far = provider.misfits.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+                if so_far.is_power_of_two() {
+                    let problem = message;
+                    tracing::warn!(provider = name, problem, so_far, "a provider's token is refused");
+                }
+                ProviderOutcome::Refused
             }
             Err(Failure::BadRequest(_) | Failure::Refused { .. } | Failure::Forbidden { .. }) => {
                 ProviderOutcome::Refused

@@ -42,7 +42,7 @@ pub(super) fn issuer(config: &Config) -> anyhow::Result<Option<ExternalOptions>>
     Ok(Some(ExternalOptions {
         key: key.map_err(anyhow::Error::msg)?,
         issuer: (auth.issuer.clone()).context("auth.registration = external needs auth.issuer")?,
-        audience: auth.audience.clone(),
+        audience: (auth.audience.clone()).context("auth.registration = external needs auth.audience")?,
     }))
 }
 

@@ -32,13 +32,17 @@ impl Issuer {
             .set("cluster.secret", SECRET)
             .set("auth.registration", "external")
             .set("auth.issuer", "https://id.example")
+            .set("auth.audience", "game")
             .set("auth.key", self.published.path().display())
     }
 
     /// Returns a token that nodes accept for `accepted_s` more seconds, including the minute of clock skew that they allow.
     fn token(&self, accepted_s: u64) -> String {
-        let claims = json!({"iss": "https://id.example", "sub": "ana", "exp": unix_s() + accepted_s - 60});
-        jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.key).unwrap()
+        self.sign(&json!({"iss": "https://id.example", "aud": "game", "sub": "ana", "exp": unix_s() + accepted_s - 60}))
+    }
+
+    fn sign(&self, claims: &Value) -> String {
+        jsonwebtoken::encode(&Header::new(Algorithm::ES256), claims, &self.key).unwrap()
     }
 }
 
@@ -168,4 +172,31 @@ async fn a_player_whose_account_is_lost_gets_it_back_with_the_next_session() {
     cluster.restart(0).await;
     resume(&cluster, 0, &first.opened()["resume_token"]).await.unwrap();
     eventually("it is back", async || cluster.ops(0).get(&path).await.0 == 200).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_that_is_not_for_this_game_is_refused_with_its_cause_which_is_logged() {
+    let issuer = Issuer::new();
+    let cluster = issuer.cluster(1).start().await;
+    let open = async |iss: &str, aud: Value| {
+        let token = issuer.sign(&json!({"iss": iss, "aud": aud, "sub": 17, "exp": unix_s() + 60}));
+        Client::try_open_with(
+            cluster.node(0).client_address(),
+            Encoding::Json,
+            json!({"token": token}),
+        )
+        .await
+    };
+    for (iss, aud, reason, logged) in [
+        ("https://id.example", "chess", "audience", "chess"),
+        ("https://other.example", "game", "issuer", "other.example"),
+    ] {
+        let Err(Trouble::Refused(refused)) = open(iss, aud.into()).await else {
+            panic!("{iss} {aud} is not refused");
+        };
+        assert_eq!(refused.details["reason"], reason, "{refused:?}");
+        let is_logged = async || cluster.node(0).log_lines(logged).len() == 1;
+        eventually("the refusal is logged", is_logged).await;
+    }
+    open("https://id.example", json!(["chess", "game"])).await.unwrap();
 }

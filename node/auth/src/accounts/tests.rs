@@ -226,7 +226,7 @@ async fn a_lost_answer_to_a_refresh_is_told_again_by_a_node_that_signs_with_the_
 async fn a_refresh_token_that_is_shown_again_later_ends_the_sign_in() {
     let cluster = Cluster::start(Policy::Open).await;
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
-    let first = a.guest(None, None).await.unwrap();
+    let first = a.guest(Some("phone"), None).await.unwrap();
     let second = b.refresh(&first.refresh_token).await.unwrap();
     assert_eq!(second.player, first.player);
     // The answer was lost, and the client asks again on another node.
@@ -288,14 +288,14 @@ async fn a_subject_of_another_issuer_is_one_player_on_every_node() {
         issuer: ExternalOptions {
             key: rookery_config::KeySource::File(file.path().to_owned()),
             issuer: "https://id.example".into(),
-            audience: None,
+            audience: "game".into(),
         },
         failures: prometheus::IntCounter::new("failed", "not exported").unwrap(),
     })
     .await;
     let token = |subject: &str, name: &str| {
-        let claims =
-            serde_json::json!({"iss": "https://id.example", "sub": subject, "name": name, "exp": 4_000_000_000u64});
+        let claims = serde_json::json!({"iss": "https://id.example", "aud": "game", "sub": subject, "name": "Kim Lee",
+            "preferred_username": name, "exp": 4_000_000_000u64});
         jsonwebtoken::encode(
             &Header::new(Algorithm::EdDSA),
             &claims,

@@ -31,10 +31,7 @@ impl KeySet {
                 "holds a key for {:?}, but `algorithm` is {algorithm:?}",
                 other[0]
             )),
-            Some(_) => Ok(Self {
-                issuer: String::new(),
-                keys,
-            }),
+            Some(_) => Ok(Self { keys }),
         }
     }
 
@@ -42,7 +39,6 @@ impl KeySet {
     pub(crate) fn of_secret(secret: &str, algorithm: Algorithm) -> Result<Self, String> {
         let key = DecodingKey::from_secret(secret.as_bytes()).map_err(|_| "the secret is empty")?;
         Ok(Self {
-            issuer: String::new(),
             keys: vec![Key::new(None, key, &[algorithm])],
         })
     }

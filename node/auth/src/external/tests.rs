@@ -78,17 +78,21 @@ impl Signer {
     }
 }
 
-fn open(published: &str, audience: Option<&str>) -> Result<KeySet, String> {
+fn open(published: &str) -> Result<KeySet, String> {
+    KeySet::read(published.as_bytes())
+}
+
+fn subject(claims: &Value) -> Result<Subject, Misfit> {
     let options = ExternalOptions {
         key: KeySource::File("key".into()),
         issuer: "https://id.example".into(),
-        audience: audience.map(str::to_owned),
+        audience: "rookery".into(),
     };
-    KeySet::read(published.as_bytes(), &options)
+    Subject::of(claims, &options)
 }
 
 pub(crate) fn claims() -> Value {
-    json!({"iss": "https://id.example", "sub": "u-17", "name": "Ana", "exp": 4_000_000_000u64, "aud": "rookery"})
+    json!({"iss": "https://id.example", "sub": "u-17", "preferred_username": "Ana", "exp": 4_000_000_000u64, "aud": "rookery"})
 }
 
 fn with(key: &str, value: Value) -> Value {
@@ -107,8 +111,8 @@ fn a_token_of_the_issuer_counts_by_pem_and_by_key_set() {
             (&set, None),
             (&set, issuer.jwk["kid"].as_str()),
         ] {
-            let keys = open(file, Some("rookery")).unwrap();
-            let subject = keys.check(&issuer.token(kid, &claims())).unwrap();
+            let keys = open(file).unwrap();
+            let subject = subject(&keys.claims(&issuer.token(kid, &claims())).unwrap()).unwrap();
             assert_eq!(
                 (subject.subject.as_str(), subject.name.as_deref()),
                 ("u-17", Some("Ana"))
@@ -120,17 +124,17 @@ fn a_token_of_the_issuer_counts_by_pem_and_by_key_set() {
 #[test]
 fn a_key_set_is_searched_by_key_id() {
     let (ed, ec) = (ed25519(), p256());
-    let keys = open(&json!({"keys": [ed.jwk, ec.jwk]}).to_string(), None).unwrap();
-    assert!(keys.check(&ed.token(Some("ed"), &claims())).is_ok());
-    assert!(keys.check(&ec.token(Some("ec"), &claims())).is_ok());
+    let keys = open(&json!({"keys": [ed.jwk, ec.jwk]}).to_string()).unwrap();
+    assert!(keys.claims::<Value>(&ed.token(Some("ed"), &claims())).is_ok());
+    assert!(keys.claims::<Value>(&ec.token(Some("ec"), &claims())).is_ok());
     // A token need not name its key.
-    assert!(keys.check(&ec.token(None, &claims())).is_ok());
+    assert!(keys.claims::<Value>(&ec.token(None, &claims())).is_ok());
     assert_eq!(
-        keys.check(&ec.token(Some("ed"), &claims())),
+        keys.claims::<Value>(&ec.token(Some("ed"), &claims())),
         Err(CheckError::Invalid(TokenError::Forged))
     );
     for token in [ec.token(Some("new"), &claims()), ed25519().token(None, &claims())] {
-        assert_eq!(keys.check(&token), Err(CheckError::UnknownKey));
+        assert_eq!(keys.claims::<Value>(&token), Err(CheckError::UnknownKey));
     }
 }
 
@@ -153,18 +157,21 @@ fn all_keys_count_that_have_no_id_and_those_of_unknown_kinds_are_skipped() {
     ]});
     let both = format!("{}{}", old.pem, new.pem);
     for published in [set.to_string(), both] {
-        let keys = open(&published, None).unwrap();
+        let keys = open(&published).unwrap();
         for signer in [&old, &new] {
             for kid in [None, Some("any")] {
-                assert!(keys.check(&signer.token(kid, &claims())).is_ok(), "{published}");
+                assert!(
+                    keys.claims::<Value>(&signer.token(kid, &claims())).is_ok(),
+                    "{published}"
+                );
             }
         }
     }
     // A single key, as some tools write it.
     assert!(
-        open(&new.jwk.to_string(), None)
+        open(&new.jwk.to_string())
             .unwrap()
-            .check(&new.token(None, &claims()))
+            .claims::<Value>(&new.token(None, &claims()))
             .is_ok()
     );
 }
@@ -173,15 +180,10 @@ fn all_keys_count_that_have_no_id_and_those_of_unknown_kinds_are_skipped() {
 fn keys_are_read_in_every_form_in_which_they_are_saved() {
     let signer = ed25519();
     let set = serde_json::to_string_pretty(&json!({"keys": [signer.jwk]})).unwrap();
-    let options = ExternalOptions {
-        key: KeySource::File("key".into()),
-        issuer: "https://id.example".into(),
-        audience: None,
-    };
     for published in [&signer.pem, &set] {
         for (form, bytes) in rookery_config::text::as_saved(published) {
-            let keys = KeySet::read(&bytes, &options).unwrap_or_else(|problem| panic!("{form}: {problem}"));
-            assert!(keys.check(&signer.token(None, &claims())).is_ok(), "{form}");
+            let keys = KeySet::read(&bytes).unwrap_or_else(|problem| panic!("{form}: {problem}"));
+            assert!(keys.claims::<Value>(&signer.token(None, &claims())).is_ok(), "{form}");
         }
     }
 }
@@ -189,33 +191,43 @@ fn keys_are_read_in_every_form_in_which_they_are_saved() {
 #[test]
 fn what_another_issuer_did_not_say_is_refused() {
     let issuer = ed25519();
-    let keys = open(&issuer.pem, Some("rookery")).unwrap();
-    let refused = |claims: &Value| match keys.check(&issuer.token(None, claims)) {
+    let keys = open(&issuer.pem).unwrap();
+    let refused = |claims: &Value| match keys.claims::<Value>(&issuer.token(None, claims)) {
         Err(CheckError::Invalid(error)) => error,
         other => panic!("{other:?}"),
     };
     assert_eq!(refused(&with("exp", json!(1_000_000_000))), TokenError::Expired);
+    assert_eq!(refused(&with("exp", Value::Null)), TokenError::Malformed);
     assert_eq!(
-        refused(&with("iss", json!("https://other.example"))),
-        TokenError::Forged
-    );
-    assert_eq!(refused(&with("aud", json!("chess"))), TokenError::Forged);
-    assert_eq!(refused(&with("sub", json!(""))), TokenError::Malformed);
-    assert_eq!(refused(&with("sub", json!("x".repeat(300)))), TokenError::Malformed);
-    assert_eq!(refused(&with("sub", json!("u\u{0}17"))), TokenError::Malformed);
-    for missing in ["exp", "iss", "sub", "aud"] {
-        let mut claims = claims();
-        claims.as_object_mut().unwrap().remove(missing);
-        keys.check(&issuer.token(None, &claims)).unwrap_err();
-    }
-    assert_eq!(
-        keys.check(&ed25519().token(None, &claims())),
+        keys.claims::<Value>(&ed25519().token(None, &claims())),
         Err(CheckError::UnknownKey)
     );
     // The public key does not count as a shared secret, whatever the token's header says.
     let public = EncodingKey::from_secret(issuer.pem.as_bytes()).unwrap();
     let forged = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims(), &public).unwrap();
-    assert_eq!(keys.check(&forged), Err(CheckError::UnknownKey));
+    assert_eq!(keys.claims::<Value>(&forged), Err(CheckError::UnknownKey));
+}
+
+#[test]
+fn a_token_must_name_the_issuer_this_game_and_a_player() {
+    for (claim, value, expected) in [
+        ("iss", json!("https://other.example"), "issuer"),
+        ("iss", Value::Null, "issuer"),
+        ("aud", json!("chess"), "audience"),
+        ("aud", json!([]), "audience"),
+        ("aud", Value::Null, "audience"),
+        ("aud", json!(["chess", "rookery"]), "u-17"),
+        ("sub", json!(17), "17"),
+        ("sub", json!(1e30), "subject"),
+        ("sub", Value::Null, "subject"),
+        ("sub", json!(""), "subject"),
+        ("sub", json!("x".repeat(300)), "subject"),
+        ("sub", json!("u\u{0}17"), "subject"),
+    ] {
+        let outcome = subject(&with(claim, value.clone()));
+        let outcome = outcome.map_or_else(|misfit| misfit.reason.to_owned(), |subject| subject.subject);
+        assert_eq!(outcome, expected, "{claim}: {value}");
+    }
 }
 
 #[test]
@@ -232,7 +244,7 @@ fn a_key_file_that_holds_no_public_key_is_named() {
         private.as_str(),
         damaged.as_str(),
     ] {
-        let problem = open(file, None).map(|_| ()).unwrap_err();
+        let problem = open(file).map(|_| ()).unwrap_err();
         assert!(!problem.is_empty());
     }
 }
@@ -243,7 +255,7 @@ fn a_key_on_another_curve_is_refused() {
         0x30, 0x56, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b, 0x81, 0x04,
         0x00, 0x0a, 0x03, 0x42, 0x00,
     ];
-    let problem = open(&pem(&secp256k1, &[4; 65]), None).map(|_| ()).unwrap_err();
+    let problem = open(&pem(&secp256k1, &[4; 65])).map(|_| ()).unwrap_err();
     assert!(problem.contains("is not of RSA, P-256"), "{problem}");
 }
 
@@ -259,11 +271,11 @@ fn a_short_key_of_rsa_is_refused() {
     ];
     let key = [&[0xc1; 128][..], &[0x02, 0x03, 0x01, 0x00, 0x01]].concat();
     for file in [short.to_string(), pem(&prefix, &key)] {
-        let problem = open(&file, None).map(|_| ()).unwrap_err();
+        let problem = open(&file).map(|_| ()).unwrap_err();
         assert!(problem.contains("2048 bits"), "{problem}");
     }
     // Beside a good key it is skipped.
-    let keys = open(&(pem(&prefix, &key) + &ed25519().pem), None).unwrap();
+    let keys = open(&(pem(&prefix, &key) + &ed25519().pem)).unwrap();
     assert_eq!(keys.len(), 1);
 }
 
@@ -272,7 +284,10 @@ fn a_damaged_key_does_not_hide_the_next_one() {
     for (issuer, len) in [(p256(), 32), (ed25519(), 5)] {
         let mut damaged = issuer.jwk.clone();
         damaged["x"] = BASE64_URL_SAFE_NO_PAD.encode(vec![1; len]).into();
-        let keys = open(&json!({"keys": [damaged, issuer.jwk]}).to_string(), None).unwrap();
-        assert_eq!(keys.check(&issuer.token(None, &claims())).unwrap().subject, "u-17");
+        let keys = open(&json!({"keys": [damaged, issuer.jwk]}).to_string()).unwrap();
+        assert_eq!(
+            keys.claims::<Value>(&issuer.token(None, &claims())).unwrap()["sub"],
+            "u-17"
+        );
     }
 }

@@ -68,7 +68,7 @@ async fn open(key: &str, intervals: RefreshIntervals) -> Result<Arc<Issuer>, Key
     let options = ExternalOptions {
         key: key.parse().unwrap(),
         issuer: "https://id.example".into(),
-        audience: None,
+        audience: "rookery".into(),
     };
     let failures = IntCounter::new("failures", "not exported").unwrap();
     Issuer::open(options, intervals, failures).await

@@ -55,7 +55,7 @@ fn user_of(web: Web<'_>, client_id: &str, token: &str) -> Result<Verified, Failu
     }
     Ok(Verified {
         subject: answer.text("/user/id")?.to_owned(),
-        name: crate::name::claimed([user["global_name"].as_str(), user["username"].as_str()], [None; 2]),
+        name: crate::name::claimed(&[user["global_name"].as_str(), user["username"].as_str()], &[]),
         ..Verified::default()
     })
 }

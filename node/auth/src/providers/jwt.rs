@@ -9,10 +9,9 @@ use rookery_config::{PlatformKey, Provider};
 use serde_json::Value;
 
 use super::keys::{Keys, is_issuer};
-use super::openid::client_of;
 use super::proof::{Failure, Proof, Verified};
 use super::web::{Web, quote};
-use crate::external::KeySet;
+use crate::external::{KeySet, id};
 use crate::name;
 
 pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<Verified, Failure> {
@@ -43,13 +42,13 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<Verifie
         return Err(Failure::refused("malformed", message));
     };
     let text = |name: &str| claim(&claims, name).as_str();
-    let names = match &config.name_claim {
-        Some(name) => [text(name), None],
-        None => [text("name"), text("preferred_username")],
+    let name = match &config.name_claim {
+        Some(name) => name::claimed(&[text(name)], &[text("email"), text("phone_number")]),
+        None => name::of_token(&claims),
     };
     Ok(Verified {
         subject,
-        name: name::claimed(names, [text("email"), text("phone_number")]),
+        name,
         ..Verified::default()
     })
 }
@@ -59,7 +58,7 @@ fn check_game(claims: &Value, config: &Provider) -> Result<(), Failure> {
     let is_ours = |game: &Value| id(game).is_some_and(|game| config.client_id.contains(&game));
     let games = claim(claims, name);
     let names_us = match games {
-        Value::Array(_) if name == "aud" => client_of(claims, &config.client_id).is_some(),
+        // In an access token `azp` names the client that has asked for it, which is not its audience (RFC 9068).
         Value::Array(all) => all.iter().any(is_ours),
         one => is_ours(one),
     };
@@ -81,15 +80,6 @@ fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
     claims
         .get(name)
         .unwrap_or_else(|| name.split('.').fold(claims, |within, part| &within[part]))
-}
-
-/// Converts an id claim to text. `None` for a number beyond 64 bits, because it has lost digits and would stand for several players.
-fn id(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(number) if number.is_u64() || number.is_i64() => Some(number.to_string()),
-        _ => None,
-    }
 }
 
 /// Reads the platform's keys from where the configuration has them.

@@ -178,7 +178,7 @@ fn discover(web: Web<'_>) -> Result<Fetched, Failure> {
 
 fn read_keys(answer: Answer, of_tenants: Option<String>) -> Result<Fetched, Failure> {
     let published = answer.success()?.json.to_string();
-    let keys = KeySet::read_for_any_issuer(published.as_bytes()).map_err(Failure::Unavailable)?;
+    let keys = KeySet::read(published.as_bytes()).map_err(Failure::Unavailable)?;
     let at = Instant::now();
     Ok(Fetched { keys, of_tenants, at })
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::keys::{Keys, is_issuer};
 use super::proof::{Failure, Proof, Verified};
 use super::web::{Web, quote};
-use crate::external::is_subject;
+use crate::external::{id, is_subject};
 use crate::name;
 
 /// A valid ID token.
@@ -54,27 +54,25 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken
             "the ID token was not requested with this nonce",
         ));
     }
-    let (subject, is_apple) = (text("sub").unwrap_or_default(), web.service.kind == ProviderKind::Apple);
+    let subject = id(&claims["sub"]).unwrap_or_default();
+    let is_apple = web.service.kind == ProviderKind::Apple;
     let verified = Verified {
         subject: match tenant {
             // A subject is unique only within its tenant.
             Some(tenant) if !subject.is_empty() => format!("{tenant}/{subject}"),
-            Some(_) | None => subject.to_owned(),
+            Some(_) | None => subject,
         },
         former_subject: text("transfer_sub")
             .filter(|former| is_apple && is_subject(former))
             .map(str::to_owned),
-        name: name::claimed(
-            [text("name"), text("preferred_username")],
-            [text("email"), text("phone_number")],
-        ),
+        name: name::of_token(&claims),
         ..Verified::default()
     };
     Ok(IdToken { verified, client_id })
 }
 
 /// Returns our client id that is among the token's audiences. If the token has several audiences and an `azp`, that must be ours too.
-pub(super) fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
+fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
     let own = |id: &Value| ours.iter().find(|own| id == *own).cloned();
     match &claims["aud"] {
         Value::Array(all) if all.len() > 1 && !claims["azp"].is_null() && own(&claims["azp"]).is_none() => None,

@@ -61,7 +61,8 @@ pub(crate) fn check(init_data: &str, bot_token: &str, max_age: Duration, now_s: 
         .ok_or_else(|| malformed("the initData names no user"))?;
     Ok(Verified {
         subject: id.to_string(),
-        name: name::claimed([user["first_name"].as_str(), user["username"].as_str()], [None; 2]),
+        // `first_name` and `last_name` are the real name.
+        name: name::claimed(&[user["username"].as_str()], &[user["last_name"].as_str()]),
         ..Verified::default()
     })
 }

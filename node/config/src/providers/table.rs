@@ -56,7 +56,7 @@ section! {
         audience_claim: Option<String> = None,
         /// JWT: the claim that holds the player's id. `sub` when it is not set. Accounts are stored under its value.
         subject_claim: Option<String> = None,
-        /// JWT: the claim that holds a new player's name. `name`, and then `preferred_username`, when it is not set.
+        /// JWT: the claim that holds a new player's name. `preferred_username` when it is not set. Other players see the name.
         name_claim: Option<String> = None,
         /// Telegram: for how long after the launch of the Mini App its `initData` signs in. `1d` when it is not set. Shorten it so that
         /// leaked data is useless sooner.

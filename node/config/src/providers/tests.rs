@@ -110,7 +110,7 @@ fn all_faults_of_providers_are_named_by_their_keys() {
             &["issuer"],
         );
     }
-    let external = "[auth]; registration = 'external'; issuer = 'i'; key = 'https://id.example/keys'";
+    let external = "[auth]; registration = 'external'; issuer = 'i'; audience = 'a'; key = 'https://id.example/keys'";
     check(
         &format!("kind = 'google'; client_id = 'a'; {external}"),
         &["providers.a"],

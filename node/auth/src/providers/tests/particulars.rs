@@ -73,15 +73,19 @@ async fn equal_subjects_and_addresses_of_two_providers_are_two_players() {
 }
 
 #[tokio::test]
-async fn an_address_or_a_telephone_number_does_not_become_a_name() {
+async fn a_real_name_an_address_or_a_telephone_number_does_not_become_a_name() {
     let node = Node::start(Setup::default()).await;
     for (subject, (claims, expected)) in (0..).zip([
         (json!({"preferred_username": "kd@corp.example"}), "player-"),
-        (json!({"name": "Kim <KD＠corp.example>"}), "player-"),
-        (json!({"name": "kd@corp", "email": "KD@corp"}), "player-"),
+        (json!({"preferred_username": "Kim <KD＠corp.example>"}), "player-"),
+        (json!({"preferred_username": "kd@corp", "email": "KD@corp"}), "player-"),
         (json!({"preferred_username": "+1 (555) 010-0199"}), "player-"),
         (json!({"name": "kd@corp.example", "preferred_username": "kd"}), "kd"),
-        (json!({"name": "D@ve", "email": ""}), "D@ve"),
+        (json!({"preferred_username": "D@ve", "email": ""}), "D@ve"),
+        (json!({"name": "Kim Doe", "given_name": "Kim"}), "player-"),
+        (json!({"name": "Kim Doe", "preferred_username": "rook"}), "rook"),
+        (json!({"name": "Kim Doe", "preferred_username": "kim.doe"}), "player-"),
+        (json!({"family_name": "Doe", "preferred_username": "KDoe"}), "player-"),
     ]) {
         let answer = node
             .sign_in(node.mock.id_token("openid", &format!("{subject}"), claims.clone()))
@@ -337,7 +341,8 @@ async fn gates_hold_but_a_refused_name_keeps_nobody_out() {
     let (node, gates) = (Node::start(Setup::default()).await, Arc::new(Strict::default()));
     let named = |subject: &str, wish: &str, name: &str| {
         with(
-            node.mock.id_token("google", subject, json!({"name": name})),
+            node.mock
+                .id_token("google", subject, json!({"preferred_username": name})),
             "name",
             wish,
         )

@@ -220,14 +220,16 @@ async fn claims_name_the_game_the_player_and_the_issuer() {
         json!(signer.jwk.to_string())
     );
     for (keys, changed, expected) in [
-        ("", json!({"name": "Ana"}), "17 Ana"),
+        ("", json!({"name": "Ana Lee"}), "17"),
+        ("name_claim = 'name'", json!({"name": "Ana"}), "17 Ana"),
         (
             "",
             json!({"name": "ana@example.net", "preferred_username": "ana"}),
             "17 ana",
         ),
         ("", json!({"aud": ["other", "game"]}), "17"),
-        ("", json!({"aud": ["other", "game"], "azp": "other"}), "audience"),
+        ("", json!({"aud": ["other", "game"], "azp": "client"}), "17"),
+        ("", json!({"aud": ["other", "more"], "azp": "game"}), "audience"),
         ("", json!({"aud": 7}), "17"),
         ("", json!({"aud": "Game"}), "audience"),
         ("", json!({"aud": []}), "audience"),
@@ -274,13 +276,13 @@ fn the_documented_init_data_is_accepted() {
                      &hash=371697738012ebd26a111ace4aff23ee265596cd64026c8c3677956a85ca1827";
     assert_eq!(
         shown(telegram::check(init_data, &bot, DAY, 1_709_144_340)),
-        "279058397 Vladislav"
+        "279058397 vdkfrost"
     );
 }
 
 #[test]
 fn init_data_counts_as_it_was_signed_and_while_it_is_young() {
-    const ZOE: &str = "4503599627370495 Zoë & Co+ 100%=🦀";
+    const ZOE: &str = "4503599627370495 zoe";
     let (good, bot) = (made("/telegram/init_data"), made("/telegram/bot"));
     let at = |init_data: &str, now_s: u64| shown(telegram::check(init_data, &bot, DAY, now_s));
     for (after_s, expected) in [(-61, "malformed"), (-60, ZOE), (86_400, ZOE), (86_401, "expired")] {
