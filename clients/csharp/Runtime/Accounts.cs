@@ -1,4 +1,4 @@
-// The calls that make and renew an account's tokens, and where these are kept.
+// The calls that make and renew an account's tokens.
 //
 // A refresh token works once, and the server revokes the whole sign-in when it sees one again. So the stored account is the only truth:
 // renewals take turns, each reads it first and stores the result at once, and a write replaces only the account that was read.
@@ -15,68 +15,64 @@ namespace Rookery
     {
         // A player whose socket does not come back can still change their password.
         private const double ReopenMs = 10_000;
+        // Each former guest costs a call whenever the server does not know the stored one, as after each start of `rookery dev`.
+        private const int FormerMax = 3;
 
         private readonly AuthCalls calls;
         private readonly Loop loop;
-        private readonly ITokenStore? store;
-        private readonly string key;
         private readonly Action<Identity, Identity, string> replaced;
         private readonly Queue<Action> turns = new Queue<Action>();
-        // The account while the store does not have it.
-        private Identity? held;
-        private bool isHeld;
         private int logouts;
 
         /// <summary>
-        /// Creates the account manager. <paramref name="replaced"/> is called when a new guest replaces another player's stored account.
+        /// Creates the account manager. <paramref name="replaced"/> is called when a new guest replaces the stored one of another device.
         /// </summary>
-        public Accounts(AuthCalls calls, Loop loop, ITokenStore? store, string key, Action<Identity, Identity, string> replaced) =>
-            (this.calls, this.loop, this.store, this.key, this.replaced) = (calls, loop, store, key, replaced);
+        public Accounts(AuthCalls calls, Loop loop, AccountStore store, Action<Identity, Identity, string> replaced) =>
+            (this.calls, this.loop, Store, this.replaced) = (calls, loop, store, replaced);
 
-        public Identity? Kept
+        public AccountStore Store { get; }
+
+        /// <summary>Forgets a sign-in that the server has refused, if it is still stored. A guest stays until another has taken their place.</summary>
+        public void Forget(Identity old)
         {
-            get => isHeld ? held : Load();
-            set
-            {
-                (held, isHeld) = (value, !Save(value));
-                // Older tokens must not stay behind.
-                if (isHeld && value != null) Save(null);
-            }
+            if (Store.Has(old) && Store.Of(old.Player)?.Guest is null) Store.Remove(old.Player);
         }
 
-        /// <summary>Replaces the stored account with <c>next</c>, but only if it still has the tokens of <paramref name="old"/>.</summary>
-        public void Swap(Identity old, Identity? next)
-        {
-            if (old.RefreshToken != null && Kept?.RefreshToken == old.RefreshToken) Kept = next;
-        }
-
-        public void Resume(Action<Identity?> done) => InTurn(() => EndTurn(done, Kept));
+        public void Resume(Action<Identity?> done) => InTurn(() => EndTurn(done, Store.First));
 
         /// <summary>
-        /// Returns the stored guest account, or creates a guest. A new guest replaces another stored account only if
-        /// <c>isWanted</c> is still true when the server answers.
+        /// Returns the stored guest, or creates one. <paramref name="refused"/> is a guest whom the server does not know. A new guest
+        /// replaces another device's only if <c>isWanted</c> is still true when the server answers.
         /// </summary>
-        public void Guest(Json who, Func<bool> isWanted, Action<Identity> done, Action<RookeryException> failed)
+        public void Guest(Json who, Func<bool> isWanted, Action<Identity> done, Action<RookeryException> failed, Identity? refused = null)
         {
             var (logoutsBefore, device) = (logouts, who["device"].AsStringOrNull());
+            Identity? before = null;
+            var isGone = false;
             InTurn(() =>
             {
-                var before = Kept;
-                if (before != null && IsAsked(before)) EndTurn(done, before);
-                else if (!isWanted()) EndTurn(failed, RookeryException.Overtaken());
-                else calls.Post("guest", who, null, tokens => EndTurn(done, Keep(before, tokens)), error => EndTurn(failed, error));
+                before = Store.Guest;
+                isGone = before != null && refused != null && Store.Has(refused);
+                if (before != null && !isGone && IsAsked(before)) EndTurn(done, before);
+                else if (!isWanted()) Failed(RookeryException.Overtaken());
+                else if (isGone && device is null) Succeed(before!, 0, Made, Failed);
+                else Create(who, Made, Failed);
             });
 
-            bool IsAsked(Identity kept) => kept.Guest != null && (device is null || (kept.Device ?? device) == device);
+            bool IsAsked(Identity kept) => device is null || (kept.Device ?? device) == device;
 
-            Identity Keep(Identity? before, Json tokens)
+            void Made(Identity made) => EndTurn(done, Keep(made));
+
+            void Failed(RookeryException error) => EndTurn(failed, error);
+
+            Identity Keep(Identity made)
             {
-                var (made, now) = (new Identity(tokens, tokens["name"].AsStringOrNull() ?? who["name"].AsStringOrNull(), who), Kept);
-                // Another window has signed in meanwhile. A guest who is not stored would be lost with this one.
+                var now = Store.Guest;
+                // Another window has made a guest meanwhile. A guest who is not stored would be lost with this one.
                 if (now != null && now.Player != before?.Player) return IsAsked(now) ? now : made;
-                if (logoutsBefore != logouts || (now != null && !isWanted())) return made;
-                Kept = made;
-                if (now != null && now.Player != made.Player) replaced(now, made, "other");
+                if (logoutsBefore != logouts || (now != null && !isGone && !isWanted())) return made;
+                Store.Put(made);
+                if (now != null && !isGone && now.Player != made.Player) replaced(now, made, "other");
                 return made;
             }
         }
@@ -99,7 +95,7 @@ namespace Rookery
                     gone();
                     return;
                 }
-                Kept ??= made;
+                if (Store.Has(old)) Store.Put(made);
                 done(made);
             }
         }
@@ -131,53 +127,46 @@ namespace Rookery
         /// <summary>Gives a guest a name and a password.</summary>
         public void Promote(SignedIn holder, string name, string password, Action<Identity> done, Action<RookeryException> failed)
         {
-            Authorized(holder, "claim", new Json { ["name"] = name, ["password"] = password }, tokens => InTurn(() => Keep(tokens)), failed);
+            Authorized(holder, "claim", new Json { ["name"] = name, ["password"] = password }, Claimed, failed);
 
-            void Keep(Json tokens)
-            {
-                holder.Identity = new Identity(tokens, name);
-                if (Kept?.Player == holder.Identity.Player) Kept = holder.Identity;
-                EndTurn(done, holder.Identity);
-            }
+            void Claimed(Json tokens) => Change(holder, _ => new Identity(tokens, name), done);
         }
 
-        /// <summary>Saves the signed-in player's new name in their identity and in the stored account.</summary>
-        public void Renamed(SignedIn holder, string name, Action<string> done) => InTurn(() =>
-        {
-            holder.Identity = new Identity(holder.Identity.ToJson(), name, holder.Identity.Guest);
-            if (Kept is { } kept && kept.Player == holder.Identity.Player) Kept = new Identity(kept.ToJson(), name, kept.Guest);
-            EndTurn(done, name);
-        });
+        /// <summary>Records that the player has linked a provider, and so is no guest.</summary>
+        public void Linked(SignedIn holder, Action done) => Change(holder, old => new Identity(old.ToJson(), old.Name), _ => done());
 
-        /// <summary>Renews the player's access token. Removes the stored account if the server no longer knows it.</summary>
+        public void Renamed(SignedIn holder, string name, Action<string> done) =>
+            Change(holder, old => new Identity(old.ToJson(), name, old.Guest, old.Former), _ => done(name));
+
+        /// <summary>Renews the player's access token. After a refusal the holder has the tokens that were refused.</summary>
         public void Renew(SignedIn holder, Action<Identity> done, Action<RookeryException> failed) => InTurn(() =>
         {
-            var old = Kept is { } kept && kept.Player == holder.Identity.Player ? kept : holder.Identity;
-            calls.Post("refresh", new Json { ["refresh_token"] = old.RefreshToken }, null, Renewed, Refused);
+            var old = Store.Of(holder.Identity.Player) ?? holder.Identity;
+            Refresh(old, Renewed, Refused);
 
-            void Renewed(Json tokens)
+            void Renewed(Identity next)
             {
-                holder.Identity = new Identity(tokens, tokens["name"].AsStringOrNull() ?? old.Name, old.Guest);
-                Swap(old, holder.Identity);
-                EndTurn(done, holder.Identity);
+                holder.Identity = next;
+                if (Store.Has(old)) Store.Put(next);
+                EndTurn(done, next);
             }
 
             void Refused(RookeryException error)
             {
-                if (error.Code == "unauthenticated") Swap(old, null);
+                if (error.Code == "unauthenticated") Forget(holder.Identity = old);
                 EndTurn(failed, error);
             }
         });
 
         /// <summary>
-        /// Logs out: revokes the tokens of <paramref name="own"/>, and removes and revokes the stored account unless it belongs
-        /// to a different player.
+        /// Logs out: removes the player's stored sign-in, or the first if nobody is signed in, and revokes its tokens and those of
+        /// <paramref name="own"/>.
         /// </summary>
         public void Logout(Identity? own, Action done, Action<RookeryException> failed)
         {
             logouts++;
-            var kept = own is null || Kept?.Player == own.Player ? Kept : null;
-            if (kept != null) Kept = null;
+            var kept = own is null ? Store.First : Store.Of(own.Player);
+            if (kept != null) Store.Remove(kept.Player);
             var tokens = new[] { own?.RefreshToken, kept?.RefreshToken }.OfType<string>().Distinct().ToList();
             var left = tokens.Count;
             if (left == 0) done();
@@ -192,10 +181,43 @@ namespace Rookery
         public void Revoke(string? refreshToken, Action done, Action<RookeryException> failed) =>
             Retries.Run(loop, () => true, failed, refused => calls.Post("logout", new Json { ["refresh_token"] = refreshToken }, null, _ => done(), refused));
 
+        private void Create(Json who, Action<Identity> done, Action<RookeryException> failed) =>
+            calls.Post("guest", who, null, tokens => done(new Identity(tokens, tokens["name"].AsStringOrNull() ?? who["name"].AsStringOrNull(), who)), failed);
+
+        private void Refresh(Identity old, Action<Identity> done, Action<RookeryException> failed) =>
+            calls.Post("refresh", new Json { ["refresh_token"] = old.RefreshToken }, null, tokens => done(old.WithTokens(tokens)), failed);
+
+        // Finds the successor of a guest whom the server does not know: a former guest from `next` on whom it does know, or a new one.
+        private void Succeed(Identity gone, int next, Action<Identity> done, Action<RookeryException> failed)
+        {
+            if (next < gone.Former.Count) Refresh(gone.Former[next], Found, Refused);
+            else Create(gone.Guest!, Found, failed);
+
+            void Found(Identity found)
+            {
+                // The oldest are the likeliest to have played for long.
+                var older = gone.Former.Where((_, index) => index != next).Take(FormerMax - 1);
+                done(found.WithFormer(older.Append(gone.WithFormer(Array.Empty<Identity>()))));
+            }
+
+            void Refused(RookeryException error)
+            {
+                if (error.Code == "unauthenticated") Succeed(gone, next + 1, done, failed);
+                else failed(error);
+            }
+        }
+
+        // Changes the holder's identity, and the stored one of that player, which may have newer tokens.
+        private void Change(SignedIn holder, Func<Identity, Identity> change, Action<Identity> done) => InTurn(() =>
+        {
+            if (Store.Of(holder.Identity.Player) is { } kept) Store.Put(change(kept));
+            EndTurn(done, holder.Identity = change(holder.Identity));
+        });
+
         // A change of the password revokes all sign-ins but the caller's. So the call, the store and the session must have the same.
         private void Unite(SignedIn holder, Action then, Action<RookeryException> failed)
         {
-            if (Kept is { } kept && kept.Player == holder.Identity.Player) holder.Identity = kept;
+            holder.Identity = Store.Of(holder.Identity.Player) ?? holder.Identity;
             var lastAt = loop.Now + ReopenMs;
             if (!HasEnded()) loop.Watch(HasEnded);
 
@@ -230,33 +252,6 @@ namespace Rookery
             {
                 turns.Dequeue();
                 if (turns.Count > 0) turns.Peek()();
-            }
-        }
-
-        private Identity? Load()
-        {
-            try
-            {
-                return Identity.Read(Json.Parse(store?.Load(key) ?? "null"));
-            }
-            catch (Exception)
-            {
-                // A store that is damaged or cannot be read has no account.
-                return null;
-            }
-        }
-
-        private bool Save(Identity? identity)
-        {
-            try
-            {
-                store?.Save(key, identity?.ToJson().ToString());
-                return store != null;
-            }
-            catch (Exception)
-            {
-                // A game that may not write still plays.
-                return false;
             }
         }
     }

@@ -11,7 +11,7 @@ namespace Rookery
     internal sealed class KeptEvents
     {
         // The Rust client queues as many.
-        private const int EventsMax = 4096;
+        public const int EventsMax = 4096;
 
         private readonly Loop loop;
         // Calling an entry notes the handlers that there are. Calling its result raises the event for those that were added since.
@@ -23,9 +23,11 @@ namespace Rookery
         /// <summary>Whether the event buffer overflowed during the last wait, so that its oldest events were dropped.</summary>
         public bool HasOverflowed { get; private set; }
 
-        public void Begin()
+        /// <summary>Begins a wait, and returns whether it is the only one.</summary>
+        public bool Begin()
         {
             if (keepers++ == 0) HasOverflowed = false;
+            return keepers == 1;
         }
 
         /// <summary>

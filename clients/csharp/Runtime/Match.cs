@@ -26,6 +26,12 @@ namespace Rookery
         // The calls of handlers that are held back, in the order of their events.
         private readonly List<Action> held = new List<Action>();
         private int holds;
+        private Action<MatchData>? dataHandlers;
+        // The messages that wait for the first handler of `Data`. It is null once there has been one, or too many have come.
+        private List<MatchData>? unheard = new List<MatchData>();
+        // How many of them came before `Keep` was called, and whether the events that it has kept are about to be repeated.
+        private int unkept;
+        private bool isRepeating;
         private List<Pending<bool>>? leaving;
         private bool hasLeft;
         // The seat and the players before the join that was answered last, until the next event.
@@ -46,8 +52,23 @@ namespace Rookery
             Hold();
         }
 
-        /// <summary>A message from the match logic. Each arrives once and in order.</summary>
-        public event Action<MatchData>? Data;
+        /// <summary>A message from the match logic. Each arrives once and in order. The first handlers also get those that have come before them.</summary>
+        public event Action<MatchData>? Data
+        {
+            add
+            {
+                dataHandlers += value;
+                var early = unheard?.Take(isRepeating ? unkept : int.MaxValue).ToList();
+                unheard = null;
+                if (early is null || early.Count == 0) return;
+                held.Insert(0, () => early.ForEach(said =>
+                {
+                    if (leaving is null) events.Raise(() => dataHandlers, handler => handler(said));
+                }));
+                Hold();
+            }
+            remove => dataHandlers -= value;
+        }
 
         /// <summary>
         /// Raised when players join, leave, disconnect or reconnect. <see cref="Players"/> is already updated. Before a <see
@@ -175,12 +196,14 @@ namespace Rookery
         /// </summary>
         internal Action Keep()
         {
-            events.Begin();
+            if (events.Begin()) unkept = unheard?.Count ?? 0;
             return () =>
             {
                 var late = events.End();
+                isRepeating |= late.Count > 0;
                 held.Insert(0, () => late.ForEach(raise =>
                 {
+                    isRepeating = false;
                     if (leaving is null) raise();
                 }));
                 Hold();
@@ -252,7 +275,9 @@ namespace Rookery
                     break;
                 case MatchEvent.Data data:
                     var said = new MatchData(data.Payload, data.At, data.Seq);
-                    events.Raise(() => Data, handler => handler(said));
+                    unheard?.Add(said);
+                    if (unheard?.Count > KeptEvents.EventsMax) unheard = null;
+                    events.Raise(() => dataHandlers, handler => handler(said));
                     break;
                 case MatchEvent.Value value:
                     Values.Set(value.Key, value.IsRemoved ? Json.Absent : value.Payload);
@@ -264,10 +289,12 @@ namespace Rookery
                     events.Raise(() => Waiting, handler => handler(waiting.Why));
                     break;
                 case MatchEvent.Reset reset:
+                    DropUnheard();
                     if (reset.Roster.HasValue) Players = BySeat(PlayerInfo.ListOf(reset.Roster));
                     TellReset(before.Seat, before.Players);
                     break;
                 case MatchEvent.Moved moved:
+                    DropUnheard();
                     Sit(moved.Joined);
                     Values.Clear();
                     events.Raise(() => Moved, handler => handler());
@@ -278,6 +305,12 @@ namespace Rookery
                     events.Raise(() => Over, handler => handler(over.Why, result));
                     break;
             }
+        }
+
+        private void DropUnheard()
+        {
+            unheard?.Clear();
+            unkept = 0;
         }
 
         private void TellReset(int previousSeat, IReadOnlyDictionary<int, PlayerInfo> previousPlayers)

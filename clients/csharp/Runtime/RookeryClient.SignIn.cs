@@ -12,7 +12,10 @@ namespace Rookery
 {
     public sealed partial class RookeryClient
     {
-        /// <summary>Signs in as the stored guest, or as a new one. The same <paramref name="device"/>, which must be kept secret, always gets the same guest.</summary>
+        /// <summary>
+        /// Signs in as the stored guest, or as a new one. A player with a password or a provider is no guest: <see cref="ResumeAsync"/> brings
+        /// them back. The same <paramref name="device"/>, which must be kept secret, always gets the same guest.
+        /// </summary>
         public Task SignInAsGuestAsync(string? name = null, string? device = null, CancellationToken cancellation = default)
         {
             var who = new Json { ["name"] = name, ["device"] = device };
@@ -20,7 +23,7 @@ namespace Rookery
                 WithRetries(attempt, refused => accounts.Guest(who, () => attempt.IsWanted, identity => Found(attempt, identity), refused)));
         }
 
-        /// <summary>Signs in with the account in <see cref="RookeryOptions.TokenStore"/>. Returns false if there is none.</summary>
+        /// <summary>Signs in with the stored account that has a password or a provider, or else as the stored guest. Returns false if there is neither.</summary>
         public Task<bool> ResumeAsync(CancellationToken cancellation = default) =>
             SignIn<bool>("resume", cancellation, attempt => accounts.Resume(identity => Found(attempt, identity)));
 
@@ -106,7 +109,13 @@ namespace Rookery
                 void Post(Identity identity)
                 {
                     holder.Identity = identity;
-                    WithRetries(pending, refused => accounts.Authorized(holder, call, copy, answer => pending.Resolve(read(answer)), refused));
+                    WithRetries(pending, refused => accounts.Authorized(holder, call, copy, Answered, refused));
+                }
+
+                void Answered(Json answer)
+                {
+                    if (call == "link" && copy["provider"].HasValue) accounts.Linked(holder, () => pending.Resolve(read(answer)));
+                    else pending.Resolve(read(answer));
                 }
             }));
         }
@@ -142,7 +151,7 @@ namespace Rookery
 
                 void Answered(Identity identity, Json answer)
                 {
-                    if (attempt.IsWanted) Adopt(accounts.Kept = identity);
+                    if (attempt.IsWanted) Adopt(identity);
                     else accounts.Revoke(identity.RefreshToken, () => { }, _ => { });
                     attempt.Succeed(new ProviderSignIn(answer));
                 }
@@ -150,6 +159,7 @@ namespace Rookery
 
         private void Adopt(Identity identity)
         {
+            accounts.Store.Put(identity);
             // The player who plays already keeps their session and their seats.
             if (Link != LinkState.Offline && signedIn?.Identity.Player == identity.Player)
             {
@@ -192,7 +202,7 @@ namespace Rookery
             {
                 var old = holder.Identity;
                 if (old.Guest is null || !IsWanted() || error.Code != "unauthenticated") Failed(error);
-                else if (holder.MayReplace) accounts.Guest(old.Guest, IsWanted, Made, Failed);
+                else if (holder.MayReplace) accounts.Guest(old.Guest, IsWanted, Made, Failed, old);
                 else if (old.Device != null) accounts.Regain(old, Renewed, () => Failed(error), Failed);
                 else Failed(error);
 
@@ -206,8 +216,11 @@ namespace Rookery
 
         private void Replaced(Identity previous, Identity next, string why) => Report(new RookeryException(
             "account_replaced",
-            $"a new guest plays in the place of {previous.Player} ({why})",
+            $"another guest plays in the place of {previous.Player} ({why})",
             new Json { ["previous"] = previous.Player, ["player"] = next.Player, ["why"] = why }));
+
+        private void NotStored(Exception cause) =>
+            Report(new RookeryException("not_stored", $"the guest lasts only as long as this client, because the store has failed: {cause.Message}"));
 
         // The application's task may complete on any thread, so it is asked in each Poll.
         private void FetchToken(Func<CancellationToken, Task<string>> source, Func<bool> isWanted, Action<Identity> done, Action<Exception> failed)

@@ -69,7 +69,7 @@ namespace Rookery
             sockets = options.Sockets ?? new DefaultSockets(options.TrustCertificate);
             nearest = new Nearest(places, sockets, Loop);
             var http = options.Http ?? new DefaultHttp(options.TrustCertificate);
-            accounts = new Accounts(new AuthCalls(places, http, Loop), Loop, options.TokenStore, $"rookery:{places.Current}", Replaced);
+            accounts = new Accounts(new AuthCalls(places, http, Loop), Loop, new AccountStore(options.TokenStore, $"rookery:{places.Current}", NotStored), Replaced);
             OnCreated();
         }
 
@@ -315,7 +315,7 @@ namespace Rookery
             };
             if (state == LinkState.Online) (from.MayReplace, from.Opener) = (false, from.Identity);
             // The word may come late, when another sign-in is stored.
-            if (why?.Details["reason"].AsString() == "signed_out") accounts.Swap(from.Opener, null);
+            if (why?.Details["reason"].AsString() == "signed_out") accounts.Forget(from.Opener);
             OnLinkChanged(state, why);
             Loop.Post(() => Loop.Raise(LinkChanged, state, why));
         }

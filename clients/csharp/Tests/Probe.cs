@@ -79,6 +79,8 @@ namespace Rookery.Tests
                 "login" => Restart().LoginAsync(name, password),
                 "claim" => Client.ClaimAsync(name, password),
                 "loginAgain" => Client.LoginAsync(name, password),
+                "logout" => Client.LogoutAsync(),
+                "link" => Client.Account.LinkAsync("portal", new Proof { Token = "theirs" }),
                 "credentials" => Client.Account.CredentialsAsync(),
                 "changePassword" => Client.Account.ChangePasswordAsync(current, password),
                 "removePassword" => Client.Account.RemovePasswordAsync(current),

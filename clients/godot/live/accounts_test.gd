@@ -39,11 +39,11 @@ func test_a_refused_access_token_is_renewed() -> void:
 	var player := client.player_id
 	client.close()
 	var store := client._identity.store
-	var old := store.read().merged({"access_token": "expired"}, true)
-	store.write(old)
+	var old := store.first().merged({"access_token": "expired"}, true)
+	store.put(old)
 	succeeds(await client.sign_in_remembered())
 	check_equal(client.player_id, player)
-	check(store.read().refresh_token != old.refresh_token, "the new refresh token is stored")
+	check(store.first().refresh_token != old.refresh_token, "the new refresh token is stored")
 
 
 func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
@@ -52,11 +52,11 @@ func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
 	client.close()
 	var store := client._identity.store
 	var spent := {"access_token": "expired", "refresh_token": "unknown"}
-	store.write(store.read().merged(spent, true))
+	store.put(store.first().merged(spent, true))
 	succeeds(await client.sign_in_guest())
 	check_equal([client.player_id, reported], [player, []], "a guest outlasts a lost refresh token")
 	client.close()
-	store.write(store.read().merged(spent.merged({"guest": {"name": "Erased"}}), true))
+	store.put(store.first().merged(spent.merged({"guest": {"name": "Erased"}}), true))
 	succeeds(await client.sign_in_guest("Dan"))
 	check(client.player_id != player, "the player is another one")
 	check_equal([client.player_name, reported], ["Dan", ["account_replaced"]])
@@ -77,13 +77,13 @@ func test_a_guest_who_comes_back_by_their_device_leaves_another_account_in_the_s
 	succeeds(await client.sign_in_guest("", "the device of the first tab"))
 	var player := client.player_id
 	var other := {"player": "of another tab", "access_token": "theirs", "refresh_token": "theirs"}
-	client._identity.store.write(other)
+	client._identity.store.put(other)
 	client._identity.account["refresh_token"] = "unknown"
 	client._driver.session.opened["resume_token"] = "expired"
 	client._driver.feed({"type": "token", "token": "expired"})
 	client._driver.feed({"type": "fault", "error": "a test"})
 	await eventually("the guest is back", func() -> bool: return client._identity.account.refresh_token != "unknown")
-	check_equal([client._identity.account.player, client._identity.store.read()], [player, other])
+	check_equal([client._identity.account.player, client._identity.store.first()], [player, other])
 
 
 func test_a_second_sign_in_waits_for_a_session_that_reconnects() -> void:
@@ -99,7 +99,7 @@ func test_a_second_sign_in_brings_back_a_guest_whose_session_cannot_be_renewed()
 	var client := await guest()
 	var player := client.player_id
 	var store := client._identity.store
-	store.write(store.read().merged({"access_token": "expired", "refresh_token": "unknown"}, true))
+	store.put(store.first().merged({"access_token": "expired", "refresh_token": "unknown"}, true))
 	client._driver.session.opened["resume_token"] = "expired"
 	client._driver.feed({"type": "token", "token": "expired"})
 	client._driver.feed({"type": "fault", "error": "a test"})
@@ -181,7 +181,7 @@ func test_a_server_that_is_down_gives_a_clear_error() -> void:
 	var down := OS.get_environment("ROOKERY_TEST_DOWN")
 	var client := new_client(down)
 	check(fails(await client.sign_in_guest(), "network").message.contains(down), "the message names the server")
-	client._identity.store.write({"player": "p", "access_token": "a", "guest": {}})
+	client._identity.store.put({"player": "p", "access_token": "a", "guest": {}})
 	check(fails(await client.sign_in_guest(), "network").message.contains(down), "also for a remembered guest")
 	check_equal(client.link, RookeryClient.Link.OFFLINE)
 	client.url = "not a url"

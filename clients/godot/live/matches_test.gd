@@ -110,3 +110,12 @@ func test_a_session_outlasts_a_paused_tree_and_a_stalled_frame() -> void:
 	succeeds(await game_match.send({"add": 1}))
 	get_tree().paused = false
 	check_equal(links, [], "the connection is the same")
+
+
+func test_the_first_handler_of_messages_misses_none_however_late_it_is_connected() -> void:
+	var room := (await (await guest()).create("tally", {"private": true})).game_match
+	succeeds(await room.send({"add": 2}))
+	await eventually("the answer has come", func() -> bool: return room.world.state.count == 2)
+	var data := record(room.data_received)
+	await eventually("both messages are told", func() -> bool: return data.size() == 2)
+	check_equal(data, [{"welcome": room.seat}, 2])

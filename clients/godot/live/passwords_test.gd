@@ -31,10 +31,10 @@ func test_a_password_is_changed_reset_and_removed() -> void:
 	)
 	await eventually("a reset signs everybody out", func() -> bool: return ends[0].size() == 1)
 	succeeds(await own.sign_in_with_password(reset.name, THIRD))
-	var account := own._identity.store.read()
+	var account := own._identity.store.first()
 	check_equal(fails(await own.reset_password(code, FIRST), "unauthenticated").details.reason, "code")
 	check_equal(
-		[own._identity.store.read(), own.link], [account, RookeryClient.Link.ONLINE], "a used code costs nothing"
+		[own._identity.store.first(), own.link], [account, RookeryClient.Link.ONLINE], "a used code costs nothing"
 	)
 
 	fails(await own.remove_password(THIRD), "account.conflict")

@@ -55,6 +55,8 @@ func _obey(order: Dictionary) -> RookeryResult:
 		"login": ["sign_in_with_password", order.get("name"), order.get("password")],
 		"claim": ["claim", order.get("name"), order.get("password")],
 		"loginAgain": ["sign_in_with_password", order.get("name"), order.get("password")],
+		"logout": ["sign_out"],
+		"link": ["account_request", "link", {"provider": "portal", "token": "theirs"}],
 		"credentials": ["account_request", "credentials"],
 		"changePassword": ["change_password", order.get("current"), order.get("password")],
 		"removePassword": ["remove_password", order.get("current")],

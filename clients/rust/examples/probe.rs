@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use rookery_client::{Connect, Error, Event, LinkState, Match, Rookery};
+use rookery_client::{Connect, Error, Event, LinkState, Match, Proof, Rookery};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -45,6 +45,8 @@ impl Probe {
             "ready" => {}
             "claim" => self.game().claim(text("name"), password).await?,
             "loginAgain" => self.game().login_again(text("name"), password).await?,
+            "logout" => self.game().logout().await?,
+            "link" => drop(self.game().link("portal", &Proof::token("theirs")).await?),
             "credentials" => drop(self.game().credentials().await?),
             "changePassword" => drop(self.game().change_password(text("current"), password).await?),
             "removePassword" => drop(self.game().remove_password(text("current")).await?),

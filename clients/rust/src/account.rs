@@ -40,8 +40,8 @@ pub struct Account {
     pub access_token: String,
     /// The token that obtains a new access token; `None` with an external token.
     pub refresh_token: Option<String>,
-    /// The guest's name, if this is a guest account. If the account no longer exists when the client connects, a new guest with this name
-    /// replaces it, and an `error` push with the code `account_replaced` reports that.
+    /// The guest's name, until the player has a password or a provider. If the account no longer exists when the client connects, a
+    /// new guest with this name replaces it, and an `error` push with the code `account_replaced` reports that.
     pub guest: Option<String>,
 }
 
@@ -101,27 +101,41 @@ impl Kept {
         Self { path, stale }
     }
 
-    /// Opens and locks the account file. Returns `None` if there is no path, or if the file holds another player's account, unless a new
-    /// guest has replaced that account.
-    pub(crate) async fn open(&self, player: &str) -> Result<Option<AccountFile>, Error> {
+    /// Opens and locks the account file, if there is one.
+    pub(crate) async fn open(&self) -> Result<Option<AccountFile>, Error> {
         let Some(path) = &self.path else { return Ok(None) };
-        let file = AccountFile::open(path).await?;
-        let is_own = |kept: &Account| kept.player == player || self.stale.contains(kept);
-        Ok(file.account.as_ref().is_none_or(is_own).then_some(file))
+        AccountFile::open(path).await.map(Some)
     }
 
-    /// Writes the outcome of a renewal or sign-in to the account file, replacing `own` and the file's previous account.
+    /// Returns the newest tokens of the player: those that any process has put into the file, or else `own`.
+    fn newest(&self, file: &Result<Option<AccountFile>, Error>, own: &Account) -> Account {
+        let stored = file.iter().flatten().find_map(|file| file.account_of(&own.player));
+        let stored = stored.filter(|stored| !self.stale.contains(stored));
+        stored.unwrap_or(own).clone()
+    }
+
+    /// Writes the outcome of a renewal or sign-in to the account file, in the place of `own`. Another player's account is left alone.
     async fn store(
         mut self,
         file: Result<Option<AccountFile>, Error>,
         own: Account,
         account: Result<Account, Error>,
     ) -> Renewal {
-        let replaced = file.iter().flatten().find_map(|file| file.account.clone());
-        let stored = match (file, &account) {
-            (Ok(Some(file)), Ok(account)) => file.write(account).await,
-            (Ok(Some(file)), Err(error)) if error.is(ErrorCode::Unauthenticated) => file.remove().await,
-            (file, _) => file.map(drop),
+        let is_own = |kept: &&Account| kept.player == own.player || self.stale.contains(kept);
+        let replaced = (file.iter().flatten()).find_map(|file| file.accounts().find(is_own).cloned());
+        let may_put = |file: &AccountFile, account: &Account| {
+            let is_free = (file.accounts()).all(|kept| kept.guest.is_some() != account.guest.is_some());
+            is_free || replaced.is_some() || account.player != own.player
+        };
+        let stored = match (file, &account, &replaced) {
+            (Ok(Some(file)), Ok(account), _) if may_put(&file, account) => file.put(account).await,
+            // A guest stays until another has taken their place.
+            (Ok(Some(file)), Err(error), Some(kept))
+                if error.is(ErrorCode::Unauthenticated) && kept.guest.is_none() =>
+            {
+                file.remove(&kept.player).await
+            }
+            (file, ..) => file.map(drop),
         };
         let replaced = replaced.unwrap_or(own);
         match (&account, &stored) {
@@ -149,28 +163,60 @@ pub(crate) struct Renewal {
 
 /// Renews the access token, with the newest refresh token that any process has put into the account's file.
 pub(crate) async fn renew(places: Vec<String>, own: Account, tokens: Tokens, if_gone: IfGone, kept: Kept) -> Renewal {
-    let file = kept.open(&own.player).await;
-    let stored = file.iter().flatten().find_map(|file| file.account.as_ref());
-    let newest = stored.filter(|stored| !kept.stale.contains(stored)).unwrap_or(&own);
-    let account = refresh(places, newest.clone(), tokens, if_gone).await;
+    let file = kept.open().await;
+    let newest = kept.newest(&file, &own);
+    let account = match (refresh(places.clone(), newest.clone(), tokens).await, newest.guest) {
+        (Err(error), Some(name)) if error.is(ErrorCode::Unauthenticated) && if_gone == IfGone::NewGuest => {
+            let guests = file.iter().flatten().flat_map(AccountFile::guests);
+            let others = guests.filter(|other| other.player != own.player).cloned().collect();
+            successor(places, others, name).await
+        }
+        (renewed, _) => renewed,
+    };
     kept.store(file, own, account).await
 }
 
-/// Puts a new sign-in of the player into the account's file.
-pub(crate) async fn adopt(own: Account, account: Account, kept: Kept) -> Renewal {
-    let file = kept.open(&account.player).await;
+/// Finds the successor of a guest whom the server does not know: another stored guest whom it does know, or a new one.
+async fn successor(places: Vec<String>, others: Vec<Account>, name: String) -> Result<Account, Error> {
+    for other in others {
+        match refresh(places.clone(), other, Tokens::Account).await {
+            Err(error) if error.is(ErrorCode::Unauthenticated) => {}
+            outcome => return outcome,
+        }
+    }
+    guest(places, name).await
+}
+
+/// What has made a player's sign-in another one.
+#[derive(Debug)]
+pub(crate) enum Adoption {
+    SignIn(Account),
+    /// The player has linked a provider, and so is no guest.
+    Link,
+}
+
+/// Puts the player's changed sign-in into the account's file.
+pub(crate) async fn adopt(own: Account, adoption: Adoption, kept: Kept) -> Renewal {
+    let file = kept.open().await;
+    let account = match adoption {
+        Adoption::SignIn(account) => account,
+        Adoption::Link => Account {
+            guest: None,
+            ..kept.newest(&file, &own)
+        },
+    };
     kept.store(file, own, Ok(account)).await
 }
 
 /// Writes the current account to the file if the file still holds an outdated one, after an earlier write failed.
 pub(crate) async fn catch_up(own: Account, kept: Kept) -> Renewal {
-    let is_stale = |file: &AccountFile| file.account.as_ref().is_some_and(|stored| kept.stale.contains(stored));
-    let file = kept.open(&own.player).await.map(|file| file.filter(is_stale));
+    let is_stale = |file: &AccountFile| file.accounts().any(|stored| kept.stale.contains(stored));
+    let file = kept.open().await.map(|file| file.filter(is_stale));
     kept.store(file, own.clone(), Ok(own)).await
 }
 
 /// Returns the account with a fresh access token.
-async fn refresh(places: Vec<String>, account: Account, tokens: Tokens, if_gone: IfGone) -> Result<Account, Error> {
+async fn refresh(places: Vec<String>, account: Account, tokens: Tokens) -> Result<Account, Error> {
     if let Tokens::Source(source) = tokens {
         let access_token = source().await?;
         return Ok(Account {
@@ -178,20 +224,10 @@ async fn refresh(places: Vec<String>, account: Account, tokens: Tokens, if_gone:
             ..account
         });
     }
-    let renewed = match &account.refresh_token {
-        Some(token) => post(places.clone(), "refresh", json!({"refresh_token": token})).await,
-        None => Err(Error::new(
-            ErrorCode::Unauthenticated,
-            "the access token is not valid any more",
-        )),
-    };
-    match (renewed, account.guest) {
-        (Ok(renewed), name) => Ok(read(&renewed, name)),
-        (Err(error), Some(name)) if error.is(ErrorCode::Unauthenticated) && if_gone == IfGone::NewGuest => {
-            guest(places, name).await
-        }
-        (Err(error), _) => Err(error),
-    }
+    let spent = || Error::new(ErrorCode::Unauthenticated, "the access token is not valid any more");
+    let token = account.refresh_token.ok_or_else(spent)?;
+    let renewed = post(places, "refresh", json!({"refresh_token": token})).await?;
+    Ok(read(&renewed, account.guest))
 }
 
 pub(crate) async fn revoke(places: Vec<String>, account: Account) -> Result<(), Error> {

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::account::Account;
+use crate::account::{Account, Adoption};
 use crate::backend::notifications::News;
 use crate::clock::Clock;
 use crate::error::{Code, Error};
@@ -70,7 +70,7 @@ pub(crate) enum Command {
     /// Renews the access token. Replies once the status holds the new one.
     Renew(Reply<()>),
     /// Switches to a new sign-in of the same player. Replies once the status and the account file hold it.
-    Adopt(Account, Reply<()>),
+    Adopt(Adoption, Reply<()>),
     /// Reopens the session with the newest access token, if it used another. Replies once that is done, or the client is offline.
     Unite(Reply<()>),
     /// The application dropped the match.

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use self::uniting::Uniting;
 use self::unreadable::Unreadable;
-use crate::account::{self, Account, IfGone, Kept, Renewal, Tokens};
+use crate::account::{self, Account, Adoption, IfGone, Kept, Renewal, Tokens};
 use crate::backend::notifications::News;
 use crate::clock::Clock;
 use crate::command::{Answer, Breakage, COMMANDS_MAX, Command, Handle, Reply, Status};
@@ -114,7 +114,7 @@ struct Driver {
     /// The account calls that wait for a renewal.
     renewing: Vec<Reply<()>>,
     /// New sign-ins that wait for a token renewal in progress, whose result would otherwise overwrite them.
-    adopting: VecDeque<(Account, Reply<()>)>,
+    adopting: VecDeque<(Adoption, Reply<()>)>,
     /// The inputs to feed to the session next, ahead of any other event.
     inputs: VecDeque<Input>,
 }
@@ -216,10 +216,10 @@ impl Driver {
             while let Some(input) = self.inputs.pop_front().or_else(|| self.unite()) {
                 self.feed(input);
             }
-            if let Some((account, reply)) = self.adopting.pop_front_if(|_| self.renewals.is_empty()) {
+            if let Some((adoption, reply)) = self.adopting.pop_front_if(|_| self.renewals.is_empty()) {
                 self.renewing.push(reply);
                 let own = self.status.borrow().account.clone();
-                self.renewals.spawn(account::adopt(own, account, self.kept.clone()));
+                self.renewals.spawn(account::adopt(own, adoption, self.kept.clone()));
             }
             self.catch_up();
             if !self.is_leaving() && !self.is_storing() {
@@ -335,7 +335,7 @@ impl Driver {
                 }
                 return;
             }
-            Command::Adopt(account, reply) => return self.adopting.push_back((account, reply)),
+            Command::Adopt(adoption, reply) => return self.adopting.push_back((adoption, reply)),
             Command::Unite(reply) => return self.uniting.waiting.push(reply),
             Command::Dropped(seat) => return self.abandon(seat),
             Command::JoinEnded => return self.cancel_unwanted(),
@@ -520,7 +520,7 @@ impl Driver {
                 if state == LinkState::Offline {
                     self.tap(Tapped::Offline);
                 }
-                // The server's refusal removes the account from its file, unless a newer sign-in is there by now.
+                // The server's refusal removes an account that is no guest from its file, unless a newer sign-in is there by now.
                 if self.kept.path.is_some() && why.as_ref().and_then(Error::reason) == Some("signed_out") {
                     self.renew(IfGone::Refuse);
                 }
@@ -739,7 +739,7 @@ impl Driver {
                         .with_text("code", "account_replaced")
                         .with_text(
                             "message",
-                            "the guest's account is gone, and a new guest plays in its place",
+                            "the guest's account is gone, and another guest plays in its place",
                         )
                         .with("details", tree_of(details));
                     self.pushes.push_over_oldest(replaced);

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::account;
+use crate::account::{self, Adoption};
 use crate::command::{Command, Status, ask};
 use crate::error::Error;
 use crate::rookery::{Connect, Rookery};
@@ -111,12 +111,16 @@ impl Rookery {
         self.listing("credentials", json!({})).await
     }
 
-    /// Lets the player sign in with a provider from now on. They keep their id and all their data.
+    /// Lets the player sign in with a provider from now on. They keep their id and all their data, and are no guest any more.
     ///
     /// # Errors
     /// As for [`Connect::sign_in`]; `account.conflict` if that account of the provider belongs to another player.
     pub async fn link(&self, provider: &str, proof: &Proof) -> Result<Linked, Error> {
-        read(self.account_call("link", proof.request(provider)).await?)
+        let linked = read(self.account_call("link", proof.request(provider)).await?)?;
+        if self.status().account.guest.is_some() {
+            ask(&self.handle.commands, |reply| Command::Adopt(Adoption::Link, reply)).await?;
+        }
+        Ok(linked)
     }
 
     /// Links a device id to this account, so that a guest sign-in with that id opens this account.

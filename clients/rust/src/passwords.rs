@@ -6,7 +6,7 @@ use rookery_protocol::ErrorCode;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::account::{self, Kept};
+use crate::account::{self, Adoption, Kept};
 use crate::command::{Command, ask};
 use crate::error::Error;
 use crate::linking::{Credential, read};
@@ -51,7 +51,10 @@ impl Rookery {
     pub async fn claim(&self, name: &str, password: &str) -> Result<(), Error> {
         let request = json!({"name": name, "password": password});
         let account = account::read(&self.account_call("claim", request).await?, None);
-        ask(&self.handle.commands, |reply| Command::Adopt(account, reply)).await
+        ask(&self.handle.commands, |reply| {
+            Command::Adopt(Adoption::SignIn(account), reply)
+        })
+        .await
     }
 
     /// Signs the same player in again with new tokens, keeping their seats. A later password change then also revokes the earlier sign-in.
@@ -67,7 +70,10 @@ impl Rookery {
             let message = "that is another player: sign in with a new client";
             return Err(Error::new(ErrorCode::Forbidden, message));
         }
-        ask(&self.handle.commands, |reply| Command::Adopt(account, reply)).await
+        ask(&self.handle.commands, |reply| {
+            Command::Adopt(Adoption::SignIn(account), reply)
+        })
+        .await
     }
 
     /// Changes the password. The player's other sign-ins end and their devices are removed; this session continues. Show the player the
@@ -91,8 +97,11 @@ impl Rookery {
     /// Makes the next account call, the account file and the session use the same sign-in, since a password change revokes all others.
     pub(crate) async fn unite(&self) -> Result<(), Error> {
         let own = self.status().account;
-        let file = Kept::new(self.kept_in.clone()).open(&own.player).await;
-        let kept = file.ok().flatten().and_then(|file| file.account);
+        let file = Kept::new(self.kept_in.clone()).open().await;
+        let kept = file
+            .ok()
+            .flatten()
+            .and_then(|file| file.account_of(&own.player).cloned());
         // A renewal takes the file's tokens.
         if kept.is_some_and(|kept| kept != own) {
             ask(&self.handle.commands, Command::Renew).await?;

@@ -83,38 +83,39 @@ impl Connect {
         self
     }
 
-    /// Keeps the account in a file that only its owner can read. Each sign-in and each renewal of the tokens writes it, and a logout
-    /// removes it. Several processes may share the file, and then play as the same player. Use one file for each server.
+    /// Keeps the account in a file that only its owner can read. It holds a guest, and beside them an account with a password or a
+    /// provider, each until their logout. Several processes may share the file, and then play as the same player. Use one file for each server.
     #[must_use]
     pub fn keep(mut self, file: impl Into<PathBuf>) -> Self {
         self.kept_in = Some(file.into());
         self
     }
 
-    /// Signs in with the account that is [kept](Connect::keep). Returns `None` if there is none.
+    /// Signs in with the [kept](Connect::keep) account that has a password or a provider, or else as the kept guest. Returns `None` if
+    /// there is neither.
     ///
     /// # Errors
     /// The URL is invalid, or the file cannot be read. An account that is no longer valid shows later, in the [`Status`].
     pub async fn resume(self) -> Result<Option<Rookery>, Error> {
-        let kept = self.file().await?.and_then(|file| file.account);
+        let kept = self.file().await?.and_then(|file| file.accounts().next().cloned());
         kept.map(|account| self.account(account)).transpose()
     }
 
-    /// Signs in as a new guest, unless an account is [kept](Connect::keep). Like every account call, it is repeated for up to a minute
+    /// Signs in as the guest who is [kept](Connect::keep), or as a new one. Like every account call, it is repeated for up to a minute
     /// while the node refuses it with `retry_ms`.
     ///
     /// # Errors
     /// The URL is invalid, the name is refused, or no node answers.
     pub async fn guest(self, name: &str) -> Result<Rookery, Error> {
         let file = self.file().await?;
-        if let Some(kept) = file.as_ref().and_then(|file| file.account.clone()) {
+        if let Some(kept) = file.as_ref().and_then(AccountFile::guest).cloned() {
             return self.account(kept);
         }
         let mut account = account::guest(self.places()?.all(), name.to_owned()).await?;
         if let Some(file) = file {
-            file.write(&account).await?;
+            file.put(&account).await?;
             // Another process may have been quicker. A guest who is not kept would be lost with this one.
-            account = file.read_again().await?.unwrap_or(account);
+            account = file.read_guest_again().await?.unwrap_or(account);
         }
         self.account(account)
     }
@@ -168,7 +169,7 @@ impl Connect {
     /// Keeps the account of a new sign-in, and opens its session.
     pub(crate) async fn begin(self, account: Account) -> Result<Rookery, Error> {
         if let Some(file) = self.file().await? {
-            file.write(&account).await?;
+            file.put(&account).await?;
         }
         self.account(account)
     }
@@ -433,13 +434,13 @@ impl Rookery {
         account::revoke(vec![url], account).await.and(kept.map(drop))
     }
 
-    /// Removes the account's file if it is this player's, and returns what it had.
+    /// Removes this player's sign-in from the account's file, and returns it.
     pub(crate) async fn forget_kept(&self) -> Result<Option<Account>, Error> {
         let Some(path) = &self.kept_in else { return Ok(None) };
         let file = AccountFile::open(path).await?;
         let own = file.account_of(&self.status().account.player).cloned();
-        if own.is_some() {
-            file.remove().await?;
+        if let Some(own) = &own {
+            file.remove(&own.player).await?;
         }
         Ok(own)
     }

@@ -14,7 +14,7 @@ const INTERNAL = `
   event feed first forget frame frameMax heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isParked isPaused isRemoved
   isSent isWanted kept learn learns lookout lost mayReplace named next nextWake noticeSleep offset openAgain opened park pauses phase
   pinged places prefer probes promote reachable reached read receiver refusal release renamed renew renewing replaced report rest revoke
-  run scheme sendLeave sentAt server session settle socket start step stop swap take tell unasked upcoming users wait wake wasSent what`;
+  run scheme sendLeave sentAt server session settle socket start step stop take tell unasked upcoming users wait wake wasSent what`;
 
 const text = { type: "string" };
 const { values } = parseArgs({ options: { outfile: text, state: text, backend: text, watch: text, msgpack: text, banner: text } });

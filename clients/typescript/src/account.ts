@@ -1,8 +1,9 @@
-// Signs the player in: the HTTP calls that create and refresh an account's tokens, and the storage of those tokens.
+// Signs the player in: the HTTP calls that create and refresh an account's tokens.
 //
 // A refresh token works once, and the server revokes the whole sign-in if it is reused. So the stored account is the single source of
 // truth. It is read under a lock before each refresh, the result is stored at once, and a write replaces only the account that was read.
 
+import type { AccountStore } from "./account_store.js";
 import { hasCode, overtaken, RookeryError } from "./errors.js";
 import { Claim, lock, Turns } from "./locks.js";
 import type { Places } from "./places.js";
@@ -14,18 +15,11 @@ export interface Account {
   name?: string;
   access_token: string;
   refresh_token?: string;
-  /** The name and device id with which the guest account was created. Absent after a sign-in with a password or a provider. */
+  /** The name and device id with which the guest account was created. Absent once the player has a password or a provider. */
   guest?: { name?: string; device?: string };
+  /** The guests before this one, whom the server did not know. It may have run on the wrong database, and know them again. */
+  former?: Account[];
 }
-
-/**
- * Where the account is stored. `tab`: each window is a separate player, and survives a reload. `browser`: all windows are the same player.
- * `memory`: the account lasts as long as the page.
- */
-export type Keep = "memory" | "tab" | "browser";
-
-/** Whether `storage` is Node.js's built-in `sessionStorage`. The whole process shares it, so all its bots would be the same player. */
-const isOfNode = (storage?: Storage) => /^Node/.test(globalThis.navigator?.userAgent) && storage?.constructor === globalThis.Storage;
 
 /** The credentials for one of the server's sign-in providers. docs/reference/accounts.md says which fields each provider takes. */
 export interface Proof {
@@ -65,55 +59,26 @@ const PASSWORD_MS = 30_000;
 const EXPORT_MS = 120_000;
 // A window that the browser has frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
 const LOCK_MS = 10_000;
+// Each former guest costs a call whenever the server does not know the stored one, as after each start of `rookery dev`.
+const FORMER_MAX = 3;
 // The clients of one page take turns also where there are no Web Locks.
 const turns = new Turns();
 
 export class Accounts {
-  /** The in-memory account, used when the browser's storage is unavailable. `undefined` means that the storage has the current value. */
-  #held: Account | null | undefined;
   #logouts = 0;
   readonly #claim = new Claim();
-  readonly #name: string;
 
-  /** `replaced` is called when a new guest account overwrites another player's stored account. */
+  /** `replaced` is called when a new guest takes the place of a stored one whom the server knows. */
   constructor(
     private readonly places: Places,
-    private readonly keep: Keep,
+    readonly store: AccountStore,
     private readonly fetch: typeof globalThis.fetch,
     private readonly replaced: (previous: Account, next: Account, why: "in_use" | "other") => void,
-  ) {
-    this.#name = `rookery:${places.current}`;
-  }
+  ) {}
 
-  /** The stored account, if there is one. */
-  get kept(): Account | null {
-    if (this.#held !== undefined) return this.#held;
-    try {
-      const account = JSON.parse(this.#storage?.getItem(this.#name) ?? "null");
-      return account?.access_token ? account : null;
-    } catch {
-      return null;
-    }
-  }
-
-  /** Stores an account, or removes the stored one if given `null`. */
-  set kept(account: Account | null) {
-    const storage = this.#storage;
-    this.#held = account;
-    try {
-      if (account) storage?.setItem(this.#name, JSON.stringify(account));
-      else storage?.removeItem(this.#name);
-      if (storage) this.#held = undefined;
-    } catch {
-      // A browser that blocks storage still plays: the account then lasts as long as the page. Older tokens must not stay behind.
-      if (account) this.kept = null;
-      this.#held = account;
-    }
-  }
-
-  /** Replaces the stored account with `next`, if it still has the tokens of `old`. */
-  swap(old: Account, next: Account | null): void {
-    if (old.refresh_token && this.kept?.refresh_token === old.refresh_token) this.kept = next;
+  /** Forgets a sign-in that the server has refused, if it is still stored. A guest stays until another has taken their place. */
+  forget(old: Account): void {
+    if (this.#has(old) && !this.store.of(old.player)?.guest) this.store.remove(old.player);
   }
 
   /**
@@ -121,42 +86,67 @@ export class Accounts {
    * copies its storage.
    */
   async claim({ player }: Account): Promise<boolean> {
-    return this.keep !== "tab" || !player || this.#claim.take(`rookery:${player}`);
+    void this.store.slot?.take();
+    return this.store.keep !== "tab" || !player || this.#claim.take(`rookery:${player}`);
   }
 
   /** Releases this client's lock on the player, so that another window can play as them. */
   release(): void {
+    this.store.slot?.release();
     this.#claim.release();
   }
 
-  /** Returns the stored account, unless another window is using it. */
-  resume(): Promise<Account | null> {
+  /** Returns a stored sign-in, unless another window is using it. */
+  async resume(onlyGuest: boolean): Promise<Account | null> {
+    await this.store.slot?.take();
     return this.#locked(async () => {
-      const { kept } = this;
+      const kept = onlyGuest ? this.store.guest : this.store.first;
       return kept && (await this.claim(kept)) ? kept : null;
     });
   }
 
   /**
-   * Returns the stored guest account, or creates a new one. A new guest overwrites another stored account only if `isWanted()` is still
-   * true after its creation.
+   * Returns the stored guest, or creates a new one. `refused` is a guest whom the server does not know. A new guest takes the place of
+   * another device's only if `isWanted()` is still true after its creation.
    */
-  guest(who: NonNullable<Account["guest"]>, isWanted: () => boolean): Promise<Account> {
+  async guest(who: NonNullable<Account["guest"]>, isWanted: () => boolean, refused?: Account): Promise<Account> {
     const logouts = this.#logouts;
+    await this.store.slot?.take();
     return this.#locked(async () => {
-      const before = this.kept;
-      const isSame = before?.guest && (!who.device || (before.guest.device ?? who.device) === who.device);
-      if (isSame && (await this.claim(before))) return before;
+      const before = this.store.guest;
+      const isGone = before && refused && this.#has(refused);
+      const isSame = before && (!who.device || (before.guest?.device ?? who.device) === who.device);
+      if (isSame && !isGone && (await this.claim(before))) return before;
       if (!isWanted()) throw overtaken();
-      const made = { name: who.name, ...(await this.post<object>("guest", who)), guest: who } as Account;
-      const now = this.kept;
-      // Somebody signed in meanwhile, without the lock.
-      if (now && now.player !== before?.player) return this.keep === "browser" && now.guest ? now : made;
-      if (logouts !== this.#logouts || (now && !isWanted())) return made;
-      this.kept = made;
-      if (now && now.player !== made.player) this.replaced(now, made, isSame ? "in_use" : "other");
+      const made = await (isGone ? this.#succeed(before) : this.#create(who));
+      const now = this.store.guest;
+      // Another window has made a guest meanwhile, without the lock.
+      if (now && now.player !== before?.player) return this.store.keep === "browser" ? now : made;
+      if (logouts !== this.#logouts || (now && !isGone && !isWanted())) return made;
+      this.store.put(made);
+      if (now && !isGone && now.player !== made.player) this.replaced(now, made, isSame ? "in_use" : "other");
       return made;
     });
+  }
+
+  async #create(who: NonNullable<Account["guest"]>): Promise<Account> {
+    return { name: who.name, ...(await this.post<object>("guest", who)), guest: who } as Account;
+  }
+
+  /** Finds the successor of a guest whom the server does not know: a former guest whom it does know, or a new one. */
+  async #succeed({ former = [], ...gone }: Account): Promise<Account> {
+    const who = gone.guest ?? {};
+    if (who.device) return { ...(await this.#create(who)), former };
+    // The oldest are the likeliest to have played for long.
+    const besides = (next?: Account) => [...former.filter((one) => one !== next).slice(0, FORMER_MAX - 1), gone];
+    for (const one of former) {
+      try {
+        return { ...(await this.#refresh(one)), former: besides(one) };
+      } catch (error) {
+        if (!hasCode(error, "unauthenticated")) throw error;
+      }
+    }
+    return { ...(await this.#create(who)), former: besides() };
   }
 
   /**
@@ -168,12 +158,13 @@ export class Accounts {
     return this.#locked(async () => {
       const made = { ...old, ...(await this.post("guest", old.guest as object)) };
       if (made.player !== old.player || logouts !== this.#logouts) throw refusal;
-      this.kept ??= made;
+      if (this.#has(old)) this.store.put(made);
       return made;
     });
   }
 
   async named(call: string, body: Proof & Record<string, unknown>): Promise<Account & { created: boolean; provider_token?: string }> {
+    if (this.store.slot) await this.store.slot.take();
     return { name: body.name, ...(await this.post<object>(call, body)) } as Account & { created: boolean };
   }
 
@@ -192,41 +183,57 @@ export class Accounts {
   /** Gives a guest a name and a password. */
   async promote(holder: Holder, name: string, password: string): Promise<void> {
     const tokens = await this.authorized<Account>(holder, "claim", { name, password });
-    await this.#locked(async () => {
-      holder.account = { ...tokens, name };
-      if (this.kept?.player === tokens.player) this.kept = holder.account;
-    });
+    await this.#change(holder, () => ({ ...tokens, name }));
   }
 
-  /** Records the player's new name in the holder and in the stored account. */
+  /** Records that the player has linked a provider, and so is no guest. */
+  linked(holder: Holder): Promise<void> {
+    return this.#change(holder, ({ guest, former, ...account }) => account);
+  }
+
   renamed(holder: Holder, name: string): Promise<void> {
+    return this.#change(holder, (account) => ({ ...account, name }));
+  }
+
+  /** Changes the holder's account, and the stored one of that player, which may have newer tokens. */
+  #change(holder: Holder, change: (account: Account) => Account): Promise<void> {
     return this.#locked(async () => {
-      const { kept } = this;
-      holder.account = { ...holder.account, name };
-      if (kept?.player === holder.account.player) this.kept = { ...kept, name };
+      const kept = this.store.of(holder.account.player);
+      holder.account = change(holder.account);
+      if (kept) this.store.put(change(kept));
     });
   }
 
-  /** Gives the holder a fresh access token. An account that the server does not know any more is forgotten. */
+  /** Gives the holder a fresh access token. After a refusal it has the tokens that were refused. */
   renew(holder: Holder): Promise<void> {
     return this.#locked(async () => {
-      const { kept } = this;
-      const old = kept?.player === holder.account.player ? kept : holder.account;
+      const old = this.store.of(holder.account.player) ?? holder.account;
       try {
-        holder.account = { ...old, ...(await this.post("refresh", { refresh_token: old.refresh_token })) };
-        this.swap(old, holder.account);
+        holder.account = await this.#refresh(old);
+        if (this.#has(old)) this.store.put(holder.account);
       } catch (error) {
-        if (hasCode(error, "unauthenticated")) this.swap(old, null);
+        if (!hasCode(error, "unauthenticated")) throw error;
+        holder.account = old;
+        this.forget(old);
         throw error;
       }
     });
   }
 
-  /** Removes the stored account and revokes its tokens and those of `own`. Another player's stored account is left alone. */
+  async #refresh(old: Account): Promise<Account> {
+    return { ...old, ...(await this.post("refresh", { refresh_token: old.refresh_token })) };
+  }
+
+  /** Whether exactly these tokens are stored. */
+  #has({ player, refresh_token }: Account): boolean {
+    return !!refresh_token && this.store.of(player)?.refresh_token === refresh_token;
+  }
+
+  /** Removes the player's stored sign-in, or the first if nobody is signed in, and revokes its tokens and those of `own`. */
   async logout(own?: Account): Promise<void> {
     this.#logouts += 1;
-    const kept = !own || this.kept?.player === own.player ? this.kept : null;
-    if (kept) this.kept = null;
+    const kept = own ? this.store.of(own.player) : this.store.first;
+    if (kept) this.store.remove(kept.player);
     await Promise.all([own && this.revoke(own), kept && kept.refresh_token !== own?.refresh_token && this.revoke(kept)]);
   }
 
@@ -237,8 +244,9 @@ export class Accounts {
 
   /** Runs `work` under a lock that excludes all other clients that share the storage. */
   #locked<T>(work: () => Promise<T>): Promise<T> {
-    return turns.take(this.#storage ? this.#name : this, async () => {
-      const release = this.keep === "browser" ? await lock(this.#name, LOCK_MS) : null;
+    const { storage, key, keep } = this.store;
+    return turns.take(storage ? key : this, async () => {
+      const release = keep === "browser" ? await lock(key, LOCK_MS) : null;
       return work().finally(release);
     });
   }
@@ -277,15 +285,5 @@ export class Accounts {
       }
     }
     throw failure;
-  }
-
-  get #storage(): Storage | undefined {
-    try {
-      if (this.keep === "browser") return globalThis.localStorage;
-      if (this.keep === "tab" && !isOfNode(globalThis.sessionStorage)) return globalThis.sessionStorage;
-    } catch {
-      // A browser that blocks storage throws here.
-    }
-    return undefined;
   }
 }

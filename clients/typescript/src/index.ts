@@ -1,4 +1,5 @@
-export type { Keep, Proof, ProviderSignIn } from "./account.js";
+export type { Proof, ProviderSignIn } from "./account.js";
+export type { Keep } from "./account_store.js";
 export type { Channel, ChannelEvents } from "./channel.js";
 export type { SocketClass } from "./driver.js";
 export { CallRefused, RookeryError, UnknownOutcome } from "./errors.js";

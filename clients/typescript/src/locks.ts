@@ -3,7 +3,8 @@
 import { IGNORE } from "./signals.js";
 
 // A page that is loaded again may have to wait for the one before to let go.
-const RELEASE_MS = 1000;
+export const RELEASE_MS = 1000;
+const ASK_EVERY_MS = 20;
 
 /** Runs tasks that have the same key one at a time, in order. */
 export class Turns {
@@ -21,17 +22,20 @@ export class Turns {
  * Acquires a Web Lock and returns the function that releases it, or null if another window still holds it after `ms`. If Web Locks are
  * unavailable or forbidden to the page, the call succeeds at once.
  */
-export function lock(name: string, ms: number): Promise<(() => void) | null> {
+export async function lock(name: string, ms: number): Promise<(() => void) | null> {
+  // Only the browser may say that the lock is held. A timer that races a request wins whenever the page is blocked.
+  for (const lastAt = performance.now() + ms; ; await new Promise((resolve) => setTimeout(resolve, ASK_EVERY_MS))) {
+    const isLast = performance.now() >= lastAt;
+    const release = await tryLock(name);
+    if (release || isLast) return release;
+  }
+}
+
+function tryLock(name: string): Promise<(() => void) | null> {
   return new Promise((resolve) => {
     const locks = globalThis.navigator?.locks;
     if (!locks) return resolve(IGNORE);
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), ms);
-    const end = (result: (() => void) | null) => {
-      clearTimeout(timer);
-      resolve(result);
-    };
-    locks.request(name, { signal: late.signal }, () => new Promise<void>(end)).catch(() => end(late.signal.aborted ? null : IGNORE));
+    locks.request(name, { ifAvailable: true }, (held) => (held ? new Promise<void>(resolve) : resolve(null))).catch(() => resolve(IGNORE));
   });
 }
 

@@ -83,6 +83,12 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   #held: (() => void)[] = [];
   #keeps = 0;
   #kept: Missed[] = [];
+  /** The messages that wait for the first handler of `data`. `null` once there has been one, or too many have come. */
+  #unheard: Parameters<MatchEvents<T>["data"]>[] | null = [];
+  /** How many of `#unheard` came before `keep` was called. */
+  #unkept = 0;
+  /** Whether the events that `keep` has kept are about to be repeated. */
+  #isRepeating = false;
 
   /** Not for applications: get a match from `game.join`, `game.quick`, `game.queue` or `game.enter`. */
   constructor(driver: MatchDriver, key: number, joined: Joined, listeners: Set<unknown>) {
@@ -97,6 +103,21 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#listeners = listeners.add(this);
     // The application gets to attach its handlers before it hears anything.
     this.hold()();
+  }
+
+  /** Subscribes to an event. The first handlers of `data` also hear the messages that have come before them. */
+  override on<N extends keyof MatchEvents<T>>(name: N, handler: MatchEvents<T>[N]): () => void {
+    if (name === "data" && this.#unheard) {
+      const early = this.#unheard.slice(0, this.#isRepeating ? this.#unkept : undefined);
+      this.#unheard = null;
+      if (early.length) {
+        this.#held.unshift(() => {
+          for (const said of early) if (!this.#leaving) this.emit("data", ...said);
+        });
+        this.hold()();
+      }
+    }
+    return super.on(name, handler);
   }
 
   /** Sends an input, and resolves when the match has applied it. Inputs are applied once and in order, across reconnects. */
@@ -180,6 +201,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   keep(): () => boolean {
     let isWhole = true;
     if (!this.#keeps++) {
+      this.#unkept = this.#unheard?.length ?? 0;
       this.keeper = this.state.keeper = (missed) => {
         if (this.#kept.push(missed) <= EVENTS_MAX) return;
         this.#kept.shift();
@@ -190,7 +212,9 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
       if (--this.#keeps) return isWhole;
       this.keeper = this.state.keeper = undefined;
       const late = this.#kept.splice(0).map((missed) => missed());
+      this.#isRepeating = true;
       this.#held.unshift(() => {
+        this.#isRepeating = false;
         for (const tell of late) if (!this.#leaving) tell();
       });
       this.hold()();
@@ -219,6 +243,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         this.#before = { seat, players };
         return this.sit(event.joined);
       case "data":
+        if (this.#unheard && this.#unheard.push([event.data, event.at, event.seq]) > EVENTS_MAX) this.#unheard = null;
         return this.emit("data", event.data, event.at, event.seq);
       case "value":
         return this.state.set(event.key, event.value, event.isRemoved, event.at);
@@ -228,12 +253,14 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
       case "waiting":
         return this.emit("waiting", event.why);
       case "reset":
+        this.#dropUnheard();
         if (event.players) this.#seatAll(event.players);
         this.#tellMissed(players, seat);
         this.emit("reset");
         this.state.clear();
         return seat === this.seat ? undefined : this.emit("reseated", seat);
       case "moved":
+        this.#dropUnheard();
         this.wantsSeat = event.joined.lasting;
         this.sit(event.joined);
         this.state.clear();
@@ -244,6 +271,11 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         return this.emit("over", event.why, event.why === "refused" ? { ...refusal, message: errorOf(refusal).message } : event.result);
       }
     }
+  }
+
+  #dropUnheard(): void {
+    this.#unheard &&= [];
+    this.#unkept = 0;
   }
 
   /** After a reset, emits one `players` event for the changes since `before`. The reasons why other players left are unknown. */

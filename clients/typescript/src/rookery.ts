@@ -1,6 +1,7 @@
 // The client: signs the player in, keeps one session, and gives the application its matches and channels.
 
-import { type Account, Accounts, type Check, type Holder, type Keep, type Proof, type ProviderSignIn } from "./account.js";
+import { type Account, Accounts, type Check, type Holder, type Proof, type ProviderSignIn } from "./account.js";
+import { AccountStore, type Keep } from "./account_store.js";
 import { type Channel, Channels } from "./channel.js";
 import { Driver, type SocketClass, type SocketLike } from "./driver.js";
 import { errorOf, hasCode, RookeryError } from "./errors.js";
@@ -33,7 +34,10 @@ import type { Replay, ReplayOptions } from "./watch/replay.js";
 export interface Options {
   /** The encoding of frames. `msgpack` is smaller for modules of codec `binary`. Default: `json`. */
   encoding?: Encoding;
-  /** Where the account's tokens are stored. Default: `memory`. */
+  /**
+   * Where sign-ins are stored. By default a page keeps them in the browser, and any other program in memory. With a server on the same
+   * machine, each client that is open in the browser is by default another player.
+   */
   keep?: Keep;
   /**
    * Whether the client may connect to other nodes whose addresses the server announces. With `false` it connects only to the URL that it
@@ -131,8 +135,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     this.#options = options;
     this.#places = new Places(url, options.learnNodes);
     const fetch = options.fetch ?? ((...request) => globalThis.fetch(...request));
-    const keep = (!isInTimeline && options.keep) || "memory";
-    this.#accounts = new Accounts(this.#places, keep, fetch, (...change) => this.#replaced(...change));
+    const failed = () =>
+      this.#report(reason("not_stored", "the browser's storage is blocked or full: the guest lasts only for this visit"));
+    const store = new AccountStore(this.#places.current, isInTimeline ? "memory" : options.keep, failed);
+    this.#accounts = new Accounts(this.#places, store, fetch, (...change) => this.#replaced(...change));
   }
 
   /** The player's id, once they are signed in. */
@@ -158,15 +164,21 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   // Signing in. Requests wait for a sign-in that is under way. Of sign-ins that overlap, `close` and `logout`, the last call wins: earlier
   // ones reject with `aborted`, unless they ask for the same.
 
-  /** Signs in as the stored guest, or as a new one. The same `device`, which must be kept secret, always gets the same guest. */
+  /**
+   * Signs in as the stored guest, or as a new one. A player with a password or a provider is no guest: `resume` brings them back. The same
+   * `device`, which must be kept secret, always gets the same guest.
+   */
   async guest(name?: string, { device, signal }: { device?: string; signal?: AbortSignal } = {}): Promise<void> {
     const who = { name, device } as NonNullable<Account["guest"]>;
     await this.#signInKept(`guest ${device}`, (isWanted) => this.#accounts.guest(who, isWanted), signal);
   }
 
-  /** Signs in with the stored account. Returns false if there is none, or if another window is using it. */
-  resume(): Promise<boolean> {
-    return this.#signInKept("resume", () => this.#accounts.resume());
+  /**
+   * Signs in with the stored account that has a password or a provider, or else as the stored guest. With `guest: true` only the guest
+   * counts. Returns false if there is none, or if another window is using it.
+   */
+  resume({ guest = false }: { guest?: boolean } = {}): Promise<boolean> {
+    return this.#signInKept(`resume ${guest}`, () => this.#accounts.resume(guest));
   }
 
   /** Registers an account with a name and a password, and signs in. */
@@ -212,7 +224,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     }
     const ask = async (signedIn: SignedIn) => {
       if (signedIn.token) signedIn.account.access_token = await signedIn.token();
-      return this.#accounts.authorized<T>(signedIn, call, body, check, call === "password" ? () => this.#unite(signedIn) : undefined);
+      const prepare = call === "password" ? () => this.#unite(signedIn) : undefined;
+      const answer = await this.#accounts.authorized<T>(signedIn, call, body, check, prepare);
+      if (call === "link" && "provider" in body) await this.#accounts.linked(signedIn);
+      return answer;
     };
     return this.#callAsPlayer(ask, signal);
   }
@@ -225,7 +240,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     });
   }
 
-  /** Ends the session, revokes the account's tokens and forgets them. */
+  /** Ends the session, revokes the player's tokens and forgets them. A guest cannot come back. */
   logout(): Promise<void> {
     const signedIn = this.#signedIn;
     const revoked = this.#accounts.logout(signedIn?.account);
@@ -476,8 +491,8 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
    * This is necessary because a password change revokes every sign-in except the caller's.
    */
   async #unite(signedIn: SignedIn): Promise<void> {
-    const [{ kept }, { driver }, inTime] = [this.#accounts, signedIn, new AbortController()];
-    if (kept?.player === signedIn.account.player) signedIn.account = kept;
+    const [{ driver }, inTime] = [signedIn, new AbortController()];
+    signedIn.account = this.#accounts.store.of(signedIn.account.player) ?? signedIn.account;
     const timer = setTimeout(() => inTime.abort(), REOPEN_MS);
     try {
       while (driver.openedWith !== signedIn.account.access_token) {
@@ -537,7 +552,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       // The provider's token is not stored with the account.
       const { created, provider_token, ...account } = await withRetries(() => this.#accounts.named(call, body), isWanted);
       if (isWanted()) {
-        this.#accounts.kept = account;
+        this.#accounts.store.put(account);
         const signedIn = this.#signedIn;
         // The player who plays already keeps their session and their seats.
         if (this.link !== "offline" && signedIn?.account.player === account.player) {
@@ -594,14 +609,16 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     // A device gets its guest back, unless it has been removed from the account.
     const isAllowed = signedIn.mayReplace || account.guest?.device;
     if (!account.guest || !isAllowed || !isWanted() || !hasCode(error, "unauthenticated")) throw error;
-    const next = await (signedIn.mayReplace ? this.#accounts.guest(account.guest, isWanted) : this.#accounts.regain(account, error));
+    const next = await (signedIn.mayReplace
+      ? this.#accounts.guest(account.guest, isWanted, account)
+      : this.#accounts.regain(account, error));
     signedIn.account = next;
     if (isWanted()) void this.#accounts.claim(next);
     if (next.player !== account.player) this.#replaced(account, next, "gone");
   }
 
   #replaced({ player: previous }: Account, { player }: Account, why: string): void {
-    this.#report(reason("account_replaced", `a new guest plays in the place of ${previous} (${why})`, { previous, player, why }));
+    this.#report(reason("account_replaced", `another guest plays in the place of ${previous} (${why})`, { previous, player, why }));
   }
 
   #report(why: Reason): void {
@@ -622,7 +639,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
         signedIn.opener = signedIn.account;
       }
       // The word may come late, when another sign-in is stored.
-      if (why?.details.reason === "signed_out") this.#accounts.swap(signedIn.opener, null);
+      if (why?.details.reason === "signed_out") this.#accounts.forget(signedIn.opener);
       if (why) this.#tickets.stop(why);
       this.emit("link", effect.state, ...(why ? [why] : []));
     } else this.#hearPush(effect.message);

@@ -21,7 +21,7 @@ test("the client plays and resumes when it is compiled for ES5 in loose mode", a
   assert.deepEqual(match.state.entries(), [["name", "m"]]);
   browser.cluster.cut();
   await browser.done(match.send(2));
-  assert.deepEqual([heard, browser.warnings], [[1, 2], []]);
+  assert.deepEqual([heard, browser.warnings], [["welcome", 1, 2], []]);
 });
 
 test("the sources copy collections by Array.from, and spread no iterator", () => {

@@ -107,3 +107,27 @@ test("a component that appears with the world misses nothing, and an effect that
   await act(() => stage.clock.pass(100));
   assert.deepEqual([heard, values], [["hello", "next"], ["dunes"]]);
 });
+
+test("the first handlers of messages hear those since the last reset, once, however late they are attached", async () => {
+  for (const waitsAfterSync of [false, true]) {
+    const { stage, sync, match, push } = await joined();
+    const [first, later]: [unknown[], unknown[]] = [[], []];
+    push({ data: "void" });
+    push({ type: "match.reset" });
+    push({ data: "before" });
+    await stage.clock.pass(500);
+    const page = async () => {
+      await sync(match);
+      if (waitsAfterSync) await new Promise<void>((resolve) => stage.clock.setTimeout(resolve, 500));
+      match.on("data", (data) => first.push(data));
+    };
+    const done = page();
+    push({ data: "during" });
+    stage.send("view");
+    await stage.done(done);
+    match.on("data", (data) => later.push(data));
+    push({ data: "after" });
+    await stage.clock.pass(100);
+    assert.deepEqual({ first, later }, { first: ["before", "during", "after"], later: ["after"] });
+  }
+});

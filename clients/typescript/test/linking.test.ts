@@ -18,7 +18,7 @@ test("a sign-in with a provider is kept like any other, without the provider's t
   assert.equal(reloaded.player, "discord-7");
 });
 
-test("a guest links and unlinks with an access token that is renewed when it has expired, and stays the stored guest", async () => {
+test("a guest links and unlinks with an access token that is renewed when it has expired, and is no guest any more", async () => {
   const browser = new Browser();
   const game = await browser.guest({ keep: "browser" });
   const { account } = new Backend(game);
@@ -32,7 +32,10 @@ test("a guest links and unlinks with an access token that is renewed when it has
   assert.deepEqual(await browser.done(account.unlink("steam")), [{ call: "unlink", provider: "steam" }]);
   assert.deepEqual(await browser.done(account.unlinkDevices()), [{ call: "unlink", devices: true }]);
   assert.deepEqual(await browser.done(account.credentials()), [{ call: "credentials" }]);
-  assert.equal((await browser.guest({ keep: "browser" })).player, "guest-1");
+  assert.equal((await browser.guest({ keep: "browser" })).player, "guest-2");
+  const reloaded = browser.client({ keep: "browser" });
+  await browser.done(reloaded.resume());
+  assert.equal(reloaded.player, "guest-1");
 });
 
 test("a link that is refused is not repeated", async () => {

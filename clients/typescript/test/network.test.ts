@@ -53,7 +53,7 @@ test("a session whose device was removed from its account does not go on as a ne
   for (const family of browser.cluster.families) family.isRevoked = true;
   for (const connection of browser.cluster.connections) connection.close(1006, "");
   await browser.done(Promise.resolve());
-  assert.deepEqual([game.link, reasons, game.player, browser.localStorage.player], ["offline", ["unauthenticated"], "guest-1", undefined]);
+  assert.deepEqual([game.link, reasons, game.player, browser.localStorage.player], ["offline", ["unauthenticated"], "guest-1", "guest-1"]);
 });
 
 test("a guest who cannot come back by their device leaves another tab's account alone", async () => {

@@ -224,7 +224,11 @@ async function interleave(seed: number): Promise<void> {
   assert.ok(cluster.guests <= newGuests, `${cluster.guests} guests were made`);
   if (wish === "close" || wish === "logout") {
     assert.deepEqual([game.link, cluster.connections.size, cluster.seats.size], ["offline", 0, 0], `${wish} wins`);
-    if (wish === "logout") assert.deepEqual([game.player, await browser.done(game.resume())], ["", false]);
+    if (wish !== "logout") return;
+    assert.equal(game.player, "");
+    // A guest and an account may have been stored, and a logout forgets one of them.
+    await browser.done(game.logout());
+    assert.equal(await browser.done(game.resume()), false);
     return;
   }
   assert.deepEqual([game.link, game.player.split("-")[0], cluster.connections.size], ["online", wish, 1], `${wish} wins`);

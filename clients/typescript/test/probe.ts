@@ -36,6 +36,10 @@ async function obey({ do: order, name, password, current, code, data }: Order): 
       return game?.claim(name, password);
     case "loginAgain":
       return game?.login(name, password);
+    case "logout":
+      return game?.logout();
+    case "link":
+      return account().link("portal", { token: "theirs" });
     case "credentials":
       return account().credentials();
     case "changePassword":

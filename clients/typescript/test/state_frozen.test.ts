@@ -195,7 +195,7 @@ test("a frozen client, match and channel follow the server through a reconnect",
   await browser.done(Promise.all([match.send(freezeAll({ move: 1 })), channel.say("hi")]));
   channel.hear({ type: "channel.members", joined: ["ben"], left: [] });
   await browser.done(match.leave());
-  assert.deepEqual([heard, channel.members.has("ben"), match.isOver, game.link], [[{ move: 1 }, "hi"], true, true, "online"]);
+  assert.deepEqual([heard, channel.members.has("ben"), match.isOver, game.link], [["welcome", { move: 1 }, "hi"], true, true, "online"]);
 });
 
 test("a player whom the page has deleted from the roster is in the next one", async () => {

@@ -123,7 +123,7 @@ test("objects work behind Vue's proxies, and behind one that wraps everything", 
     channel.on("message", ({ text }) => heard.push(text));
     await browser.done(Promise.all([match.send(wrap({ move: 1 })), channel.say("hi"), game.storage.put("c", "k", 1), game.party.leave()]));
     assert.deepEqual([game.player, game.url, match.state.get("name"), match.state.size], ["guest-1", PLACE, "m", 1]);
-    assert.deepEqual(heard, [{ move: 1 }, "hi"]);
+    assert.deepEqual(heard, ["welcome", { move: 1 }, "hi"]);
     await browser.done(Promise.all([match.leave(), channel.leave()]));
     game.close();
     assert.deepEqual([match.isOver, game.link], [true, "offline"]);

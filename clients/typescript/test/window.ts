@@ -56,13 +56,17 @@ export class FakeStorage extends Map<string, string> {
 
 /** A fake of the Web Locks API, with exclusive locks only. */
 class FakeLocks {
+  /** Resolves when a page hears the browser's answer to a request. */
+  answered = (): Promise<unknown> => Promise.resolve();
   readonly #last = new Map<string, Promise<unknown>>();
 
-  request(name: string, { signal }: { signal?: AbortSignal }, hold: () => unknown): Promise<unknown> {
+  request(name: string, { signal, ifAvailable }: LockOptions, hold: (lock: object | null) => unknown): Promise<unknown> {
+    if (ifAvailable && this.#last.has(name)) return this.answered().then(() => hold(null));
     return new Promise((resolve, reject) => {
       signal?.addEventListener("abort", () => reject(signal.reason));
-      const granted = (this.#last.get(name) ?? Promise.resolve()).then(() => (signal?.aborted ? undefined : hold()));
-      this.#last.set(name, granted.then(resolve, reject));
+      const granted = (this.#last.get(name) ?? Promise.resolve()).then(this.answered).then(() => (signal?.aborted ? undefined : hold({})));
+      const last: Promise<unknown> = granted.then(resolve, reject).then(() => this.#last.get(name) === last && this.#last.delete(name));
+      this.#last.set(name, last);
     });
   }
 }
@@ -89,7 +93,7 @@ export class Browser {
   readonly localStorage = new FakeStorage();
   /** The warnings that clients in this window wrote to the console. */
   readonly warnings: string[] = [];
-  locks: Pick<FakeLocks, "request"> | undefined = new FakeLocks();
+  locks: (Pick<FakeLocks, "request"> & Partial<FakeLocks>) | undefined = new FakeLocks();
 
   /** The client bundle that the windows run. */
   script = SCRIPT;

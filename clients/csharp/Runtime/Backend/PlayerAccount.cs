@@ -73,8 +73,8 @@ namespace Rookery
         public Task<IReadOnlyList<Credential>> CredentialsAsync(CancellationToken cancellation = default) => List("credentials", new Json(), cancellation);
 
         /// <summary>
-        /// Lets the player sign in with a provider from now on. They keep their id and all their data. Fails with <c>account.conflict</c> if
-        /// that account of the provider belongs to another player.
+        /// Lets the player sign in with a provider from now on. They keep their id and all their data, and are no guest any more. Fails with
+        /// <c>account.conflict</c> if that account of the provider belongs to another player.
         /// </summary>
         public Task<ProviderLink> LinkAsync(string provider, Proof proof, CancellationToken cancellation = default) =>
             client.AccountCallAsync("link", proof.ToJson().With("provider", provider), answer => new ProviderLink(answer), cancellation);

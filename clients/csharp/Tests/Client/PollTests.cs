@@ -39,6 +39,21 @@ namespace Rookery.Tests.Client
         }
 
         [Test]
+        public static void TheFirstHandlerOfMessagesMissesNoneHoweverLateItIsAttached()
+        {
+            var (rig, heard) = (Rig.Online(), new List<long>());
+            var match = rig.Join();
+            rig.Socket.Say(Rig.Data(1));
+            rig.Pass();
+            rig.Pass();
+            match.Data += data => heard.Add(data.Seq);
+            rig.Socket.Say(Rig.Data(2));
+            rig.Pass();
+            rig.Pass();
+            Check.Equal("1 2", string.Join(" ", heard));
+        }
+
+        [Test]
         public static void AThrowingHandlerIsReportedAndHarmsNobody()
         {
             var (rig, heard, errors) = (Rig.Online(), 0, new List<RookeryException>());

@@ -60,6 +60,7 @@ namespace Rookery.Tests.Client
             var resumed = rig.Client.ResumeAsync();
             rig.Pass();
             Check.That(Rig.Result(resumed));
+            Check.That(rig.Logged.Single().Contains("the store has failed: locked"));
         }
 
         [Test]
@@ -103,7 +104,7 @@ namespace Rookery.Tests.Client
             var rig = new Rig(new FakeStore { Text = playing.Store.Text });
             playing.ExpireToken();
             playing.Respond(Rig.Error("unauthenticated"), 401);
-            Check.Equal((LinkState.Offline, (string?)null), (playing.Client.Link, playing.Store.Text));
+            Check.Equal((LinkState.Offline, "r1"), (playing.Client.Link, playing.Store.RefreshToken));
 
             var codes = new List<string>();
             rig.Client.Error += error => codes.Add(error.Code);
@@ -192,7 +193,7 @@ namespace Rookery.Tests.Client
         [Test]
         public static void ADeviceContinuesASessionOnlyAsTheSamePlayer()
         {
-            foreach (var (player, link, stored) in new[] { ("p1", LinkState.Retrying, "r7"), ("p2", LinkState.Offline, null) })
+            foreach (var (player, link, stored) in new[] { ("p1", LinkState.Retrying, "r7"), ("p2", LinkState.Offline, "r1") })
             {
                 var rig = new Rig();
                 rig.Client.SignInAsGuestAsync(device: "phone");
@@ -208,7 +209,10 @@ namespace Rookery.Tests.Client
         [Test]
         public static void ASessionThatIsSignedOutForgetsItsRenewedTokens()
         {
-            var rig = Rig.Online();
+            var rig = new Rig();
+            rig.Client.LoginAsync("Ada", "secret");
+            rig.Respond(Rig.Tokens("p1", 1));
+            rig.Open();
             rig.ExpireToken();
             rig.Respond(Rig.Tokens("p1", 2));
             rig.Open();

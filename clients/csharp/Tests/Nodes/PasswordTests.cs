@@ -30,7 +30,12 @@ namespace Rookery.Tests.Nodes
             Check.Equal("password", Kinds(cluster.Wait(ana.Account.ChangePasswordAsync("the first password", "the second password"))));
             cluster.Until(() => other.Link == LinkState.Offline, "the other device is signed out");
             cluster.Wait(ana.PingAsync());
-            Check.Equal(("", "Offline unauthenticated signed_out", (string?)null), (string.Join(", ", ofAna), string.Join(", ", ofOther), theirs.Text));
+            Check.Equal(("", "Offline unauthenticated signed_out"), (string.Join(", ", ofAna), string.Join(", ", ofOther)));
+            var told = "";
+            other.Error += error => told = error.Code;
+            cluster.Wait(other.SignInAsGuestAsync(device: "the other device"));
+            cluster.Wait(other.PingAsync());
+            Check.Equal(("account_replaced", false), (told, other.Player == player));
             Check.Equal("unauthenticated", cluster.Refusal(other.LoginAsync("Ana", "the first password")).Code);
 
             var code = cluster.Post($"/v1/players/{player}/password-reset")["code"].AsString();

@@ -140,7 +140,8 @@ func sign_in_guest(guest_name := "", device := "") -> RookeryResult:
 	return await _sign_in("sign_in_guest", _identity.as_guest.bind(who))
 
 
-## Signs in with the remembered account of any kind. It fails with [code]no_account[/code] if there is none.
+## Signs in with the remembered account that has a password or a provider, or else as the remembered guest. It fails
+## with [code]no_account[/code] if there is neither.
 func sign_in_remembered() -> RookeryResult:
 	return await _sign_in("sign_in_remembered", _identity.as_remembered)
 

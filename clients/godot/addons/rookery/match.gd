@@ -39,6 +39,8 @@ const _Refusal := preload("session/refusal.gd")
 
 # Inputs fail in these ways when a match ends or moves, which the game hears by signals.
 const _EXPECTED: Array[String] = ["match.closed", "match.not_joined", "connection_lost", "offline"]
+# The other clients keep as many.
+const _UNHEARD_MAX := 4096
 
 ## The match's id.
 var id := ""
@@ -74,6 +76,9 @@ var _is_binary := false
 ## signal is emitted, but [code]world[/code] is updated immediately.
 var _held: Array[Dictionary] = []
 var _is_held := true
+## The messages that wait for the first handler of [signal data_received]. Null once there has been one, or too many
+## have come.
+var _unheard: Variant = []
 var _end := {}
 ## The seat number that was last reported to the game.
 var _told_seat := 0
@@ -174,6 +179,8 @@ func _hold() -> void:
 
 
 func _release() -> void:
+	if _unheard:
+		_tell_unheard()
 	while _held:
 		_tell(_held.pop_front())
 	_is_held = false
@@ -208,7 +215,12 @@ func _hear(event: Dictionary, is_told := true) -> void:
 
 
 func _tell(event: Dictionary) -> void:
+	if _unheard and event["is"] in ["reset", "moved"]:
+		_unheard = []
 	match event["is"]:
+		"data" when _unheard != null:
+			_unheard.append(event.data)
+			_tell_unheard()
 		"data":
 			data_received.emit(event.data)
 		"value" when event.isRemoved:
@@ -233,6 +245,17 @@ func _tell(event: Dictionary) -> void:
 			moved.emit()
 		"over":
 			over.emit(event.why, event.result)
+
+
+func _tell_unheard() -> void:
+	var early: Array = _unheard
+	if data_received.get_connections():
+		_unheard = null
+		for data: Variant in early:
+			if _end.get("why") != "left":
+				data_received.emit(data)
+	elif early.size() > _UNHEARD_MAX:
+		_unheard = null
 
 
 func _tell_reset(event: Dictionary) -> void:

@@ -33,14 +33,14 @@ func test_an_account_is_kept_for_its_server_and_profile() -> void:
 	var profile := "a/test %d" % randi()
 	var account := {"player": "p", "access_token": "a", "refresh_token": "r"}
 	var store := AccountStore.new("http://one.test", profile, true)
-	store.write(account)
-	check_equal(AccountStore.new("http://one.test", profile, true).read(), account)
-	check_equal(AccountStore.new("http://two.test", profile, true).read(), {})
-	check_equal(AccountStore.new("http://one.test", profile + "!", true).read(), {})
-	store.swap({"refresh_token": "older"}, {})
-	check_equal(store.read(), account, "newer tokens stay")
+	store.put(account)
+	check_equal(AccountStore.new("http://one.test", profile, true).first(), account)
+	check_equal(AccountStore.new("http://two.test", profile, true).first(), {})
+	check_equal(AccountStore.new("http://one.test", profile + "!", true).first(), {})
+	store.swap({"player": "p", "refresh_token": "older"}, {})
+	check_equal(store.first(), account, "newer tokens stay")
 	store.swap(account, {})
-	check_equal(store.read(), {})
+	check_equal(store.first(), {})
 
 
 func test_the_lowest_free_slot_is_taken() -> void:

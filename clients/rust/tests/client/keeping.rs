@@ -47,7 +47,8 @@ async fn a_file_that_an_editor_has_saved_is_read_and_any_other_file_is_left_alon
     let file = folder.path().join("saved.json");
     let connect = || Rookery::connect(server.url()).keep(&file);
     fs::write(&file, format!("\u{feff}{:#}\r\n", json!(expired("p")))).unwrap();
-    assert_eq!(connect().guest("Ana").await.unwrap().status().account, expired("p"));
+    let resumed = connect().resume().await.unwrap().unwrap();
+    assert_eq!(resumed.status().account, expired("p"));
     fs::write(&file, r#"{"level": 7}"#).unwrap();
     let refused = connect().guest("Ana").await.unwrap_err();
     assert!(refused.message.contains("saved.json"), "{refused}");

@@ -43,7 +43,8 @@ export class PlayerAccount {
   }
 
   /**
-   * Lets the player sign in with a provider from now on. They keep their id and all their data. Rejects with `account.conflict` if that
+   * Lets the player sign in with a provider from now on. They keep their id and all their data, and are no guest any more: `game.resume`
+   * brings them back, and `game.guest` does not. Rejects with `account.conflict` if that
    * account of the provider belongs to another player. `providerToken` is as for `game.signIn`.
    */
   async link(

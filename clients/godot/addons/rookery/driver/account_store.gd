@@ -1,6 +1,10 @@
 extends RefCounted
-## Stores the account of one server and profile: in [code]user://rookery[/code], in a browser's storage, or only in
+## Stores the sign-ins of one server and profile: in [code]user://rookery[/code], in a browser's storage, or only in
 ## memory.
+##
+## There is a guest, and beside it an account with a password or a provider. Neither takes the other's place, since a
+## guest has no other way in. What is stored is the account with the guest in its field [code]aside[/code], or else the
+## guest.
 ##
 ## A refresh token is single-use, and several processes may share the file. So the file is reread on each use, and is
 ## replaced atomically. In a browser the file is used only while the storage has no entry: either the 0.4.0 add-on wrote
@@ -13,7 +17,7 @@ const _FOLDER := "user://rookery"
 
 var _path := ""
 var _browser: _BrowserStorage
-## The in-memory copy of the account, used while it is not saved in a file.
+## The in-memory copy of what is stored, used while it is not saved in a file.
 var _held := {}
 
 
@@ -24,8 +28,62 @@ func _init(place: String, profile: String, is_on_disk: bool) -> void:
 		_browser = _BrowserStorage.new(_path.get_file())
 
 
-## Returns the account, or an empty dictionary.
-func read() -> Dictionary:
+## Returns the account with a password or a provider, or else the guest, or else an empty dictionary.
+func first() -> Dictionary:
+	var all := _all()
+	return all[0] if all else {}
+
+
+func guest() -> Dictionary:
+	var guests := _all().filter(_is_guest)
+	return guests[0] if guests else {}
+
+
+func of(player: Variant) -> Dictionary:
+	var own := _all().filter(func(kept: Dictionary) -> bool: return kept.get("player") == player)
+	return own[0] if own else {}
+
+
+## Stores a sign-in in the place of the same player's, and of the other one of its kind.
+func put(account: Dictionary) -> void:
+	var all := _without(account.player).filter(
+		func(kept: Dictionary) -> bool: return _is_guest(kept) != _is_guest(account)
+	)
+	_write(all + [account] if _is_guest(account) else [account] + all)
+
+
+func remove(player: Variant) -> void:
+	if of(player):
+		_write(_without(player))
+
+
+## Replaces a stored sign-in with [code]next[/code], or removes it if that is empty, but only if it still has the tokens
+## of [code]old[/code].
+func swap(old: Dictionary, next: Dictionary) -> void:
+	if not old.get("refresh_token") or of(old.player).get("refresh_token") != old.refresh_token:
+		return
+	if next:
+		put(next)
+	else:
+		remove(old.player)
+
+
+static func _is_guest(account: Dictionary) -> bool:
+	return account.get("guest") is Dictionary
+
+
+func _without(player: Variant) -> Array:
+	return _all().filter(func(kept: Dictionary) -> bool: return kept.get("player") != player)
+
+
+func _all() -> Array:
+	var account := _read().duplicate()
+	var aside: Variant = account.get("aside")
+	account.erase("aside")
+	return ([account] if account else []) + ([aside.duplicate()] if aside is Dictionary else [])
+
+
+func _read() -> Dictionary:
 	if _held or not _path:
 		return _held
 	var text := _browser.read()
@@ -37,25 +95,26 @@ func read() -> Dictionary:
 	return {}
 
 
-## Stores an account, or deletes the stored one if [code]account[/code] is empty.
-func write(account: Dictionary) -> void:
+func _write(all: Array) -> void:
+	var item: Dictionary = all[0].duplicate() if all else {}
+	if all.size() > 1:
+		item["aside"] = all[1]
 	_held = {}
-	if _path and account and _save(account):
+	if _path and item and _save(item):
 		return
-	var kept := read()
-	_held = account
-	# Older tokens must not stay behind, since the server takes their reuse for theft. A guest's device outlasts that.
-	var is_of_use: bool = kept.get("refresh_token") == account.get("refresh_token") or kept.has("guest")
-	if kept and not (account and kept.player == account.player and is_of_use):
+	# Older tokens must not stay behind, since the server takes their reuse for theft. A guest's device outlasts that,
+	# and is worth more than an account's sign-in.
+	var is_of_use := _all().any(
+		func(kept: Dictionary) -> bool:
+			if _is_guest(kept):
+				return all.any(_is_guest)
+			return kept.get("refresh_token") == item.get("refresh_token")
+	)
+	if _read() and not is_of_use:
 		# An empty entry hides the copy of the file that another tab may have.
 		_browser.write("{}")
 		_remove_file()
-
-
-## Replaces the stored account with [code]next[/code], but only if it still has the tokens of [code]old[/code].
-func swap(old: Dictionary, next: Dictionary) -> void:
-	if old.get("refresh_token") and read().get("refresh_token") == old.refresh_token:
-		write(next)
+	_held = item
 
 
 func _remove_file() -> void:

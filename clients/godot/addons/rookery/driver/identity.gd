@@ -101,8 +101,7 @@ func reset_password(body: Dictionary) -> Dictionary:
 	var answer := await calls.post("reset", body)
 	if answer.type == "error":
 		return answer
-	if own_store.read().get("player") == answer.player:
-		own_store.write({})
+	own_store.remove(answer.player)
 	# The node may take seconds to close the session, and would then close that of the next sign-in.
 	if account.get("player") == answer.player:
 		account = {}
@@ -130,7 +129,7 @@ func close() -> void:
 
 ## Ends the session, forgets the account and revokes its tokens.
 func sign_out() -> Dictionary:
-	var old := _newest() if account else store.read()
+	var old := _newest() if account else store.first()
 	close()
 	account = {}
 	store.swap(old, {})
@@ -154,7 +153,22 @@ func _post_once(path: String, body: Dictionary) -> Dictionary:
 				_driver.reopen(account.access_token)
 			if not await _driver.waits.frame() or caller != [calls, account.get("player"), _token_source]:
 				return _Waits.aborted("the player or the server has changed")
-	return await calls.post(path, body, account.access_token)
+	var own_store := store
+	var player: String = account.player
+	var answer := await calls.post(path, body, account.access_token)
+	if path == "link" and body.has("provider") and answer.type != "error":
+		_end_guest(own_store, player)
+	return answer
+
+
+## Records that the player has linked a provider, and so is no guest.
+func _end_guest(own_store: _AccountStore, player: String) -> void:
+	var kept := own_store.of(player)
+	if kept.erase("guest"):
+		own_store.put(kept)
+	if account.get("player") == player:
+		account = account.duplicate()
+		account.erase("guest")
 
 
 ## Runs a sign-in once the earlier ones have finished, and opens its session. [code]find[/code] obtains the account: it
@@ -184,7 +198,7 @@ func _open(found: Dictionary, closes: int) -> Dictionary:
 	if source.is_valid() and account.get("access_token") != found.account.access_token:
 		is_same_player = false
 	if found.get("is_new"):
-		store.write(found.account)
+		store.put(found.account)
 	# The player who plays already keeps their session and their seats.
 	var is_running := is_same_player and _driver.link != "offline" and _driver.session.link.places == calls.places
 	account = found.account
@@ -220,14 +234,13 @@ func _open(found: Dictionary, closes: int) -> Dictionary:
 
 func _find_guest(who: Dictionary) -> Dictionary:
 	_guest_name = who.get("name", "")
-	var kept := store.read()
-	if kept.get("guest") is Dictionary:
-		if not who.has("device") or kept.guest.get("device", who.device) == who.device:
-			return {"type": "answer", "account": kept}
+	var kept := store.guest()
+	if kept and (not who.has("device") or kept.guest.get("device", who.device) == who.device):
+		return {"type": "answer", "account": kept}
 	var found := await _make_guest(who)
-	var meanwhile := store.read()
+	var meanwhile := store.guest()
 	# Another tab or process has been quicker, and would lose its guest.
-	if not kept and not who.has("device") and meanwhile.get("guest") is Dictionary:
+	if not kept and not who.has("device") and meanwhile:
 		return {"type": "answer", "account": meanwhile}
 	if found.type != "error" and kept:
 		_report_replaced(kept, found.account, "other")
@@ -264,7 +277,7 @@ func _recover_guest(old: Dictionary) -> Dictionary:
 
 
 func _find_remembered() -> Dictionary:
-	var kept := store.read()
+	var kept := store.first()
 	return {"type": "answer", "account": kept} if kept else _Refusal.error("no_account", "no sign-in is remembered")
 
 
@@ -313,9 +326,9 @@ func _renew_session() -> void:
 			answer = refusal
 		if answer.type != "error" and old == account:
 			account = answer.account
-			# Another tab may have stored its own account by now.
-			if store.read().get("player", old.player) == old.player:
-				store.write(account)
+			# Another tab may have stored its own guest by now.
+			if store.guest().get("player", old.player) == old.player:
+				store.put(account)
 			_report_replaced(old, account, "gone")
 	if session != _driver.session:
 		return
@@ -361,13 +374,13 @@ func _renew() -> Dictionary:
 ## Returns the stored account if it is this player's, as another process may have renewed its tokens, or else the one in
 ## memory.
 func _newest() -> Dictionary:
-	var kept := store.read()
-	return kept if kept.get("player") == account.player else account
+	var kept := store.of(account.player)
+	return kept if kept else account
 
 
 func _update(changed: Dictionary) -> void:
-	if store.read().get("player") == changed.player:
-		store.write(changed)
+	if store.of(changed.player):
+		store.put(changed)
 	account = changed
 
 
@@ -382,8 +395,8 @@ func _hear_link(state: String, why: Dictionary) -> void:
 func _report_replaced(previous: Dictionary, next: Dictionary, why: String) -> void:
 	if previous.player != next.player:
 		var details := {"previous": previous.player, "player": next.player, "why": why}
-		var cause := "the server does not know it" if why == "gone" else "it was another kind of account"
-		_driver.report(_Refusal.make("account_replaced", "a new guest replaces the stored account: " + cause, details))
+		var cause := "the server does not know it" if why == "gone" else "it was of another device"
+		_driver.report(_Refusal.make("account_replaced", "a new guest replaces the stored one: " + cause, details))
 
 
 static func _account_of(answer: Dictionary, known: Dictionary) -> Dictionary:
