@@ -6,6 +6,8 @@
 #nullable enable
 
 using System;
+using System.Collections.Generic;
+using System.IO;
 
 namespace Rookery
 {
@@ -17,6 +19,9 @@ namespace Rookery
         private Action<Exception>? failed;
         // What the store does not have.
         private (Identity? Account, Identity? Guest)? held;
+        private bool wasRead;
+        // Why the store could not be read at first. It may hold a guest, so this client never writes to it.
+        private Exception? unreadable;
 
         /// <summary>Creates the store. <paramref name="failed"/> is called the first time that a guest cannot be stored.</summary>
         public AccountStore(ITokenStore? store, string key, Action<Exception> failed) => (this.store, this.key, this.failed) = (store, key, failed);
@@ -63,14 +68,14 @@ namespace Rookery
         {
             held = next;
             if (store is null) return;
-            if (!(Save(next.Account, next.Guest) is { } error))
+            if (!((unreadable ?? Save(next.Account, next.Guest)) is { } error))
             {
                 held = null;
                 return;
             }
             // An account's older tokens must not stay behind, since the server takes their reuse for theft. A guest's stay valid.
             var (account, guest) = Load();
-            if (account != null || next.Guest is null) Save(null, next.Guest is null ? null : guest);
+            if (unreadable is null && (account != null || next.Guest is null)) Save(null, next.Guest is null ? null : guest);
             if (next.Guest is null || next.Guest.Player == guest?.Player) return;
             failed?.Invoke(error);
             failed = null;
@@ -80,7 +85,7 @@ namespace Rookery
         {
             try
             {
-                var stored = Json.Parse(store?.Load(key) ?? "null");
+                var stored = Json.Parse(LoadText() ?? "null");
                 var first = Identity.Read(stored);
                 return first?.Guest is null ? (first, Identity.Read(stored["aside"])) : (null, first);
             }
@@ -89,6 +94,26 @@ namespace Rookery
                 // A store that is damaged or cannot be read has no account.
                 return (null, null);
             }
+        }
+
+        private string? LoadText()
+        {
+            if (unreadable != null) return null;
+            string? text = null;
+            try
+            {
+                text = store?.Load(key);
+            }
+            catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException or KeyNotFoundException)
+            {
+                // Nothing has been stored yet.
+            }
+            catch (Exception error) when (!wasRead)
+            {
+                unreadable = error;
+            }
+            wasRead = true;
+            return text;
         }
 
         private Exception? Save(Identity? account, Identity? guest)

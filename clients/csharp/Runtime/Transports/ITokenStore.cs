@@ -6,7 +6,7 @@ namespace Rookery
 {
     /// <summary>
     /// Persistent storage for account tokens: one string per key. The strings are secret, since anyone who has one can play as
-    /// the player. If a method throws, the sign-in lasts only as long as the client object.
+    /// the player. If a method throws, the sign-in lasts only as long as the client object, and what is stored stays.
     /// </summary>
     public interface ITokenStore
     {

@@ -64,6 +64,19 @@ namespace Rookery.Tests.Client
         }
 
         [Test]
+        public static void AGuestIsNotOverwrittenBecauseTheStoreCouldNotBeReadForAMoment()
+        {
+            var rig = new Rig(new FakeStore { Text = Rig.Online().Store.Text, Throws = true });
+            rig.Client.SignInAsGuestAsync();
+            rig.Respond(Rig.Tokens("p2", 7));
+            rig.Open();
+            rig.Store.Throws = false;
+            rig.ExpireToken();
+            rig.Respond(Rig.Tokens("p2", 8));
+            Check.Equal(("r7", "r1"), (rig.Call.Body["refresh_token"].AsString(), rig.Store.RefreshToken));
+        }
+
+        [Test]
         public static void RenewalUsesTheStoredTokenAndStoresTheNext()
         {
             var rig = Rig.Online();
