@@ -24,9 +24,18 @@ const NODE: &str = "assert async_hooks buffer child_process cluster console cons
     fs http http2 https inspector module net os path perf_hooks process punycode querystring readline repl stream string_decoder sys \
     timers tls trace_events tty url util v8 vm wasi worker_threads zlib";
 
-const OWN_EXTENSIONS: [&str; 7] = ["ts", "js", "mts", "mjs", "cts", "cjs", "json"];
+/// The file extensions to try in a project, first those of `tsc` in its order. JSX is found only to be refused by its name.
+const OWN_EXTENSIONS: [&str; 9] = ["ts", "tsx", "js", "jsx", "mts", "mjs", "cts", "cjs", "json"];
 /// The file extensions to try in an installed package, JavaScript first. A package may ship its sources beside the compiled files.
-const INSTALLED_EXTENSIONS: [&str; 7] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts"];
+const INSTALLED_EXTENSIONS: [&str; 9] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts", "tsx", "jsx"];
+
+/// The extensions of the sources that `tsc` takes, in this order, for an import with an extension of JavaScript.
+const SOURCES: [(&str, &[&str]); 4] = [
+    ("js", &["ts", "tsx"]),
+    ("jsx", &["tsx", "ts"]),
+    ("mjs", &["mts"]),
+    ("cjs", &["cts"]),
+];
 
 /// The kind of reference that is being resolved. It selects the conditions, the `package.json` fields and the file extensions that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,13 +171,7 @@ impl<'f> Resolver<'f> {
     fn as_written(&mut self, path: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
         match specifier.rsplit('/').next() {
             Some("" | "." | "..") => self.directory(path, verb),
-            Some(_) | None => Ok(self.file_or_directory(path, verb)?.or_else(|| {
-                // JSX is found only to be refused by its name.
-                let mut candidates = ["tsx", "jsx"]
-                    .map(|extension| path.with_added_extension(extension))
-                    .into_iter();
-                candidates.find(|file| self.files.look_for(file).is_some())
-            })),
+            Some(_) | None => self.file_or_directory(path, verb),
         }
     }
 
@@ -362,21 +365,29 @@ impl<'f> Resolver<'f> {
             .map_or_else(|| self.directory(path, verb), |file| Ok(Some(file)))
     }
 
-    /// Finds the file for `path`. The extension may be missing, or be the JavaScript extension that a TypeScript file compiles to.
+    /// Finds the file for `path`. The extension may be missing, or be the JavaScript extension that a TypeScript file compiles to. In a
+    /// project the source wins, as in `tsc`: a compiled file beside it may be old.
     fn file(&mut self, path: &Path, verb: Verb) -> Option<PathBuf> {
-        let extensions = if verb == Verb::Extend {
-            &["json"][..]
-        } else if is_installed(&self.files.name(path)) {
-            &INSTALLED_EXTENSIONS
-        } else {
-            &OWN_EXTENSIONS
+        let is_own = verb != Verb::Extend && !is_installed(&self.files.name(path));
+        let extensions = match verb {
+            Verb::Extend => &["json"][..],
+            Verb::Import | Verb::Require if is_own => &OWN_EXTENSIONS,
+            Verb::Import | Verb::Require => &INSTALLED_EXTENSIONS,
         };
-        let compiled = [("js", "ts"), ("mjs", "mts"), ("cjs", "cts")]
-            .into_iter()
-            .find(|(js, _)| has_extension(path, &[js]));
-        let mut candidates = std::iter::once(path.to_owned())
-            .chain(extensions.iter().map(|extension| path.with_added_extension(extension)))
-            .chain(compiled.map(|(_, ts)| path.with_extension(ts)));
+        let sources = SOURCES.iter().filter(|(js, _)| has_extension(path, &[js]));
+        let sources = Vec::from_iter(
+            sources
+                .flat_map(|(_, sources)| *sources)
+                .map(|ts| path.with_extension(ts)),
+        );
+        let completed = Vec::from_iter(extensions.iter().map(|extension| path.with_added_extension(extension)));
+        let exact = vec![path.to_owned()];
+        let order = match is_own {
+            true if path.extension().is_none() => [sources, completed, exact],
+            true => [sources, exact, completed],
+            false => [exact, completed, sources],
+        };
+        let mut candidates = order.into_iter().flatten();
         candidates
             .clone()
             .find(|file| self.files.look_for(file).is_some())

@@ -23,6 +23,27 @@ fn resolved(specifier: &str, files: &[(&str, &str)]) -> String {
 }
 
 #[test]
+fn a_source_wins_over_what_was_compiled_from_it_except_in_an_installed_package() {
+    for (specifier, wanted, other) in [
+        ("./rules.js", "src/rules.ts", "src/rules.js"),
+        ("./rules.js", "src/rules.tsx", "src/rules.js"),
+        ("./rules.jsx", "src/rules.tsx", "src/rules.jsx"),
+        ("./rules.mjs", "src/rules.mts", "src/rules.mjs"),
+        ("./rules.cjs", "src/rules.cts", "src/rules.cjs"),
+        ("./rules.mjs", "src/rules.mjs", "src/rules.ts"),
+        ("./rules", "src/rules.ts", "src/rules.js"),
+        ("./rules", "src/rules.tsx", "src/rules.js"),
+        ("./rules", "src/rules.ts", "src/rules"),
+        ("./rules.json", "src/rules.json", "src/rules.json.ts"),
+        ("~/rules.js", "a/rules.ts", "a/rules.js"),
+        ("p/rules.js", "node_modules/p/rules.js", "node_modules/p/rules.ts"),
+    ] {
+        let files = [(wanted, ""), (other, ""), ("tsconfig.json", "{@a}")];
+        assert_eq!(resolved(specifier, &files), wanted, "{specifier}");
+    }
+}
+
+#[test]
 fn extends_finds_the_file_that_tsc_finds() {
     for (extends, manifest) in [
         (r#""p/game""#, r#"{"exports": {"./game": "./c/b.json"}}"#),
