@@ -101,7 +101,7 @@ async function online({ stage, shop, out }) {
     const said = await shop.run("cd eights && npm test && npm run check && npm run build -- --base /game/");
     expect(said.includes("10 passed"), said);
     const assets = readdirSync(path.join(shop.dir, "eights/dist/assets"));
-    expect(assets.length > 0 && assets.every((file) => /-[0-9a-f]{16}\.(js|css)$/.test(file)), String(assets));
+    expect(assets.length > 0 && assets.every((file) => /-[0-9a-f]{16}\.immutable\.(js|css)$/.test(file)), String(assets));
   });
   const webhooks = [];
   const studio = createServer(async (request, response) => {
@@ -190,6 +190,11 @@ async function online({ stage, shop, out }) {
     const hand = String(await cardsIn(rook.page, ".hand"));
     const hasHand = (tab) => eventually(`${tab.name} has the hand`, async () => String(await cardsIn(tab.page, ".hand")) === hand);
     expired.add(token);
+    // With a server on this machine the client tells tabs apart by a lock. Without that lock they are one player, as they are online.
+    await rook.page.context().addInitScript(() => {
+      const request = navigator.locks.request.bind(navigator.locks);
+      navigator.locks.request = (name, ...rest) => request(name.includes(" slot ") ? crypto.randomUUID() : name, ...rest);
+    });
     const second = await stage.take("Rook's second tab", await rook.page.context().newPage(), Visitor).open(rook.page.url());
     rooks.push(second);
     await hasHand(second);

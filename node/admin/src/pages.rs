@@ -28,10 +28,10 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Bytes;
 use axum::http::header::{
-    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH,
-    REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_MATCH,
+    IF_NONE_MATCH, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use base64::Engine as _;
@@ -135,7 +135,8 @@ fn routes_under(policy: HeaderValue, files: &'static [File]) -> Router {
 async fn serve(served: &Served, headers: &HeaderMap) -> Response {
     let Served { file, hash, .. } = served;
     let text = file.text.as_bytes();
-    let is_gzipped = text.len() as u64 >= packing::COMPRESSED_FROM_BYTES && wants_gzip(headers);
+    let is_gzipped =
+        text.len() as u64 >= packing::COMPRESSED_FROM_BYTES && wants_gzip(headers) && !headers.contains_key(IF_MATCH);
     let (tag, weak) = match is_gzipped {
         true => (format!("\"{hash}-gzip\""), "W/"),
         false => (format!("\"{hash}\""), ""),
@@ -149,6 +150,9 @@ async fn serve(served: &Served, headers: &HeaderMap) -> Response {
         (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
         (REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
     ];
+    if !is_wanted(headers, Some(&tag)) {
+        return answer::changed();
+    }
     if is_known(headers, &tag) {
         return (StatusCode::NOT_MODIFIED, common).into_response();
     }
@@ -177,13 +181,22 @@ fn accepted(headers: &HeaderMap) -> Accepted {
 
 /// Whether the browser already has this version (RFC 9110, 13.1.2: weak comparison, `*` matches anything).
 fn is_known(headers: &HeaderMap, tag: &str) -> bool {
-    headers
-        .get_all(IF_NONE_MATCH)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|list| list.split(','))
-        .map(str::trim)
-        .any(|one| one == "*" || one.strip_prefix("W/").unwrap_or(one) == tag)
+    tags(headers, IF_NONE_MATCH).any(|one| one == "*" || one.strip_prefix("W/").unwrap_or(one) == tag)
+}
+
+/// Whether `If-Match` allows the version with this strong tag, or one with a weak tag (RFC 9110, 13.1.1). It is evaluated first.
+///
+/// No file has a date of modification, so `If-Unmodified-Since` and `If-Modified-Since` are ignored, as 13.1.3 and 13.1.4 require.
+fn is_wanted(headers: &HeaderMap, strong_tag: Option<&str>) -> bool {
+    !headers.contains_key(IF_MATCH) || tags(headers, IF_MATCH).any(|one| one == "*" || Some(one) == strong_tag)
+}
+
+fn tags(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let lists = headers
+        .get_all(name)
+        .into_iter()
+        .filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).map(str::trim)
 }
 
 /// Fails unless the disk that holds `dir` has room for `len` more bytes besides its reserve. Blocks.

@@ -17,8 +17,11 @@ use rookery_protocol::error::Refusal;
 /// The response header that tells a game's page that a node is serving it, so that players can connect under the same path.
 pub const SERVED_BY_NODE: &str = "rookery-page";
 
-/// The fewest hexadecimal digits for part of a file name to count as a content hash. Words and dates can look like shorter hashes.
+/// The fewest hexadecimal digits of the hash in the name of an [immutable](is_immutable) file.
 pub const HASH_DIGITS: usize = 16;
+
+/// What stands between the hash and the extension in the name of an [immutable](is_immutable) file.
+pub const IMMUTABLE: &str = ".immutable";
 
 /// The file that is served for a folder's path.
 pub(super) const INDEX: &str = "index.html";
@@ -66,20 +69,13 @@ pub(super) fn into_folder(uri: &Uri) -> Response {
     Redirect::temporary(&format!("./{name}/{query}")).into_response()
 }
 
-/// Whether the last part of a path [is hashed](is_hashed).
-pub(super) fn has_hashed_name(path: &str) -> bool {
-    is_hashed(path.rsplit('/').next().unwrap_or(path))
-}
-
-/// Whether a file's name has the hash of its content, as `main-0f3a9c1b5d7e2468.js` has.
-pub(crate) fn is_hashed(name: &str) -> bool {
-    let is_hash = |word: &str| {
-        word.len() >= HASH_DIGITS
-            && word.bytes().all(|byte| byte.is_ascii_hexdigit())
-            && !word.bytes().all(|byte| byte.is_ascii_digit())
-    };
-    let stem = name.rsplit_once('.').map_or(name, |(stem, _)| stem);
-    stem.rsplit(['-', '.']).next().is_some_and(is_hash)
+/// Whether a file's name declares that its content never changes, as `main-0f3a9c1b5d7e2468.immutable.js` does. Digits alone declare
+/// nothing: they may be the id of a level, or of an asset that is built again.
+pub(super) fn is_immutable(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let stem = name.rsplit_once('.').and_then(|(stem, _)| stem.strip_suffix(IMMUTABLE));
+    let hash = stem.and_then(|stem| stem.rsplit(['-', '.']).next());
+    hash.is_some_and(|hash| hash.len() >= HASH_DIGITS && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
 /// The `Content-Type` of a file.
@@ -113,6 +109,11 @@ pub(super) fn unavailable(why: &'static str) -> Response {
         Json(Refusal::new(ErrorCode::Unavailable, why)),
     )
         .into_response()
+}
+
+/// The 412 response for a client that has asked for another version of the file, as Firefox does when it resumes a download.
+pub(super) fn changed() -> Response {
+    (StatusCode::PRECONDITION_FAILED, [(CACHE_CONTROL, NOT_STORED)]).into_response()
 }
 
 /// The 404 response, the same as from a node that serves no page. It is not cached: during a deploy another node may have the file.

@@ -20,8 +20,8 @@ use rookery_platform::paths;
 use tracing::warn;
 use unicode_normalization::UnicodeNormalization;
 
-use super::answer::{FOR_GOOD, REVALIDATED, has_hashed_name, into_folder, not_found, requested, vary_by};
-pub use super::answer::{HASH_DIGITS, SERVED_BY_NODE, content_type};
+use super::answer::{FOR_GOOD, REVALIDATED, into_folder, is_immutable, not_found, requested, vary_by};
+pub use super::answer::{HASH_DIGITS, IMMUTABLE, SERVED_BY_NODE, content_type};
 use super::content::{Content, Origin};
 use super::copies::Copies;
 use super::fallback::Fallback;
@@ -100,7 +100,7 @@ async fn serve(State(folder): State<Arc<Folder>>, request: Parts) -> Response {
     let Some(path) = requested(&request.method, &request.uri) else {
         return not_found();
     };
-    let caching = if has_hashed_name(&path) { FOR_GOOD } else { REVALIDATED };
+    let caching = if is_immutable(&path) { FOR_GOOD } else { REVALIDATED };
     if let Some(answer) = folder.answer(&path, caching, &request).await {
         return answer;
     }

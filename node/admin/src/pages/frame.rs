@@ -9,7 +9,7 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::header::{
     ACCEPT_ENCODING, ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, ETAG,
-    IF_NONE_MATCH, IF_RANGE, RANGE,
+    IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE,
 };
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
@@ -140,8 +140,8 @@ async fn file(routes: &Router, path: &str, headers: &HeaderMap) -> Response {
     let Ok(mut request) = Request::get(format!("/{path}")).body(Body::empty()) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let passed =
-        [ACCEPT_ENCODING, IF_NONE_MATCH, IF_RANGE, RANGE].map(|name| Some((name.clone(), headers.get(name)?.clone())));
+    let passed = [ACCEPT_ENCODING, IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE]
+        .map(|name| Some((name.clone(), headers.get(name)?.clone())));
     request.headers_mut().extend(passed.into_iter().flatten());
     let Ok(mut answer) = routes.clone().oneshot(request).await;
     let all = std::mem::take(answer.headers_mut());

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::http::header::{
-    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, VARY,
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_MATCH, VARY,
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, Method, StatusCode};
@@ -25,7 +25,7 @@ use super::answer::{self, NOT_STORED, SERVED_BY_NODE};
 use super::content::{Content, Origin};
 use super::copies::{Copies, Found};
 use super::packing::{self, MARK_WITHIN_BYTES, Packing, Plan};
-use super::{accepted, is_known};
+use super::{accepted, is_known, is_wanted};
 
 /// How long after a compression has started requests still wait for it. Later requests get the stored bytes at once.
 const COMPRESSED_WITHIN: Duration = Duration::from_secs(1);
@@ -62,6 +62,9 @@ impl PageFile<'_> {
                 "this node has not recoded the file for clients that lack its encoding",
             ));
         };
+        if !is_wanted(headers, (!variant.is_copy).then(|| self.tag(&variant)).as_deref()) {
+            return Ok(answer::changed());
+        }
         let (head, part) = self.head(&variant, content.len, headers);
         let mut rest = content.read(if method == Method::HEAD { 0..0 } else { part });
         let first: Option<Bytes> = rest.try_next().await?;
@@ -90,7 +93,8 @@ impl<'a> PageFile<'a> {
             caching: self.caching,
         };
         let plain_tag = self.tag(&variant(Encoding::Identity, false));
-        let asks_range = answer::range(headers, &plain_tag, content.len).is_some();
+        // Only the stored bytes have the strong tag that both need.
+        let asks_range = answer::range(headers, &plain_tag, content.len).is_some() || headers.contains_key(IF_MATCH);
         let (from, to, within) = match packing.plan(accepted(headers), asks_range) {
             Plan::Stored(encoding) => return Ok(Some((variant(encoding, false), content))),
             Plan::Compressed(to) => (Encoding::Identity, to, COMPRESSED_WITHIN),

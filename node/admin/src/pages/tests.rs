@@ -66,6 +66,7 @@ async fn a_browser_that_has_the_file_is_not_sent_it_again() {
     }
     let (status, _, _) = fetch("GET /app.js HTTP/1.1\r\nif-none-match: \"other\"").await;
     assert_eq!(status, 200);
+    assert_eq!(fetch("GET /app.js HTTP/1.1\r\nif-match: \"other\"").await.0, 412);
 }
 
 #[tokio::test]

@@ -60,7 +60,7 @@ impl Site {
 /// changes.
 pub(super) fn files_of(version: &str) -> [String; 3] {
     [
-        format!("/main-a{version:0>15}.js"),
+        format!("/main-a{version:0>15}.immutable.js"),
         format!("/assets/index-Bx_{version:0>5}.js"),
         "/level.json".into(),
     ]

@@ -8,9 +8,9 @@ use rookery_releases::manifest::Blob;
 use rookery_releases::{Release, Retained};
 
 use super::pin::{Purpose, ReleaseId};
-use crate::pages::answer::{FOR_GOOD, INDEX, PRIVATE, REVALIDATED, has_hashed_name};
+use crate::pages::answer::{FOR_GOOD, INDEX, PRIVATE, REVALIDATED, is_immutable};
 
-/// How many files of a page are checked for content-hashed names, which make the release cookie unnecessary. A page with more files always
+/// How many files of a page are checked for immutable names, which make the release cookie unnecessary. A page with more files always
 /// gets the cookie, which keeps a request cheap.
 const NAMES_SCANNED_MAX: usize = 256;
 
@@ -78,9 +78,9 @@ impl Wanted<'_> {
     pub(super) fn needs_unknown_release(&self, retained: &Retained, choice: &Choice<'_>) -> bool {
         let is_pin_unknown = self.pin.is_some() && self.pinned(retained).is_none();
         match choice {
-            Choice::Missing => is_pin_unknown || has_hashed_name(self.path),
+            Choice::Missing => is_pin_unknown || is_immutable(self.path),
             Choice::File(_) | Choice::Folder => {
-                is_pin_unknown && self.purpose == Purpose::Load && !has_hashed_name(self.path)
+                is_pin_unknown && self.purpose == Purpose::Load && !is_immutable(self.path)
             }
         }
     }
@@ -94,7 +94,7 @@ impl Wanted<'_> {
         let is_fallback = path != self.path;
         let (path, blob) = release.file(path)?;
         let has_changing_files =
-            || files.len() > NAMES_SCANNED_MAX || files.keys().any(|other| other != path && !has_hashed_name(other));
+            || files.len() > NAMES_SCANNED_MAX || files.keys().any(|other| other != path && !is_immutable(other));
         let moves = match self.purpose {
             Purpose::Open => true,
             Purpose::Worker => self.pinned(retained).and_then(|old| old.manifest.files.get(path)) != Some(blob),
@@ -109,7 +109,7 @@ impl Wanted<'_> {
             .and_then(|active| active.manifest.files.get(path));
         let caching = if pins {
             PRIVATE
-        } else if self.purpose == Purpose::Exact || has_hashed_name(path) && !is_fallback {
+        } else if self.purpose == Purpose::Exact || is_immutable(path) && !is_fallback {
             FOR_GOOD
         } else if current == Some(blob) {
             REVALIDATED

@@ -5,8 +5,10 @@ use rookery_releases::manifest::Manifest;
 use super::*;
 use crate::pages::answer::{FOR_GOOD, PRIVATE, REVALIDATED};
 
+const LEVEL: &str = "levels/65f1c2a9e4b0d83a7c19f2de.json";
+
 fn script(number: u64) -> String {
-    format!("main-a{number:015}.js")
+    format!("main-a{number:015}.immutable.js")
 }
 
 fn release(number: u64, others: &[&str]) -> Release {
@@ -46,7 +48,7 @@ fn each_request_gets_the_release_of_its_page_and_shared_caches_only_the_active_o
     let first = release(1, &["level.json", "gone.html", "robots.txt"]);
     let old = Some(ReleaseId::of(&first));
     activate(&mut retained, first);
-    activate(&mut retained, release(2, &["level.json", "new.png"]));
+    activate(&mut retained, release(2, &["level.json", "new.png", LEVEL]));
     let new = retained.active.as_ref().map(ReleaseId::of);
     let frame = Wanted {
         path: "help",
@@ -61,6 +63,7 @@ fn each_request_gets_the_release_of_its_page_and_shared_caches_only_the_active_o
         (Inspect, INDEX, old, Some((2, REVALIDATED, false))),
         (Load, "level.json", old, Some((1, PRIVATE, false))),
         (Load, "level.json", None, Some((2, REVALIDATED, false))),
+        (Load, LEVEL, None, Some((2, REVALIDATED, false))),
         (Load, &script(1), None, Some((1, FOR_GOOD, false))),
         (Load, "gone.html", None, Some((1, PRIVATE, false))),
         (Open, "gone.html", old, Some((1, PRIVATE, true))),

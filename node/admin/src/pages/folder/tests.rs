@@ -3,10 +3,9 @@ use std::os::unix::fs::symlink;
 use tempfile::TempDir;
 
 use super::*;
-use crate::pages::answer::is_hashed;
 use crate::pages::tests::{fetch_from, header};
 
-const SCRIPT: &str = "main-0f3a9c1b5d7e2468.js";
+const SCRIPT: &str = "main-0f3a9c1b5d7e2468.immutable.js";
 
 /// A folder `dist`, with a secret beside it.
 fn project() -> TempDir {
@@ -37,7 +36,7 @@ async fn get(project: &TempDir, path: &str, more: &str) -> (u16, Vec<(String, St
 }
 
 #[tokio::test]
-async fn hashed_files_are_cached_for_good_and_others_are_revalidated() {
+async fn immutable_files_are_cached_for_good_and_others_are_revalidated() {
     let project = project();
     let (status, headers, body) = get(&project, &format!("/{SCRIPT}"), "").await;
     assert_eq!((status, body.as_str()), (200, "play()"));
@@ -61,18 +60,57 @@ async fn hashed_files_are_cached_for_good_and_others_are_revalidated() {
     assert_eq!(get(&project, "/", &known).await.2, "<p>next");
 }
 
-#[test]
-fn words_and_dates_are_no_hashes() {
-    for name in [SCRIPT, "app.0f3a9c1b5d7e24680f3a.css"] {
-        assert!(is_hashed(name), "{name}");
-    }
+#[tokio::test]
+async fn no_file_is_cached_for_good_unless_its_name_says_so() {
+    let project = project();
     for name in [
-        "card-backside.png",
-        "face-deadbeef.png",
-        "shot-2030010112000000.png",
-        "index.html",
+        "65f1c2a9e4b0d83a7c19f2de.json",
+        "main-0f3a9c1b5d7e2468.js",
+        "store.immutable.js",
+        &format!("{SCRIPT}.map"),
     ] {
-        assert!(!is_hashed(name), "{name}");
+        std::fs::write(project.path().join("dist").join(name), "").unwrap();
+        let (_, headers, _) = get(&project, &format!("/{name}"), "").await;
+        assert_eq!(header(&headers, "cache-control"), "no-cache", "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_download_is_resumed_only_from_the_version_that_it_began_with() {
+    let project = project();
+    std::fs::write(project.path().join("dist/big.json"), "0".repeat(5_000)).unwrap();
+    for path in ["/a%20b.ogg", "/big.json"] {
+        let tag = header(&get(&project, path, "").await.1, "etag").to_owned();
+        for (conditions, expected) in [
+            ("range: bytes=2-|if-match: \"old\"", 412),
+            ("range: bytes=9000-|if-match: \"old\"", 412),
+            ("range: bytes=2-|if-match: W/TAG", 412),
+            ("range: bytes=2-|if-match: \"old\", TAG", 206),
+            ("range: bytes=2-|if-match: *", 206),
+            ("if-match: TAG", 200),
+            ("if-match: \"old\"|if-none-match: TAG", 412),
+            ("if-match: TAG|if-none-match: TAG", 304),
+            // A file has no date of modification, so that of a client validates nothing.
+            (
+                "range: bytes=2-|if-range: Sat, 01 Jan 2000 00:00:00 GMT|accept-encoding: gzip;q=0",
+                200,
+            ),
+        ] {
+            let encodings = if conditions.contains("gzip") {
+                ""
+            } else {
+                "|accept-encoding: gzip"
+            };
+            let more = format!("|{conditions}{encodings}")
+                .replace('|', "\r\n")
+                .replace("TAG", &tag);
+            let (status, _, body) = get(&project, path, &more).await;
+            assert_eq!(
+                (status, body.is_empty()),
+                (expected, expected > 300),
+                "{path} {conditions}"
+            );
+        }
     }
 }
 

@@ -1,12 +1,12 @@
-//! Writes a web page as static files for a web server. Scripts and style sheets get a hash in their names, so that browsers may cache them
-//! forever and never mix two versions. Pictures and other files keep their names, since scripts may compute those.
+//! Writes a web page as static files for a web server. Scripts and style sheets get a hash and `.immutable` in their names, so that
+//! browsers may cache them forever and never mix two versions. Other files keep their names, since scripts may compute those.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::Context;
 use ring::digest::{self, SHA256};
-use rookery_admin::pages::folder::HASH_DIGITS;
+use rookery_admin::pages::folder::{HASH_DIGITS, IMMUTABLE};
 use rookery_config::text;
 use rookery_script::Project;
 
@@ -54,7 +54,10 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
         .partition(|file| is_a(file, &["html"]));
     for sheet in others.iter().filter(|file| is_a(file, &["css"])) {
         let (stem, kind) = sheet.split_at(sheet.len() - ".css".len());
-        renamed.insert(sheet.clone(), format!("{stem}-{}{kind}", hash([&read(sheet)?[..]])));
+        renamed.insert(
+            sheet.clone(),
+            format!("{stem}-{}{IMMUTABLE}{kind}", hash([&read(sheet)?[..]])),
+        );
     }
     let (mut linked, mut pages) = (BTreeSet::new(), Vec::new());
     for file in documents {
@@ -147,7 +150,7 @@ fn scripts(site: &Site, sources: Sources) -> (BTreeMap<String, String>, Renamed)
         };
         renamed.insert(
             (*name).into(),
-            format!("{stem}-{}.js", hash([name.as_bytes(), version.as_bytes()])),
+            format!("{stem}-{}{IMMUTABLE}.js", hash([name.as_bytes(), version.as_bytes()])),
         );
     }
     let reimport = |piece: &str| {
