@@ -88,6 +88,9 @@ pub enum Outage {
         #[source]
         cause: Arc<std::io::Error>,
     },
+    /// A server at a public address has failed the verification of TLS, and was sent no password. The text has the URL to write.
+    #[error("{0}")]
+    Unverified(String),
     #[error("the store was closed")]
     Closed,
 }

@@ -88,3 +88,54 @@ async fn nodes_on_machines_with_ipv6_alone_meet() {
     }
     all_meet(&network, "[::]", ["[fd77::1]:7701", "[fd77::2]:7701"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs namespaces, node"]
+async fn a_database_at_a_public_address_gets_no_password_without_verified_tls() {
+    /// A server that declines TLS, asks for the password in the clear, and prints what it gets.
+    const SERVER: &str = r"net.createServer((client) => client.on('error', () => {}).on('data', (bytes) => {
+        if (bytes[0] === 0x70) console.error(String(bytes)), client.end();
+        else client.write(bytes.length === 8 ? 'N' : 'R\0\0\0\x08\0\0\0\x03');
+    })).listen(5432, '0.0.0.0', () => console.error('listening'))";
+    let (network, dir, heard) = (Namespaces::start(1), tempfile::tempdir().unwrap(), Lines::default());
+    let added = at(&network, 0, "ip")
+        .args("address add 203.0.113.5/32 dev lo".split(' '))
+        .status();
+    assert!(added.unwrap().success());
+    let _server = Running::new(
+        at(&network, 0, "node")
+            .args(["-e", SERVER])
+            .stderr(heard.stream())
+            .spawn()
+            .unwrap(),
+    );
+    eventually("the server listens", async || heard.text().contains("listening")).await;
+    let run = |line: &str, url: &str| {
+        let mut command = at(&network, 0, rookery_binary());
+        command
+            .args(line.split(' '))
+            .current_dir(dir.path())
+            .env_remove("PGSSLMODE");
+        command
+            .env("ROOKERY_STORE__URL", format!("postgres://rook:{url}"))
+            .env("ROOKERY_STORE__WAIT", "1s");
+        let output = command.output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    for (line, place, with) in [
+        ("node", "203.0.113.5/db", '?'),
+        ("store migrate", "localhost/db?hostaddr=203.0.113.5", '&'),
+        // The resolver makes 203.0.113.5 of this name.
+        ("doctor", "3405803781/db", '?'),
+        ("doctor", "10.77.0.1:1,203.0.113.5/db", '?'),
+    ] {
+        let said = run(line, &format!("hunter2@{place}"));
+        let advice = format!("@{place}{with}sslmode=disable (upgrade step \"database tls\")");
+        assert!(said.contains(&advice) && !said.contains("hunter2"), "{line}: {said}");
+    }
+    for url in ["private@10.77.0.1/db", "chosen@203.0.113.5/db?sslmode=disable"] {
+        run("doctor", url);
+        eventually(url, async || heard.text().contains(url.split('@').next().unwrap())).await;
+    }
+    assert!(!heard.text().contains("hunter2"));
+}

@@ -47,6 +47,9 @@ pub(super) fn advice(cause: &Outage) -> Advice {
                  (store.connections each): raise the one, lower the other, or use transaction mode",
             );
         }
+        Outage::Unverified(_) => {
+            return fix("a database at a public address needs verified TLS, unless store.url has an sslmode");
+        }
         Outage::Late { .. } | Outage::Locked(_) | Outage::File { .. } | Outage::Closed => return retry(GENERAL),
     };
     if let Some(error) = tls_error(error) {
@@ -124,7 +127,7 @@ fn of_tls(error: &rustls::Error) -> Advice {
 }
 
 /// Extracts the underlying rustls error from a sqlx error, if it has one.
-fn tls_error(error: &sqlx::Error) -> Option<&rustls::Error> {
+pub(super) fn tls_error(error: &sqlx::Error) -> Option<&rustls::Error> {
     match error {
         sqlx::Error::Io(error) => error.get_ref()?.downcast_ref(),
         sqlx::Error::Tls(error) => error.downcast_ref(),

@@ -5,6 +5,7 @@
 
 mod addresses;
 pub(super) mod pooler;
+mod public;
 pub(super) mod target;
 
 use std::time::Duration;

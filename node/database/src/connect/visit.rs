@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use futures_util::future::join_all;
 use rookery_boxed::boxed;
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, Connection, PgConnection};
 
 use super::advice::advice;
-use super::{Place, postgres, sqlite_unreachable};
+use super::{Place, Target, postgres, sqlite_unreachable};
 use crate::error::{Outage, StoreError};
 use crate::gate::Gate;
 use crate::migrate;
@@ -35,6 +36,9 @@ const NOW: &str = "select (extract(epoch from clock_timestamp()) * 1000)::bigint
 
 /// How many times the server's clock is read. The reading with the fastest answer is used.
 const READINGS: usize = 3;
+
+/// How long the hosts of a list get for their TLS handshakes. It must leave time for the other checks.
+const EACH_HOST_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// A read-only look at a database, for `rookery doctor`.
 pub struct Visit(Visited);
@@ -66,6 +70,12 @@ impl Visit {
             Place::Sqlite(path) => return Ok(Self(Visited::Sqlite(path))),
             Place::Postgres { targets, needs_writes } => (targets, needs_writes),
         };
+        if targets.len() > 1 {
+            join_all(targets.iter().map(check_verified))
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
+        }
         let (place, hosts) = (postgres::place_of(&targets), Hosts::new(targets, needs_writes));
         let gate = Gate::default();
         let reached = tokio::time::timeout(within, hosts.reach(Sessions::Pooled, &gate, Duration::ZERO)).await;
@@ -154,6 +164,21 @@ impl Visit {
             let _ = connection.close().await;
         }
     }
+}
+
+/// Fails if a host of a list would be refused for its TLS. A node meets that refusal only when it needs the host, as in a failover.
+async fn check_verified(target: &Target) -> Result<(), StoreError> {
+    match tokio::time::timeout(EACH_HOST_WITHIN, target.connect()).await {
+        Ok(Ok(connection)) => drop(connection.close().await),
+        Ok(Err(StoreError::Unavailable {
+            cause: cause @ Outage::Unverified(_),
+        })) => {
+            let (place, remedy) = (target.place(), advice(&cause).remedy);
+            return Err(StoreError::Unreachable { place, remedy, cause });
+        }
+        Ok(Err(_)) | Err(_) => {}
+    }
+    Ok(())
 }
 
 /// Runs a query on a SQLite file without creating its write-ahead log, which even a reader normally does. If there is no log, no process

@@ -9,6 +9,7 @@ use sqlx::{ConnectOptions, Connection, PgConnection};
 use url::Url;
 
 use super::addresses::Addresses;
+use super::public::{self, is_public};
 use crate::connect::advice::is_about_encryption;
 use crate::error::StoreError;
 
@@ -46,12 +47,31 @@ pub(crate) struct Target {
     attempts: Vec<PgConnectOptions>,
     /// The connection options that the server has accepted. Later connections use no others.
     accepted: OnceLock<PgConnectOptions>,
-    /// The state for choosing among the host's IP addresses. `None` unless the host is a name that has to be resolved.
-    addresses: Option<Addresses>,
+    /// The options that replace all others at a public address. `None` if the operator has chosen a mode.
+    verified: Option<PgConnectOptions>,
+    way: Way,
+    /// The whole URL without its secrets, for messages.
+    shown: String,
+}
+
+/// How a host is reached.
+#[derive(Clone)]
+enum Way {
+    Socket,
+    Address(IpAddr),
+    /// A name that is resolved for each connection, with the state for choosing among its addresses.
+    Name(Addresses),
+}
+
+/// A connection that has failed, and whether it was to be verified because its address is public.
+struct Failure {
+    error: sqlx::Error,
+    is_public: bool,
 }
 
 impl Target {
-    pub(crate) fn of_url(url: &str) -> Result<Self, StoreError> {
+    /// Reads the URL of one host. `whole` is the URL as the operator wrote it, which may list more hosts.
+    pub(crate) fn of_url(url: &str, whole: &str) -> Result<Self, StoreError> {
         // The URL is not repeated in the error, as it may contain a password.
         let fault = |problem: String| StoreError::Url { problem };
         let mut parsed = Url::parse(url).map_err(|error| {
@@ -88,7 +108,12 @@ impl Target {
         {
             read_pem(key, path).map_err(fault)?;
         }
-        let has_address = known.iter().any(|(key, _)| key == "hostaddr") || std::env::var_os("PGHOSTADDR").is_some();
+        // The driver reads both variables, and ignores a value that it cannot parse.
+        let address = known.iter().rfind(|(key, _)| key == "hostaddr");
+        let address = address.map(|(_, address)| address.clone());
+        let address = address.or_else(|| std::env::var("PGHOSTADDR").ok());
+        let address = address.and_then(|address| address.parse::<IpAddr>().ok());
+        let has_mode = mode.is_some() || std::env::var("PGSSLMODE").is_ok_and(|mode| mode.parse::<PgSslMode>().is_ok());
         known.insert(0, ("statement-cache-capacity".into(), STATEMENTS_KEPT.into()));
         parsed.query_pairs_mut().clear().extend_pairs(known);
         let options = PgConnectOptions::from_url(&parsed).map_err(|error| {
@@ -125,7 +150,13 @@ impl Target {
         Ok(Self {
             attempts: modes.iter().map(|mode| options.clone().ssl_mode(*mode)).collect(),
             accepted: OnceLock::new(),
-            addresses: (!is_socket && !has_address && host.parse::<IpAddr>().is_err()).then(Addresses::default),
+            verified: (!has_mode).then(|| options.clone().ssl_mode(PgSslMode::VerifyFull)),
+            way: match address.or_else(|| host.parse().ok()) {
+                _ if is_socket => Way::Socket,
+                Some(address) => Way::Address(address),
+                None => Way::Name(Addresses::default()),
+            },
+            shown: rookery_config::mask(whole),
         })
     }
 
@@ -153,31 +184,62 @@ impl Target {
                     self.accepted.get_or_init(|| options.clone());
                     return Ok(connection);
                 }
+                Err(Failure { error, is_public: true }) => {
+                    return Err(public::refusal(&error, &self.shown).unwrap_or_else(|| error.into()));
+                }
                 // The server may accept the other mode. If it does not, the first refusal is the more helpful one.
-                Err(error) if is_about_encryption(&error) => refusal = refusal.or(Some(error)),
-                Err(error) => return Err(refusal.unwrap_or(error).into()),
+                Err(Failure { error, .. }) if is_about_encryption(&error) => refusal = refusal.or(Some(error)),
+                Err(Failure { error, .. }) => return Err(refusal.unwrap_or(error).into()),
             }
         }
         Err(refusal.expect("there is a way at least").into())
     }
 
-    async fn connect_with(&self, options: &PgConnectOptions) -> sqlx::Result<PgConnection> {
-        let Some(addresses) = &self.addresses else {
-            return PgConnection::connect_with(options).await;
+    async fn connect_with(&self, options: &PgConnectOptions) -> Result<PgConnection, Failure> {
+        let addresses = match &self.way {
+            Way::Socket => return self.connect_to(&[], None, options).await,
+            Way::Address(address) => return self.connect_to(&[*address], None, options).await,
+            Way::Name(addresses) => addresses,
         };
-        let found = Vec::from_iter(tokio::net::lookup_host((options.get_host(), options.get_port())).await?);
-        // The driver takes no address with a scope.
-        let has_scope = |address: &SocketAddr| matches!(address, SocketAddr::V6(address) if address.scope_id() != 0);
-        if found.is_empty() || found.iter().any(has_scope) {
-            return PgConnection::connect_with(options).await;
+        let unresolved = |error: std::io::Error| Failure {
+            error: error.into(),
+            is_public: false,
+        };
+        let found = tokio::net::lookup_host((options.get_host(), options.get_port())).await;
+        let found = Vec::from_iter(found.map_err(unresolved)?);
+        if found.is_empty() {
+            return Err(unresolved(std::io::Error::other("the host name has no address")));
         }
+        // The driver takes no address with a scope.
+        let has_scope = (found.iter()).any(|it| matches!(it, SocketAddr::V6(it) if it.scope_id() != 0));
         let found = Vec::from_iter(found.iter().map(SocketAddr::ip));
-        let connect = |address: IpAddr| {
-            let options = options.clone().hostaddr(address);
-            async move { PgConnection::connect_with(&options).await }
-        };
-        let is_answer = |error: &sqlx::Error| !matches!(error, sqlx::Error::Io(_)) || is_about_encryption(error);
+        if has_scope {
+            return self.connect_to(&found, None, options).await;
+        }
+        let connect = |address: IpAddr| async move { self.connect_to(&[address], Some(address), options).await };
+        let is_answer =
+            |Failure { error, .. }: &Failure| !matches!(error, sqlx::Error::Io(_)) || is_about_encryption(error);
         addresses.connect(&found, connect, is_answer).await
+    }
+
+    /// Connects to `chosen`, or else lets the driver find one of the `possible` addresses.
+    async fn connect_to(
+        &self,
+        possible: &[IpAddr],
+        chosen: Option<IpAddr>,
+        options: &PgConnectOptions,
+    ) -> Result<PgConnection, Failure> {
+        let verified = self.verified_at(possible);
+        let mut options = verified.unwrap_or(options).clone();
+        if let Some(address) = chosen {
+            options = options.hostaddr(address);
+        }
+        let is_public = verified.is_some();
+        (PgConnection::connect_with(&options).await).map_err(|error| Failure { error, is_public })
+    }
+
+    fn verified_at(&self, addresses: &[IpAddr]) -> Option<&PgConnectOptions> {
+        (self.verified.as_ref()).filter(|_| addresses.iter().copied().any(is_public))
     }
 }
 

@@ -1,8 +1,12 @@
 use super::*;
 
+fn target(url: &str) -> Result<Target, StoreError> {
+    Target::of_url(url, url)
+}
+
 /// The TLS modes that are tried for a URL with these parameters.
 fn attempts(parameters: &str) -> String {
-    let target = Target::of_url(&format!("postgres://rookery:secret@db.example.net/rookery{parameters}"));
+    let target = target(&format!("postgres://rookery:secret@db.example.net/rookery{parameters}"));
     let attempts = target.unwrap().attempts;
     let names: Vec<String> = attempts
         .iter()
@@ -57,7 +61,7 @@ fn a_url_that_cannot_be_used_is_refused_with_the_reason_and_without_its_password
             "holds no certificate",
         ),
     ] {
-        let refused = Target::of_url(url).map(|_| ()).unwrap_err().to_string();
+        let refused = target(url).map(|_| ()).unwrap_err().to_string();
         assert!(refused.contains(reason), "{url}: {refused}");
         assert!(!refused.contains("ter2"), "{refused}");
     }
@@ -65,7 +69,30 @@ fn a_url_that_cannot_be_used_is_refused_with_the_reason_and_without_its_password
 
 #[test]
 fn an_address_of_ipv6_is_one_that_a_certificate_may_name() {
-    let target = Target::of_url("postgres://rookery@[fd00::7]:5432/rookery").unwrap();
+    let target = target("postgres://rookery@[fd00::7]:5432/rookery").unwrap();
     assert_eq!(target.attempts[0].get_host(), "fd00::7");
     assert_eq!(target.place(), "postgres://[fd00::7]:5432");
+}
+
+#[test]
+fn a_public_address_is_verified_unless_the_url_has_a_mode() {
+    for (parameters, address, is_verified) in [
+        ("", "203.0.113.5", true),
+        ("?application_name=a", "2001:db8::5", true),
+        ("", "10.0.0.5", false),
+        ("?sslmode=prefer", "203.0.113.5", false),
+        ("?ssl-mode=disable", "203.0.113.5", false),
+    ] {
+        let target = target(&format!("postgres://rookery@db.example.net/rookery{parameters}")).unwrap();
+        let mode = target
+            .verified_at(&[address.parse().unwrap()])
+            .map(PgConnectOptions::get_ssl_mode);
+        assert_eq!(
+            matches!(mode, Some(PgSslMode::VerifyFull)),
+            is_verified,
+            "{parameters} at {address}"
+        );
+    }
+    let given = target("postgres://localhost/rookery?hostaddr=203.0.113.5").unwrap();
+    assert!(matches!(given.way, Way::Address(address) if is_public(address)));
 }
