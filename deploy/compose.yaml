@@ -1,9 +1,10 @@
-# Three nodes, PostgreSQL and Prometheus on one machine:
+# Three nodes, PostgreSQL and Prometheus on one machine. The first command makes its secrets, once; keep that file.
 #
+#     (umask 077; set -C; for name in CLUSTER_SECRET OPS_TOKEN STORE_PASSWORD; do echo "$name=$(openssl rand -hex 32)"; done > deploy/.env)
 #     docker compose -f deploy/compose.yaml up --build
 #     docker compose -f deploy/compose.yaml exec rook-1 rookery status
 #
-# Players: ws://localhost:7700/v1/ws, :7710, :7720. Change the secrets before anybody else can reach it.
+# Players: ws://localhost:7700/v1/ws, :7710, :7720.
 x-node: &node
   image: rookery
   build:
@@ -16,17 +17,17 @@ x-node: &node
     store:
       condition: service_healthy
 x-environment: &environment
-  ROOKERY_CLUSTER__SECRET: compose-only-secret-change-me-please-0123456789
+  ROOKERY_CLUSTER__SECRET: ${CLUSTER_SECRET:?make deploy/.env as the top of compose.yaml says (upgrade step "published secrets")}
   # Every node has this alias, so the name resolves to all of them.
   ROOKERY_CLUSTER__DNS: rookery:7701
-  ROOKERY_STORE__URL: postgres://rookery:compose-only@store/rookery
+  ROOKERY_STORE__URL: postgres://rookery:${STORE_PASSWORD:?}@store/rookery
   # Each node has a UDP port of its own on the host, which it advertises.
   ROOKERY_LISTEN__DATAGRAMS: 0.0.0.0:7700
   ROOKERY_LISTEN__PEER: "[::]:7701"
   ROOKERY_LISTEN__OPS: 0.0.0.0:7702
-  ROOKERY_OPS__TOKEN: compose-only-token
+  ROOKERY_OPS__TOKEN: ${OPS_TOKEN:?}
   # For `rookery status` and the like inside the container.
-  ROOKERY_OPS_TOKEN: compose-only-token
+  ROOKERY_OPS_TOKEN: ${OPS_TOKEN:?}
 
 services:
   rook-1:
@@ -69,7 +70,7 @@ services:
     image: postgres:15
     environment:
       POSTGRES_USER: rookery
-      POSTGRES_PASSWORD: compose-only
+      POSTGRES_PASSWORD: ${STORE_PASSWORD:?}
       POSTGRES_DB: rookery
     volumes: ["store:/var/lib/postgresql/data"]
     healthcheck:
@@ -81,6 +82,10 @@ services:
     image: prom/prometheus
     ports: ["127.0.0.1:9090:9090"]
     volumes: ["./prometheus:/etc/prometheus:ro"]
+    secrets: [ops-token]
+
+secrets:
+  ops-token: {environment: OPS_TOKEN}
 
 volumes:
   store: {}

@@ -1,8 +1,8 @@
 # Three nodes on Docker Swarm, each on a machine of its own. Fill in your image, your load balancer and PostgreSQL's URL:
 #
 #     rookery secret | docker secret create cluster-secret -
-#     rookery secret | tee ops-token | docker secret create ops-token -
-#     STORE_URL=postgres://rookery:password@db.example.net/rookery docker stack deploy -c deploy/swarm.yaml game
+#     (umask 077; rookery secret > ops-token) && docker secret create ops-token ops-token
+#     STORE_URL=postgres://rookery:PASSWORD@db.example.net/rookery docker stack deploy -c deploy/swarm.yaml game
 version: "3.8"
 
 services:

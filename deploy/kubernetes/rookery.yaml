@@ -4,7 +4,7 @@
 #     kubectl create secret generic rookery \
 #         --from-literal=cluster-secret="$(rookery secret)" \
 #         --from-literal=ops-token="$(rookery secret)" \
-#         --from-literal=store-url='postgres://rookery:password@postgres/rookery'
+#         --from-literal=store-url='postgres://rookery:PASSWORD@postgres/rookery'
 #     kubectl apply -f deploy/kubernetes/rookery.yaml
 #     kubectl exec rookery-0 -- rookery status
 apiVersion: v1

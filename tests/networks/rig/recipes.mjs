@@ -66,12 +66,14 @@ export const plainName = () => find(read(GUIDE), /`cluster\.dns = "(.*?)"`/);
 export function compose() {
   /** @type {{ services: Record<string, { image: string, hostname: string, environment: Environment, networks: { default: { aliases: string[] } } }> }} */
   const { services } = parseYaml(read("deploy/compose.yaml"), { merge: true });
+  /** @type {Environment} */
+  const dotEnv = { CLUSTER_SECRET: SECRET, OPS_TOKEN, STORE_PASSWORD: "password" };
   return Object.entries(services)
     .filter(([, { image }]) => image === "rookery")
     .map(([service, { hostname, environment, networks }]) => ({
       hostname,
       names: [service, ...networks.default.aliases],
-      recipe: container(environment),
+      recipe: container(mapValues(environment, (value) => value.replace(/\$\{(\w+):\?.*?\}/, (_, name) => dotEnv[name]))),
     }));
 }
 

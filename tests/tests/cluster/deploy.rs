@@ -74,7 +74,10 @@ fn accepts(program: &str, arguments: &[&str]) {
 fn prometheus_accepts_the_rules_and_they_fire_when_they_should() {
     accepts("promtool", &["check", "rules", "prometheus/alerts.yml"]);
     accepts("promtool", &["test", "rules", "prometheus/alerts.test.yml"]);
-    accepts("promtool", &["check", "config", "prometheus/prometheus.yml"]);
+    accepts(
+        "promtool",
+        &["check", "config", "--syntax-only", "prometheus/prometheus.yml"],
+    );
 }
 
 #[test]
@@ -129,12 +132,19 @@ fn the_container_files_are_yaml_and_say_what_the_documents_say() {
     let compose = documents("compose.yaml");
     let services = compose[0]["services"].as_mapping().expect("compose has services");
     assert_eq!(services.len(), 5);
-    let token = compose[0]["x-environment"]["ROOKERY_OPS__TOKEN"].as_str();
+    let token = compose[0]["secrets"]["ops-token"]["environment"].as_str().unwrap();
     assert_eq!(
-        token,
-        Some(read("prometheus/ops-token").trim()),
+        compose[0]["x-environment"]["ROOKERY_OPS__TOKEN"].as_str(),
+        Some(format!("${{{token}:?}}").as_str()),
         "Prometheus has the token that the nodes ask for"
     );
+    for line in read("compose.yaml").lines().filter(|line| !line.starts_with('#')) {
+        let is_secret = ["SECRET: ", "TOKEN: ", "PASSWORD: ", "postgres://"].map(|sign| line.contains(sign));
+        assert!(
+            !is_secret.contains(&true) || line.contains(":?"),
+            "a secret is published: {line}"
+        );
+    }
     let ingress = documents("load-balancers/ingress.yaml");
     assert_eq!(ingress[0]["kind"].as_str(), Some("Ingress"));
     let image = read("Dockerfile");
@@ -206,7 +216,11 @@ fn variables_of(environment: &saphyr::Yaml<'_>) -> Vec<(String, String)> {
     variables
         .map(|(name, value)| {
             let text = |value: &saphyr::Yaml<'_>| value.as_str().expect("it is text").to_owned();
-            (text(name), text(value))
+            let value = text(value);
+            let expanded = value.split_once("${").zip(value.split_once('}'));
+            let expanded =
+                expanded.map(|((before, _), (_, after))| format!("{before}{}{after}", secret.replace(' ', "-")));
+            (text(name), expanded.unwrap_or(value))
         })
         .collect()
 }

@@ -24,7 +24,7 @@ fn write_files(dir: &Path) {
     write("secret", "a secret that was written into a file long ago\n");
     write("next-secret", "another secret that was written into a file\n");
     write("token", "open sesame\n");
-    write("webhooks", "whsec_ZXhhbXBsZS1vbmx5LW1ha2UteW91ci1vd24=\n");
+    write("webhooks", "whsec_dGhlLWtleS1vZi10aGlzLXRlc3QtYWxvbmUh\n");
     write("headers", "Authorization: Bearer 0123456789\n");
     std::fs::create_dir(dir.join("page")).expect("there is room");
     write("page/index.html", "<!doctype html>\n");
