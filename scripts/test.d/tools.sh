@@ -52,7 +52,7 @@ install_tools() {
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
-    ! asked online || wanted+=(chromium:chromium certutil:libnss3-tools pebble:pebble sshd:openssh-server systemd-nspawn:systemd-container)
+    ! asked online || wanted+=(chromium:chromium certutil:libnss3-tools pebble:pebble sshd:openssh-server sudo:sudo systemd-nspawn:systemd-container)
     ! asked csharp online kubernetes || wanted+=(openssl:openssl ip:iproute2)
     ! asked networks || wanted+=(openssl:openssl ip:iproute2 /usr/sbin/nft:nftables pg_ctlcluster:postgresql)
     ! asked godot || python3 -c 'import ensurepip' 2> /dev/null || wanted+=(python3-venv:python3-venv)

@@ -45,6 +45,12 @@ async function boot() {
 const hasCertificate = (name) => succeeds(() => shop.run(`curl -sS --cacert root.pem https://${name}/`));
 
 /** @returns {Promise<void>} */
+async function admitsSudoers() {
+  for (const user of ["ana", "ben"]) await shop.run(`rookery status --ops ${user}@${NAME}`);
+  await assert.rejects(shop.run(`rookery status --ops eve@${NAME}`), /the account eve is no operator/);
+}
+
+/** @returns {Promise<void>} */
 async function upgradesUnchanged() {
   await onServer("mv /etc/rookery/environment . && apt install -y ./old.deb && echo \\# edited >> /etc/rookery/rookery.toml");
   await onServer("systemctl enable --now rookery");
@@ -55,6 +61,7 @@ async function upgradesUnchanged() {
   assert.equal(await currentRun(), before);
   await onServer("cp environment /etc/rookery/ && systemctl restart rookery");
   await succeeds(() => onServer("rookery health"));
+  await admitsSudoers();
   await shop.run(`curl -sS http://${NAME}:7700/ && ! grep "GET /dir" pebble.log`);
   assert.doesNotMatch(await onServer("ss -ltun"), /:(80|443) /);
 }
@@ -81,7 +88,9 @@ async function goOnline(stage, { out }) {
     await onServer("! systemctl is-active rookery && ! systemctl is-enabled rookery && test ! -e /etc/rookery/domain");
   });
   await onServer("systemctl stop other.socket");
-  const said = await onServer(install);
+  await onServer("groupdel rookery-ops && cp rookery.deb /home/ana/");
+  const said = await shop.run(`ssh ana@${NAME} 'sudo ${install}'`);
+  await check("those who may use sudo are operators, and another account is not", admitsSudoers);
   await check("one command starts a server with a certificate, whose port 80 redirects", async () => {
     await hasCertificate(NAME);
     assert.equal(await shop.run(`curl -sS -o /dev/null -w '%{redirect_url}' 'http://${NAME}/a?b=c'`), `https://${NAME}/a?b=c`);

@@ -35,6 +35,7 @@ mod cluster {
     mod one_database;
     mod open_files;
     mod operators;
+    mod other_accounts;
     mod outcomes;
     mod parking;
     mod partition;

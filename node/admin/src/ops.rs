@@ -18,6 +18,7 @@ pub mod history;
 pub mod insight;
 pub mod jobs;
 pub mod leaderboards;
+mod local;
 mod matches;
 pub mod mods;
 pub mod modules;
@@ -48,11 +49,17 @@ use tokio_util::sync::CancellationToken;
 
 use self::access::Access;
 use self::guard::Guard;
+pub use self::local::LocalPeer;
 pub use self::operations::Operations;
 
-/// The routes of the operators' listener. `token` is `ops.token`.
-pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: Option<&str>) -> Router {
-    let access = Access::new(token, operations.tokens().cloned());
+/// The routes of the operators' listener. `token` is `ops.token`, and `groups` is `ops.group`.
+pub fn router<O: Operations>(
+    operations: Arc<O>,
+    metrics: Arc<Metrics>,
+    token: Option<&str>,
+    groups: &[String],
+) -> Router {
+    let access = Access::new(token, groups, operations.tokens().cloned());
     Guard::new(access, operations.audit().cloned(), Arc::clone(&metrics))
         .protect(declared(metrics))
         .with_state(operations)
@@ -87,7 +94,7 @@ fn declared<O: Operations>(metrics: Arc<Metrics>) -> api::Api<O> {
 /// Serves the routes until the shutdown. Running requests are completed.
 #[boxed]
 pub async fn serve(listener: TcpListener, router: Router, shutdown: CancellationToken) -> io::Result<()> {
-    axum::serve(listener, router)
+    axum::serve(listener, router.into_make_service_with_connect_info::<LocalPeer>())
         .with_graceful_shutdown(shutdown.cancelled_owned())
         .await
 }

@@ -171,7 +171,11 @@ function otherConsoles({ nodes }, own) {
 }
 
 addEventListener("hashchange", redraw);
-addEventListener("unauthenticated", () => signOut(token.get() ? "The node does not take this token. It may have expired." : undefined));
+addEventListener("unauthenticated", (event) => {
+  // A node that needs no token refuses the accounts that are no operators, and says which are.
+  const reason = access.needs_token === false ? /** @type {CustomEvent<string>} */ (event).detail : undefined;
+  signOut(token.get() ? "The node does not take this token. It may have expired." : reason);
+});
 // Without this, the only way to find out would be a refused request, which browsers log as an error.
 const access = await fetch("./access.json").then(
   (answer) => answer.json(),

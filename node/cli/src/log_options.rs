@@ -1,6 +1,7 @@
 //! The logging flags of the commands that run nodes.
 
 use rookery_base::log::LogFormat;
+use rookery_config::env_file;
 
 /// Options of commands that run nodes.
 #[derive(Debug, Clone, clap::Args)]
@@ -16,7 +17,8 @@ pub(crate) struct LogOptions {
 impl LogOptions {
     /// Returns the log level from `--log-level`, or else from `ROOKERY_LOG`, or else `default`.
     pub(crate) fn level_or(&self, default: &str) -> String {
-        let variable = || std::env::var("ROOKERY_LOG").ok().filter(|level| !level.is_empty());
+        let text = std::env::var("ROOKERY_LOG").unwrap_or_default();
+        let variable = || Some(env_file::value(&text).to_owned()).filter(|level| !level.is_empty());
         self.log_level
             .clone()
             .or_else(variable)

@@ -406,7 +406,8 @@ impl Export {
     fn run(self) -> anyhow::Result<ExitCode> {
         let path = format!("/v1/matches/{}/recording", segment(&self.target));
         let file = self.ops.client()?.get_bytes(&path)?;
-        std::fs::write(&self.out, &file).with_context(|| format!("writing {}", self.out.display()))?;
+        rookery_platform::ownership::write_private(&self.out, &file)
+            .with_context(|| format!("writing {}", self.out.display()))?;
         let (out, bytes) = (self.out.display().to_string(), file.len());
         say(if self.ops.json {
             pretty(&json!({"file": out, "bytes": bytes}))

@@ -172,7 +172,8 @@ impl Mod {
                 let file = ops
                     .client()?
                     .get_bytes(&format!("/v1/mod/matches/{}/recording", segment(&id)))?;
-                std::fs::write(&out, file).with_context(|| format!("cannot write {}", out.display()))?;
+                rookery_platform::ownership::write_private(&out, &file)
+                    .with_context(|| format!("cannot write {}", out.display()))?;
                 say(out.display());
             }
             ModCommand::Suspend(Suspend { named, reason }) => {

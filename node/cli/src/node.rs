@@ -96,6 +96,7 @@ impl Node {
             return forget.run();
         }
         do_without_huge_pages();
+        rookery_platform::ownership::create_only_private_files();
         let sources = self.settings.sources();
         let (config, warnings) = Config::load_with_warnings(sources.clone())?;
         let traces = config.telemetry.otlp.as_deref();

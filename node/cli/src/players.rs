@@ -265,7 +265,8 @@ fn export(who: &Who, out: Option<&Path>) -> anyhow::Result<ExitCode> {
     let document = who.ops.client()?.get_bytes(&who.path("/export"))?;
     match out {
         Some(file) => {
-            std::fs::write(file, &document).with_context(|| format!("cannot write {}", file.display()))?;
+            rookery_platform::ownership::write_private(file, &document)
+                .with_context(|| format!("cannot write {}", file.display()))?;
             say(format!("{} bytes written to {}", document.len(), file.display()));
         }
         None => std::io::stdout().write_all(&document)?,

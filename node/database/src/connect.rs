@@ -8,12 +8,14 @@ mod postgres;
 mod visit;
 
 use std::fs::{File, OpenOptions, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_config::PostgresHosts;
+use rookery_platform::ownership;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 use sqlx::{ConnectOptions, Connection};
 use tokio::sync::Mutex;
@@ -82,7 +84,10 @@ impl Place {
             "sqlite" => Ok(Self::Sqlite(rookery_platform::paths::of_url(rest).into())),
             "postgres" | "postgresql" => {
                 let PostgresHosts { urls, needs_writes } = PostgresHosts::of(url).map_err(|problem| fault(&problem))?;
-                let targets = urls.iter().map(|url| Target::of_url(url)).collect::<Result<_, _>>()?;
+                let targets = urls
+                    .iter()
+                    .map(|host| Target::of_url(host, url))
+                    .collect::<Result<_, _>>()?;
                 Ok(Self::Postgres { targets, needs_writes })
             }
             _ => Err(fault("must begin with sqlite:// or postgres://")),
@@ -121,6 +126,9 @@ async fn open_sqlite(path: PathBuf, schema: Schema, until: Instant) -> Result<Da
     // The lock is held until the file is in WAL mode and has tables. Neither SQLite (for the mode) nor sqlx (for
     // migrations) handles several processes that start at once.
     let lock = lock_file(&path, until).await.map_err(unreachable)?;
+    if let Err(error) = keep_private(&path) {
+        tracing::warn!(path = %path.display(), %error, "cannot close the database to other users");
+    }
     let opening = async {
         let options = SqliteConnectOptions::new()
             .filename(&path)
@@ -168,15 +176,30 @@ async fn open_sqlite(path: PathBuf, schema: Schema, until: Instant) -> Result<Da
     })
 }
 
+/// Creates the database as a private file, or closes an existing one to other users. SQLite gives a new log the database's mode.
+fn keep_private(database: &Path) -> io::Result<()> {
+    if !database.exists() && ownership::create_private(database).is_err() {
+        // SQLite meets the same obstacle, and reports it.
+        return Ok(());
+    }
+    let real = database.canonicalize()?.into_os_string();
+    for ending in ["", "-wal", "-shm"] {
+        let mut file = real.clone();
+        file.push(ending);
+        ownership::make_private(file.as_ref())?;
+    }
+    ownership::make_private(&database.with_extension("lock"))
+}
+
 /// Locks the lock file beside the database. The lock belongs to the file handle, so it is released when the process dies.
 async fn lock_file(database: &Path, until: Instant) -> Result<File, Outage> {
     let path = database.with_extension("lock");
-    let fault = |error: std::io::Error| Outage::File {
+    let fault = |error: io::Error| Outage::File {
         path: path.display().to_string(),
         cause: Arc::new(error),
     };
     if let Some(directory) = database.parent().filter(|directory| !directory.as_os_str().is_empty()) {
-        std::fs::create_dir_all(directory).map_err(fault)?;
+        ownership::create_private_directory(directory).map_err(fault)?;
     }
     let file = OpenOptions::new()
         .create(true)

@@ -3,6 +3,7 @@
 //! The public modules document what holds on every system, and `unix` and `windows` make the system calls. Linux has fast paths that the
 //! others lack. With `ROOKERY_PLATFORM=portable` it does without them, so that the tests can run what the other systems run.
 
+pub mod accounts;
 pub mod beat;
 pub mod clock;
 pub mod instance;

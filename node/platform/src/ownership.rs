@@ -1,9 +1,9 @@
-//! Creates and checks files that other users must not read or change: keys, and native code that this process will run.
+//! Creates and checks files that other users must not read or change: keys, players' data, and native code that this process will run.
 //!
 //! Root, and on Windows the administrators and the system, can do anything anyway and count as this process's user.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::system::ownership as system;
@@ -11,6 +11,48 @@ use crate::system::ownership as system;
 /// Creates a new file for writing, which only its owner can read from the start.
 pub fn create_private(path: &Path) -> io::Result<File> {
     system::create_private(path)
+}
+
+/// Writes a file that only its owner can read, also over an existing one. A device or pipe, such as `/dev/stdout`, is written as it is.
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = match create_private(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            if path.is_file() {
+                make_private(path)?;
+            }
+            File::create(path)?
+        }
+        created => created?,
+    };
+    file.write_all(bytes)
+}
+
+/// Creates a directory that only its owner can enter, with its parents. An existing one stays as it is.
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    if let Some(parent) = path.parent() {
+        std::fs::create_dir_all(parent)?;
+    }
+    match system::create_directory(path) {
+        Err(_) if path.is_dir() => Ok(()),
+        created => created,
+    }
+}
+
+/// Takes all access to a file or directory of this user from other users. One that is missing, or that another user owns, stays as it
+/// is. On Windows it does nothing: a file there has the rights of its directory.
+pub fn make_private(path: &Path) -> io::Result<()> {
+    match system::make_private(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        done => done,
+    }
+}
+
+/// Makes every file and directory that this process creates from now on private (umask 077). On Windows it does nothing.
+pub fn create_only_private_files() {
+    system::create_only_private_files();
 }
 
 /// An open directory whose ownership can be checked. Checks apply to the open handles, so nothing can be swapped after a check.
@@ -27,15 +69,9 @@ impl Directory {
         Ok(Self { handle, path })
     }
 
-    /// Opens a directory, creating it without write access for others if missing. Fails if another user owns it or may write to it.
+    /// Opens a directory, creating a private one if it is missing. Fails if another user owns it or may write to it.
     pub fn create(path: &Path) -> io::Result<Self> {
-        if let Some(parent) = path.parent() {
-            std::fs::create_dir_all(parent)?;
-        }
-        match system::create_directory(path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
+        create_private_directory(path)?;
         let directory = Self::open(path)?;
         check(&directory.handle, "its directory")?;
         Ok(directory)
@@ -68,8 +104,6 @@ fn check(opened: &File, what: &str) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
-
     use super::*;
 
     #[test]
@@ -86,6 +120,21 @@ mod tests {
         );
         assert_eq!(directory.open_trusted("b").unwrap_err().kind(), io::ErrorKind::NotFound);
         assert!(!Directory::create(&path).unwrap().close_to_others().unwrap());
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_private_file_may_replace_a_public_one() {
+        use std::os::unix::fs::MetadataExt;
+        let root = tempfile::tempdir().unwrap();
+        let [new, old] = ["new", "old"].map(|name| root.path().join(name));
+        std::fs::write(&old, "a longer text").unwrap();
+        system::open_to_all(&old);
+        for path in [new, old] {
+            write_private(&path, b"ours").unwrap();
+            assert_eq!(path.metadata().unwrap().mode() & 0o077, 0);
+            assert_eq!(std::fs::read(path).unwrap(), b"ours");
+        }
     }
 
     #[test]

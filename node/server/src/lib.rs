@@ -7,6 +7,7 @@
 //! No rules here. If a task ends that should run as long as the node, that is a fault: it is logged by name, and the node stops.
 
 mod accounts;
+mod data_dir;
 mod database;
 pub mod doctor;
 mod facts;
@@ -162,10 +163,7 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     let listeners = Listeners::bind(&config).await?;
     let optional = sockets::Optional::bind(&config, listeners.client.local_addr()?).await?;
     let addresses = listeners.addresses(config.node_name().to_string())?;
-    if let Ok(dir) = std::path::absolute(&config.node.data_dir) {
-        tracing::info!(dir = %dir.display(), is_new = !dir.exists(), "the node keeps its data here (--data-dir)");
-    }
-    std::fs::create_dir_all(&config.node.data_dir).with_context(|| cannot_create(&config.node.data_dir))?;
+    data_dir::prepare(&config.node.data_dir)?;
     // Locked while this node runs: its next life sees by the lock whether this one is over.
     let life_file = LifeFile::take(&config.node.data_dir, &config.node_name());
     let metrics = Metrics::new();
@@ -210,10 +208,6 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     }
 }
 
-fn cannot_create(data_dir: &std::path::Path) -> String {
-    format!("cannot create {} (node.data_dir)", data_dir.display())
-}
-
 /// A running node.
 struct Node {
     parts: Parts,
@@ -253,10 +247,6 @@ impl Node {
         let engine = Engine::with_branch_hints(caches, config.limits.match_memory.bytes(), config.node.branch_hints)?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
         modules.keep_copies_in(config.node.data_dir.join("published"));
-        database::patiently(&config, &orders.end, || async {
-            Ok(modules.add_missing_boards().await?)
-        })
-        .await?;
         let Listeners { client, peer, ops } = listeners;
         let mesh = mesh::config(&config, &local, peer, addresses.peer)?;
         mesh::warn_of_loopback(&mesh.advertise, addresses.peer);
@@ -280,6 +270,7 @@ impl Node {
         }));
         context.spawn(Arc::clone(&admission).judge_again(cluster.clone()));
         modules.serve_mods(context.mods());
+        modules.follow_settings(context.watch_game_settings());
         database::patiently(&config, &orders.end, || async { Ok(context.mods().catch_up().await?) }).await?;
         let load = || async {
             Releases::start(&context, &modules)
@@ -287,6 +278,10 @@ impl Node {
                 .context("cannot load the releases")
         };
         let releases = database::patiently(&config, &orders.end, load).await?;
+        database::patiently(&config, &orders.end, || async {
+            Ok(modules.add_missing_boards().await?)
+        })
+        .await?;
         let parts = parts::build(&context, modules, &releases, &inbound, &tasks)
             .context("cannot start the threads of the matches")?;
         let membership = cluster
@@ -329,13 +324,17 @@ impl Node {
         let accounts = database::patiently(&config, &orders.end, open).await?;
         accounts.set_metrics(Arc::clone(&metrics));
         accounts.set_providers(Providers::new(&config.providers, Arc::clone(&metrics)));
-        if parts.services.backend.has_gates() {
-            accounts.set_gates(Arc::clone(&parts.services.backend) as _);
-        }
+        accounts.set_gates(Arc::clone(&parts.services.backend) as _);
         figures::collect(&parts, &metrics);
         node.spawn_upkeep(&fault, accounts.clone(), asked_ms);
         inbound.tell_of_access(Arc::clone(&accounts));
-        let players = Players::new(Arc::clone(&context), parts.peers.clone(), Arc::clone(&accounts));
+        let modules = parts.services.backend.matches().modules().clone();
+        let players = Players::new(
+            Arc::clone(&context),
+            parts.peers.clone(),
+            modules,
+            Arc::clone(&accounts),
+        );
         let (hub, leader) = (Arc::clone(&parts.hub), Arc::clone(&parts.leader));
         context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
         let http = optional.http.as_ref().map(TcpListener::local_addr).transpose()?;
@@ -355,7 +354,8 @@ impl Node {
             certificates: acme.clone(),
         }));
         operator.spawn_upkeep();
-        let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
+        let (token, groups) = (ops_token(&config), &config.ops.group);
+        let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), token, groups);
         let copies = Copies::in_folder(&config.node.data_dir.join("compressed"), Arc::clone(&metrics));
         let page = match &config.node.page_dir {
             Some(dir) => rookery_admin::pages::folder::routes(dir, &config, copies),
@@ -687,9 +687,6 @@ fn module_rules(config: &Config) -> Rules {
             versions_max: config.limits.module_versions,
         },
         ahead_bytes_max: config.limits.modules_ahead.bytes(),
-        namespaces: (config.modules.by_name.keys())
-            .map(|name| (name.clone(), config.namespace(name).to_owned()))
-            .collect(),
     }
 }
 

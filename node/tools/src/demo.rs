@@ -124,6 +124,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         .prefix("rookery-demo-")
         .tempdir()
         .context("no temporary directory")?;
+    rookery_platform::ownership::make_private(directory.path())?;
     let (reports, mut inbox) = mpsc::channel(process::REPORTS_MAX);
     let config = directory.path().join("rookery.toml");
     std::fs::write(&config, examples::WORLD).context("the nodes' configuration could not be written")?;

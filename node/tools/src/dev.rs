@@ -172,6 +172,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         }
         Ok(())
     };
+    let routes = routes.into_make_service_with_connect_info::<rookery_admin::ops::LocalPeer>();
     let ended = tokio::select! {
         _ = stop.next() => Ok(()),
         ended = nodes.supervise(reports) => ended,

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rookery_admin::ops::modules::SIGNATURE;
 use rookery_admin::ops::view::{UpgradeSleepingRequest, UpgradingSleeping};
-use rookery_config::text;
+use rookery_config::{env_file, text};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -79,7 +79,7 @@ impl OpsOptions {
 
 /// The operators' listener of a command without `--ops`.
 fn default_url() -> String {
-    let named = std::env::var_os("ROOKERY_OPS_URL").map(|url| url.to_string_lossy().into_owned());
+    let named = std::env::var_os("ROOKERY_OPS_URL").map(|url| env_file::value(&url.to_string_lossy()).to_owned());
     named
         .filter(|url| !url.trim().is_empty())
         .unwrap_or_else(|| format!("http://{DEFAULT_LISTENER}"))
@@ -91,7 +91,7 @@ pub fn token(given: Option<String>, file: Option<&Path>) -> anyhow::Result<Optio
         let token = text::read(path);
         token.with_context(|| format!("{} (--token-file)", path.display()))
     });
-    let variable = || std::env::var(TOKEN_VARIABLE).ok();
+    let variable = || Some(env_file::value(&std::env::var(TOKEN_VARIABLE).ok()?).to_owned());
     let token = given.or(in_file.transpose()?).or_else(variable);
     // `$(cat FILE)` or a file may leave the end of a line in the token.
     let token = token.map(|token| text::secret(&token).to_owned());

@@ -1,10 +1,11 @@
 //! Decides who a request to the operators' listener comes from, and what they may do.
 //!
-//! `ops.token` has all rights. If the node has no such token, programs on this machine have all rights. A named token has its classes of
-//! rights on every node. Web pages of another origin change nothing, whatever token they present.
+//! `ops.token` has all rights. If the node has no such token, the accounts that [`LocalPeer`] admits have all rights. A named token has its
+//! classes of rights on every node. Web pages of another origin change nothing, whatever token they present.
 
 use std::sync::Arc;
 
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method};
 use ring::hmac;
 use ring::rand::SystemRandom;
@@ -13,6 +14,7 @@ use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 
 use super::api::{Class, Need, Route};
+use super::local::LocalPeer;
 use crate::tokens::{Holder, NoHolder, PREFIX, Tokens};
 
 /// The name of the caller who has all rights.
@@ -70,22 +72,28 @@ impl Denial {
 /// constant time whatever token is presented, of whatever length.
 pub(super) struct Access {
     expected: Option<(hmac::Key, hmac::Tag)>,
+    groups: Vec<String>,
     named: Option<Arc<Tokens>>,
 }
 
 impl Access {
-    pub(super) fn new(token: Option<&str>, named: Option<Arc<Tokens>>) -> Self {
+    pub(super) fn new(token: Option<&str>, groups: &[String], named: Option<Arc<Tokens>>) -> Self {
         let expected = token.map(|token| {
             let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
             let key = key.expect("the system gives random bytes");
             let tag = hmac::sign(&key, token.as_bytes());
             (key, tag)
         });
-        Self { expected, named }
+        Self {
+            expected,
+            groups: groups.to_vec(),
+            named,
+        }
     }
 
-    /// Finds the sender of a request by its token.
-    pub(super) async fn identify(&self, headers: &HeaderMap) -> Result<Caller, Denial> {
+    /// Finds the sender of a request by its token, or else by its account.
+    pub(super) async fn identify(&self, head: &Parts) -> Result<Caller, Denial> {
+        let headers = &head.headers;
         let presented = bearer(headers);
         match (&self.expected, presented) {
             (None, _) => check_browser(headers)?,
@@ -101,9 +109,28 @@ impl Access {
         }
         match (presented.filter(|token| token.starts_with(PREFIX)), &self.named) {
             (Some(token), Some(named)) => named.holder(token).await.map(Caller::Named).map_err(denial_of),
-            (None, _) if self.expected.is_none() => Ok(Caller::Root),
+            (None, _) if self.expected.is_none() => self.check_account(head).map(|()| Caller::Root),
             (None, _) | (Some(_), None) => Err(Denial::new(OpsRefusal::Token, "this is not the operators' token")),
         }
+    }
+
+    /// Checks that a request without a token comes from an operator's account. Any account may read the metrics, since a collector has
+    /// an account of its own.
+    fn check_account(&self, head: &Parts) -> Result<(), Denial> {
+        if head.uri.path() == "/metrics" && matches!(head.method, Method::GET | Method::HEAD) {
+            return Ok(());
+        }
+        LocalPeer::check(&head.extensions, &self.groups).map_err(|who| {
+            let groups = match &self.groups[..] {
+                [] => "a group that you name in ops.group".to_owned(),
+                groups => format!("{} (ops.group)", groups.join(", ")),
+            };
+            let message = format!(
+                "{who}. Without a token this node serves only its own user, root, and the members of {groups}. Use such an account, \
+                 present a named token, or set ops.token (upgrade step \"local operators\")"
+            );
+            Denial::new(OpsRefusal::Token, message)
+        })
     }
 
     /// Checks that a caller may use a route.

@@ -142,7 +142,7 @@ impl Guard {
 
 async fn identify(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
     let (head, body) = request.into_parts();
-    match guard.access.identify(&head.headers).await {
+    match guard.access.identify(&head).await {
         Ok(caller) => guard.pass(caller, Request::from_parts(head, body), next).await,
         Err(denial) => guard.deny(denial),
     }

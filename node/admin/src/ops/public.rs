@@ -40,7 +40,7 @@ pub fn routes<O: Operations>(operations: &Arc<O>, metrics: &Arc<Metrics>, config
     let Some(tokens) = operations.tokens() else {
         return Router::new();
     };
-    let access = Access::new(None, Some(Arc::clone(tokens)));
+    let access = Access::new(None, &[], Some(Arc::clone(tokens)));
     let guard = Arc::new(Guard::new(access, operations.audit().cloned(), Arc::clone(metrics)));
     let served = [
         config.releases.public.then(|| (Class::Release, releases::api())),

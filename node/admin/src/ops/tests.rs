@@ -431,7 +431,11 @@ impl Listener {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let shutdown = CancellationToken::new();
-        tokio::spawn(serve(listener, router(node.clone(), metrics, token), shutdown.clone()));
+        tokio::spawn(serve(
+            listener,
+            router(node.clone(), metrics, token, &[]),
+            shutdown.clone(),
+        ));
         Self {
             node,
             address,

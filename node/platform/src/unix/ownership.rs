@@ -6,8 +6,9 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::Path;
 
 use rustix::fs::{CWD, Mode, OFlags, openat};
-use rustix::process::geteuid;
+use rustix::process::{geteuid, umask};
 
+const OTHERS_ALL: u32 = 0o077;
 const OTHERS_WRITE: u32 = 0o022;
 /// The sticky bit, which marks a directory that is meant for all users, such as /tmp.
 const STICKY: u32 = 0o1000;
@@ -17,7 +18,20 @@ pub(crate) fn create_private(path: &Path) -> io::Result<File> {
 }
 
 pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().mode(0o755).create(path)
+    DirBuilder::new().mode(0o700).create(path)
+}
+
+pub(crate) fn make_private(path: &Path) -> io::Result<()> {
+    // By path: closing a descriptor would release this process's locks on a SQLite file.
+    let found = path.metadata()?;
+    if found.uid() != geteuid().as_raw() || found.mode() & OTHERS_ALL == 0 || found.mode() & STICKY != 0 {
+        return Ok(());
+    }
+    std::fs::set_permissions(path, Permissions::from_mode(found.mode() & !OTHERS_ALL))
+}
+
+pub(crate) fn create_only_private_files() {
+    umask(Mode::RWXG | Mode::RWXO);
 }
 
 pub(crate) fn open_directory(path: &Path) -> io::Result<File> {

@@ -73,6 +73,12 @@ pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
     succeeded(unsafe { CreateDirectoryW(path.as_ptr(), &attributes(&descriptor)) })
 }
 
+pub(crate) fn make_private(path: &Path) -> io::Result<()> {
+    path.metadata().map(drop)
+}
+
+pub(crate) fn create_only_private_files() {}
+
 /// Opens a directory so that it cannot be renamed or removed while it is open. Its path therefore keeps referring to it.
 pub(crate) fn open_directory(path: &Path) -> io::Result<File> {
     File::options()

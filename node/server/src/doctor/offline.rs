@@ -24,7 +24,11 @@ pub fn offline(config: &Config) -> Vec<Finding> {
     }
     let dir = &config.node.data_dir;
     if let Some(file) = nearest_existing(dir).filter(|nearest| !nearest.is_dir()) {
-        let problem = format!("{}: {} is no folder", crate::cannot_create(dir), file.display());
+        let problem = format!(
+            "{}: {} is no folder",
+            crate::data_dir::cannot_create(dir),
+            file.display()
+        );
         findings.push(Finding::new(Check::Files, problem, "set node.data_dir to a folder"));
     }
     findings

@@ -69,6 +69,7 @@ impl Nodes {
             .prefix("rookery-dev-")
             .tempdir()
             .context("no temporary directory")?;
+        rookery_platform::ownership::make_private(directory.path())?;
         std::fs::write(directory.path().join(EMPTY), "")?;
         let (reports, inbox) = mpsc::channel(process::REPORTS_MAX);
         let nodes = Self {

@@ -10,6 +10,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use axum::{Json, Router};
+use rookery_admin::ops::LocalPeer;
 use rookery_admin::ops::state::StateRequest;
 use rookery_admin::ops::view::MatchView;
 use rookery_admin::pages::fallback::{is_under, opens_page};
@@ -95,16 +96,19 @@ pub(super) fn routes(
         .route_layer(middleware::map_response_with_state(Arc::clone(&board), isolate_view))
         .merge(page.layer(middleware::from_fn_with_state(Arc::clone(&board), add_headers)));
     let ops = (std::net::Ipv4Addr::LOCALHOST, nodes.ports[0].ops).into();
-    Ok(routes
-        .route("/v1/ws", any(to_node))
-        .route("/v1/auth/{*call}", any(to_node))
-        .route("/v1/reads/{*name}", any(to_node))
+    let controls = Router::new()
         .route("/dev/state", get(state))
         .route("/dev/figures", get(figures))
         .route("/dev/matches/{id}/state", get(synced_state))
         .route("/dev/nodes/{index}/kill", post(kill))
         .route("/dev/restart", post(restart))
         .route("/dev/sleep/{skip_ms}", post(sleep))
+        .route_layer(middleware::from_fn(only_own_account));
+    Ok(routes
+        .route("/v1/ws", any(to_node))
+        .route("/v1/auth/{*call}", any(to_node))
+        .route("/v1/reads/{*name}", any(to_node))
+        .merge(controls)
         .layer(middleware::from_fn(only_own_pages))
         .with_state(Parts { board, nodes, outside })
         .merge(rookery_admin::pages::console::link("/dev/console", ops)))
@@ -167,6 +171,17 @@ async fn only_own_pages(request: Request, next: Next) -> Response {
             "this is served to pages of 127.0.0.1 and localhost only\n",
         )
             .into_response(),
+    }
+}
+
+/// Refuses other accounts of this machine, for whom this process would otherwise act as the nodes' operator.
+async fn only_own_account(request: Request, next: Next) -> Response {
+    match LocalPeer::check(request.extensions(), &[]) {
+        Ok(()) => next.run(request).await,
+        Err(who) => {
+            let message = format!("{who}: this is served only to root and to the user who runs `rookery dev`\n");
+            (StatusCode::FORBIDDEN, message).into_response()
+        }
     }
 }
 

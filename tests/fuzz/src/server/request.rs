@@ -3,9 +3,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use axum::Router;
 use axum::body::{Body, to_bytes};
+use axum::extract::ConnectInfo;
 use axum::http::{HeaderName, HeaderValue, Method, Request, Response, header};
+use axum::{Extension, Router};
 use futures_util::FutureExt as _;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
@@ -27,7 +28,8 @@ struct Listeners {
 
 static LISTENERS: LazyLock<Listeners> = LazyLock::new(|| {
     let metrics = Metrics::new();
-    let router = |token| ops::router(Arc::new(ValidatingNode), Arc::clone(&metrics), token);
+    let own = Extension(ConnectInfo(ops::LocalPeer::OWN));
+    let router = |token| ops::router(Arc::new(ValidatingNode), Arc::clone(&metrics), token, &[]).layer(own.clone());
     Listeners {
         open: TowerToHyperService::new(router(None)),
         guarded: TowerToHyperService::new(router(Some("secret"))),

@@ -104,6 +104,26 @@ async fn commands_go_through_ssh_name_each_obstacle_and_leave_no_process() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs sshd, root"]
+async fn a_login_deploys_without_a_token_only_if_its_account_is_an_operator() {
+    let desk = Desk::with(|spec| {
+        spec.variable("ROOKERY_DEFAULT_OPS_GROUP", "daemon");
+    })
+    .await;
+    start_sshd(&desk).await;
+    let read = |file| std::fs::read_to_string(desk.path(file)).unwrap();
+    desk.write("known", format!("play {}", read("host.pub")));
+    desk.write("allowed", read("user.pub"));
+    desk.write_site(0);
+    let deploy = async |user: &str| {
+        let line = format!("deploy --page site --ops ssh://{user}@play/{}", desk.node.ops_address());
+        Said::by(desk.command(&line).env("PATH", desk.path("bin"))).await
+    };
+    deploy("bin").await.fails("the account bin is no operator");
+    deploy("daemon").await.ok("release 1 is active");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs sshd"]
 async fn a_large_deploy_through_a_jump_host_asks_for_its_passphrase_once() {
     let desk = Desk::new().await;
