@@ -40,6 +40,7 @@ macro_rules! client {
 
 const CLIENT: &[(&str, &str)] = client!(
     "account.ts",
+    "account_store.ts",
     "backend.ts",
     "backend/account.ts",
     "backend/leaderboard.ts",
@@ -84,6 +85,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "shortcut.ts",
     "sign_ins.ts",
     "signals.ts",
+    "slot.ts",
     "state.ts",
     "state/bits.ts",
     "state/clock.ts",
