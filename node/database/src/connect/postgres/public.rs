@@ -32,18 +32,15 @@ pub(super) fn refusal(error: &sqlx::Error, url: &str) -> Option<StoreError> {
             with("sslmode=verify-full&sslrootcert=/etc/rookery/database-ca.pem")
         ),
         (Some(cause), _) => format!(
-            "{cause}. Write the host name that the certificate has, or have a valid one issued. To encrypt without checking who \
-             answers, write {}",
+            "{cause}. Write the host name that the certificate has, or have a valid one issued. To encrypt with fewer \
+             checks, write {}",
             unverified()
         ),
         (None, sqlx::Error::Tls(cause)) if cause.to_string().contains("does not support TLS") => format!(
             "the server offers no TLS. Turn it on there, or if the way there is safe, write {}",
             with("sslmode=disable")
         ),
-        (None, sqlx::Error::Tls(cause)) => format!(
-            "{cause}. To encrypt without checking who answers, write {}",
-            unverified()
-        ),
+        (None, sqlx::Error::Tls(cause)) => format!("{cause}. To encrypt with fewer checks, write {}", unverified()),
         (None, _) => return None,
     };
     let cause = Outage::Unverified(format!("{problem} (upgrade step \"database tls\")"));
