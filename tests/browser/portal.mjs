@@ -45,18 +45,25 @@ function initData(bot) {
  */
 async function portal(dist, node) {
   const policy = `default-src 'self' 'unsafe-inline' data: http://${node} ws://${node}`;
-  const server = createServer(async (asked, answer) => {
+  /** @type {import("node:http").RequestListener} */
+  const serve = async (asked, answer) => {
     const { pathname, search } = new URL(asked.url ?? "", "http://portal");
-    const source = search.startsWith("?stored") ? `src="http://localhost:${asked.socket.localPort}` : 'sandbox="allow-scripts" src="';
+    const source = search.startsWith("?stored") ? `src="${games}` : 'sandbox="allow-scripts" src="';
     const frame = `<link rel="icon" href="data:,"><iframe ${source}/html/7/index.html${search}"></iframe>`;
     if (pathname === "/") return answer.setHeader("content-type", "text/html").end(frame);
     const file = await readFile(path.join(dist, pathname.replace("/html/7/", ""))).catch(() => undefined);
     const headers = { "content-security-policy": policy, "access-control-allow-origin": "*" };
     const status = file && pathname.startsWith("/html/7/") ? 200 : 404;
     answer.writeHead(status, { ...headers, "content-type": TYPES[path.extname(pathname)] ?? "text/plain" }).end(file);
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `http://127.0.0.1:${server.address().port}/`;
+  };
+  // Both origins are one site, since a private window gives no storage to another site's frame.
+  const listen = async () => {
+    const server = createServer(serve);
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    return `http://127.0.0.1:${server.address().port}`;
+  };
+  const games = await listen();
+  return `${await listen()}/`;
 }
 
 await play("portal.mjs", Tab, 480, async (stage, { first: binary, second: dir }) => {
@@ -84,7 +91,9 @@ await play("portal.mjs", Tab, 480, async (stage, { first: binary, second: dir })
     const game = new Rookery(server, { learnNodes: false });
     game.on("error", ({ code }) => code === "not_stored" || console.error(code));
     if (way === "telegram") { ${block("Telegram", "ts")} } else { ${crazyGames} }
-    document.body.dataset.player = game.player + " " + game.name;`;
+    document.body.dataset.player = game.player + " " + game.name;
+    // These visits take no seat, which would keep the player's old name.
+    if (location.search.startsWith("?stored")) await new Promise(() => {});`;
   shop.edit("race/client/main.ts", "const game = await signIn();", signIn);
   shop.edit("race/client/main.ts", "import { name,", `${imports}\nimport { Rookery } from "@rookery/client";\nimport { name, server,`);
   await shop.run(`rookery build race --no-compile --server http://${node} && rookery module publish race/race.wasm --ops ${ops}`);
