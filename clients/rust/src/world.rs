@@ -284,7 +284,9 @@ impl<R: Serialize + DeserializeOwned, I: Serialize> Prediction<R, I> {
             let Some(input) = controls(row) else { return Ok(None) };
             let data = match self.encode {
                 Some(encode) => encode(&input),
-                None => Payload::of(&input).map_err(|error| StateError::Type(format!("the input: {error}")))?,
+                // NaN becomes null here, which the match's schema drops and reports, and the prediction goes on.
+                None => (serde_json::to_value(&input).map(Payload::Json))
+                    .map_err(|error| StateError::Type(format!("the input: {error}")))?,
             };
             let (seat, mut copy) = (self.game_match.seat_id(), self.copy.lock());
             let ticket = copy.open_ticket();

@@ -43,22 +43,25 @@ export function readPayload(codec: Codec, payload: unknown): unknown {
 
 /**
  * Copies a payload for sending, so that the application may change the original afterwards. Bytes of any kind become a `Uint8Array`.
- * Throws a `TypeError` for what JSON cannot hold: a BigInt, a cycle, or bytes inside of a value.
+ * Throws a `TypeError` for what JSON cannot hold: a Map, a Set, NaN, a BigInt, a cycle, or bytes inside of a value. With `passesNaN` a
+ * number that is not finite becomes `null`, which the match's schema of inputs drops and reports.
  */
-export function copyPayload(value: unknown): unknown {
+export function copyPayload(value: unknown, passesNaN = false): unknown {
   const flat = copyFlat(value);
   if (flat) return flat;
   if (isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
   if (/ArrayBuffer/.test(kindOf(value))) return new Uint8Array(value as ArrayBuffer).slice();
-  function refuseBytes(this: Record<string, unknown>, key: string, field: unknown): unknown {
+  function refuse(this: Record<string, unknown>, key: string, field: unknown): unknown {
     // `field` is the result of `toJSON`, which hides a Buffer.
     const given = this[key];
     if (isView(given) || /ArrayBuffer|Blob|File/.test(kindOf(given))) {
       throw new TypeError(`the ${kindOf(given)} at "${key}" cannot be sent: a payload is JSON, or one ArrayBuffer or view`);
     }
+    const isLost = typeof field === "number" ? !passesNaN && !Number.isFinite(field) : /^(Weak)?(Map|Set)$/.test(kindOf(field));
+    if (isLost) throw new TypeError(`the ${kindOf(field) || field} at "${key}" cannot be sent: JSON cannot hold it (upgrade step "values")`);
     return field;
   }
-  return JSON.parse(JSON.stringify(value, refuseBytes) ?? "null");
+  return JSON.parse(JSON.stringify(value, refuse) ?? "null");
 }
 
 /** Fast path that copies a flat object of numbers, strings and booleans, as most inputs are. It matches a JSON round trip. */

@@ -13,9 +13,15 @@ test("a flat payload is copied as JSON would copy it", () => {
   const values = [0, -0, 0.1, 1e21, Number.NaN, 1 / 0, "", "\ud800", true, false, null, undefined, [-0], new Date(0), () => 1];
   for (let round = 0; round < 2000; round++) {
     const payload = Object.fromEntries(Array.from({ length: round % 4 }, () => [pick(names), pick(values)]));
-    assert.notEqual(copyPayload(payload), payload);
-    assert.deepEqual(copyPayload(payload), JSON.parse(JSON.stringify(payload)));
+    assert.notEqual(copyPayload(payload, true), payload);
+    assert.deepEqual(copyPayload(payload, true), JSON.parse(JSON.stringify(payload)));
   }
+});
+
+test("a payload that JSON would empty is refused, with its field", () => {
+  assert.throws(() => copyPayload({ hero: { bag: new Map([["rope", 1]]) } }), /the Map at "bag"/);
+  assert.throws(() => copyPayload({ seen: new Set([1]) }, true), /the Set at "seen"/);
+  assert.throws(() => copyPayload({ x: Number.NaN }), /the NaN at "x"/);
 });
 
 test("the time shown lags by the delay that sorting the arrivals finds", () => {

@@ -63,7 +63,7 @@ test("inputs that do not fit are acknowledged, fail no call, and are logged once
     { type: `\u001b[2J${round}` },
     { type: "__proto__" },
     { type: "constructor" },
-    { type: "play", card: [Number.NaN, 0.5, 52, "1", nested(50)][round % 5] },
+    { type: "play", card: [null, 0.5, 52, "1", nested(50)][round % 5] },
     { type: "play", card: 1, said: Array(1_025).fill("") },
     { type: "play", card: 1, said: ["x".repeat(4_097)] },
   ];

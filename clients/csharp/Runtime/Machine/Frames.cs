@@ -52,8 +52,11 @@ namespace Rookery.Machine
         }
 
         /// <summary>Deep-copies an outgoing payload, because the application may modify the original afterwards.</summary>
-        /// <exception cref="ArgumentException">There are bytes inside of the value, or it contains itself.</exception>
-        public static Json CopyPayload(Json? value)
+        /// <exception cref="ArgumentException">
+        /// There are bytes inside of the value, it contains itself, or it has a number that is not finite. With <paramref name="passesNaN"/> such a
+        /// number is sent as null, which the match's schema of inputs drops and reports.
+        /// </exception>
+        public static Json CopyPayload(Json? value, bool passesNaN = false)
         {
             if (value is null || value.IsAbsent) return Json.Null;
             var copy = value.Clone();
@@ -61,7 +64,18 @@ namespace Rookery.Machine
             {
                 throw new ArgumentException("bytes inside of a value cannot be sent: a payload is either JSON or one array of bytes");
             }
+            if (!passesNaN) RefuseNaN(copy, "");
             return copy;
+        }
+
+        private static void RefuseNaN(Json value, string key)
+        {
+            if (value.Kind == JsonKind.Number && !double.IsFinite(value.AsDouble()))
+            {
+                throw new ArgumentException($"the number at \"{key}\" cannot be sent: JSON has only finite ones (upgrade step \"values\")");
+            }
+            if (value.Kind == JsonKind.Array) foreach (var item in value.Items) RefuseNaN(item, key);
+            if (value.Kind == JsonKind.Object) foreach (var field in value.Fields) RefuseNaN(field.Value, field.Key);
         }
 
         /// <summary>Returns a copy of a request that can be written in either encoding; throws as <see cref="CopyPayload"/> does.</summary>

@@ -187,7 +187,7 @@ namespace Rookery.State
         internal SeatInput? Submit(Json data, Action<bool>? settled)
         {
             if (host.IsOver) return null;
-            var input = host.Receiver.Input(host.Id, Machine.Frames.CopyPayload(data), ShownTime);
+            var input = host.Receiver.Input(host.Id, Machine.Frames.CopyPayload(data, passesNaN: true), ShownTime);
             host.Submit(input, refusal => Settle(refusal, settled));
             return input;
         }

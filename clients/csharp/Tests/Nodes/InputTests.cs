@@ -43,7 +43,8 @@ export default class {
             synced.Send(Move(200));
             synced.Send(Move(double.NaN));
             match.Latest("gear", Move(0, 1.5));
-            cluster.Wait(match.SendAsync(Move().With("way", "left")));
+            var misfit = Check.Throws<RookeryException>(() => cluster.Wait(match.SendAsync(Move().With("way", "left"))));
+            Check.Equal("match.input_failed", misfit.Code);
             synced.Send(Move().With("aim", new Json { ["on"] = 1 }));
             synced.Send(say);
             cluster.Wait(match.SendAsync(say));

@@ -52,6 +52,7 @@ func test_what_json_cannot_hold_is_named() -> void:
 	check_equal(Json.objection({"a": [1, "b", null]}), "")
 	check_equal(Json.objection(PackedByteArray([1])), "")
 	check(Json.objection([PackedByteArray([1])]).contains("PackedByteArray"), "bytes within a value")
+	check(Json.objection({"at": [1.5, NAN]}).contains("finite"), "a number that JSON lacks")
 	check(Json.objection({"at": Vector2.ONE}).contains("Vector2"), "a vector")
 	var circle := []
 	circle.append(circle)

@@ -403,7 +403,7 @@ export class World<V, Input = unknown> {
 
   #send(data: unknown, settled: (isApplied: boolean) => void): SeatInput | undefined {
     if (this.#match.isOver) return undefined;
-    const input = this.#receiver.input(this.#match.id, copyPayload(data), this.shownTime);
+    const input = this.#receiver.input(this.#match.id, copyPayload(data, true), this.shownTime);
     const refused = ({ code, message, details }: Reason) => {
       if (!EXPECTED.test(code)) this.#receiver.warn({ code, message, details });
       guarded(() => settled(false));

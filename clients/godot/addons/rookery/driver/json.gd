@@ -62,6 +62,8 @@ static func write(value: Variant) -> String:
 ## inside one.
 static func objection(value: Variant, depth := 0) -> String:
 	var type := typeof(value)
+	if type == TYPE_FLOAT and not is_finite(value):
+		return '%s cannot be sent: JSON has only finite numbers (upgrade step "values")' % value
 	if type in _SCALARS or (type == TYPE_PACKED_BYTE_ARRAY and depth == 0):
 		return ""
 	if type != TYPE_DICTIONARY and type not in LISTS:
