@@ -32,7 +32,7 @@ mod watch;
 mod world;
 
 pub use channel::{ChannelMessage, ChannelRequest, ChatLine};
-pub use decode::{BadFrame, BadPayload, decode, has_reserved_key, is_json_text};
+pub use decode::{BadFrame, BadPayload, decode, has_infinite_number, has_reserved_key, is_json_text};
 pub use encode::{encode_match_ack, encode_match_applied, encode_match_data};
 pub use function::{CounterMessage, CounterRequest, FunctionMessage, FunctionRequest};
 pub use json_text::JsonText;

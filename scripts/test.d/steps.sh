@@ -52,7 +52,7 @@ step_scripts() {
     $tools/tsc -p wasm-sdk/typescript && $tools/tsc -p node/assets/console && $tools/tsc -p tests/clients || return
     npm --prefix tests/networks ci --silent --no-audit --no-fund --prefer-offline && $tools/tsc -p tests/networks || return
     $tools/biome ci --error-on-warnings --config-path wasm-sdk/typescript/lint.jsonc \
-        wasm-sdk/typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,puppet,scene,sleeper,swarm,tally,terrain,wanderers} node/runtime/src/matches/machine/scripts/{compiled,resting.js} \
+        wasm-sdk/typescript examples/languages/typescript tests/guests/{bank,door,fair,keep,movers,parlour,prize,puppet,scene,sleeper,swarm,tally,terrain,wanderers} node/runtime/src/matches/machine/scripts/{compiled,resting.js} \
         examples/tutorial docs/site/src docs/site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/{game,watching} tests/browser/{datagrams,exports,mods,portal}.mjs tests/browser/exports tests/clients \
         tests/games tests/godot tests/launch tests/networks tests/openapi tests/packages tests/rig tests/world deploy/packages node/assets/console || return

@@ -7,7 +7,7 @@ mod services {
     mod chat;
     mod content;
     mod cross_cutting;
-    mod integers;
+    mod defaults;
     mod issuer;
     mod jobs;
     mod kept_recordings;

@@ -3,15 +3,16 @@
 
 use serde::Serialize;
 
+use crate::joining::Held;
 use crate::label::{self, BadLabel};
-use crate::payload::{to_json, to_msgpack};
+use crate::payload::{to_json, to_msgpack, try_json};
 use crate::synced::{Key, RowKey, Seen};
 use crate::types::{Entry, Failure, Seat, To};
 
 #[cfg(target_arch = "wasm32")]
-use crate::guest::Node as Host;
+pub(crate) use crate::guest::Node as Host;
 #[cfg(not(target_arch = "wasm32"))]
-use crate::mock::Recorder as Host;
+pub(crate) use crate::mock::Recorder as Host;
 
 /// The imports of `match.wit`, `state.wit` and `backend.wit`. Implemented by the node's side (`guest`) and by the mock (`mock`).
 pub(crate) trait Imports {
@@ -85,6 +86,8 @@ pub struct Context {
     pub(crate) sender_module: Option<String>,
     /// Whether the state is synced after this call, even in a match that normally syncs only after ticks.
     pub(crate) is_sync_due: bool,
+    /// During a `join` that may refuse: the requests that wait for its outcome.
+    pub(crate) held: Option<Vec<Held>>,
 }
 
 /// The markers for a scan's cursor in `match.wit`. `SCAN_AFTER` separates the prefix from the cursor in a request. `SCAN_MORE` is the key
@@ -121,12 +124,24 @@ impl Context {
         self.host.send(to.into(), data);
     }
 
-    /// Sends a value as JSON, reliably and in order.
-    ///
-    /// # Panics
-    /// When the type's own `Serialize` fails, or a map has keys that are not strings.
+    /// Sends a value as JSON, reliably and in order. If JSON cannot hold it, nothing is sent, and the match's log names the field.
     pub fn send_json<T: Serialize + ?Sized>(&mut self, to: impl Into<To>, value: &T) {
-        self.send(to, &to_json(value));
+        if let Some(json) = self.outgoing("send_json", value) {
+            self.send(to, json.as_bytes());
+        }
+    }
+
+    /// Encodes what players are to get. If that fails, only this message does: it may hold what a player has sent.
+    fn outgoing<T: Serialize + ?Sized>(&mut self, method: &str, value: &T) -> Option<String> {
+        let unsent = |why: &String| {
+            self.report(
+                "value_lost",
+                method,
+                Level::Error,
+                &format!("{method} has sent nothing: {why}"),
+            )
+        };
+        try_json(value).inspect_err(unsent).ok()
     }
 
     /// Sends a value as MessagePack with field names, reliably and in order; for binary modules.
@@ -143,12 +158,11 @@ impl Context {
         self.host.publish(None, key, Some(data));
     }
 
-    /// Publishes a value as JSON to everyone.
-    ///
-    /// # Panics
-    /// As [`send_json`](Context::send_json).
+    /// Publishes a value as JSON to everyone, unless JSON cannot hold it; see [`send_json`](Context::send_json).
     pub fn publish_json<T: Serialize + ?Sized>(&mut self, key: &str, value: &T) {
-        self.publish(key, &to_json(value));
+        if let Some(json) = self.outgoing("publish_json", value) {
+            self.publish(key, json.as_bytes());
+        }
     }
 
     /// Publishes a value that only this seat sees.
@@ -156,12 +170,11 @@ impl Context {
         self.host.publish(Some(seat), key, Some(data));
     }
 
-    /// Publishes a value as JSON that only this seat sees.
-    ///
-    /// # Panics
-    /// As [`send_json`](Context::send_json).
+    /// Publishes a value as JSON that only this seat sees, unless JSON cannot hold it; see [`send_json`](Context::send_json).
     pub fn publish_json_to<T: Serialize + ?Sized>(&mut self, seat: Seat, key: &str, value: &T) {
-        self.publish_to(seat, key, &to_json(value));
+        if let Some(json) = self.outgoing("publish_json_to", value) {
+            self.publish_to(seat, key, json.as_bytes());
+        }
     }
 
     /// Publishes a value as MessagePack to everyone.
@@ -223,7 +236,8 @@ impl Context {
     /// Ends the match after this call, with an outcome as JSON.
     ///
     /// # Panics
-    /// As [`send_json`](Context::send_json).
+    /// When JSON cannot hold the value: it has NaN, an infinity, a map with keys that are neither strings nor numbers, or more than 127
+    /// levels. The message names the field.
     pub fn finish_json<T: Serialize + ?Sized>(&mut self, outcome: &T) {
         self.finish(&to_json(outcome));
     }
@@ -363,7 +377,7 @@ impl Context {
     /// Returns the module's own durable values of a collection.
     pub fn storage<'a>(&'a mut self, collection: &'a str) -> Storage<'a> {
         Storage {
-            host: &mut self.host,
+            ctx: self,
             place: Place {
                 owner: None,
                 collection,
@@ -371,10 +385,11 @@ impl Context {
         }
     }
 
-    /// Returns the durable values that the module keeps for one player, who may read but not write them.
+    /// Returns the durable values that the module keeps for one player, who may read them if the collection is
+    /// [readable](crate::Manifest::readable).
     pub fn storage_of<'a>(&'a mut self, player_id: &'a str, collection: &'a str) -> Storage<'a> {
         Storage {
-            host: &mut self.host,
+            ctx: self,
             place: Place {
                 owner: Some(player_id),
                 collection,
@@ -456,7 +471,7 @@ impl Mail<'_> {
     /// Sends mail as JSON, as [`tell`](Mail::tell).
     ///
     /// # Panics
-    /// As [`Context::send_json`].
+    /// As [`Context::finish_json`].
     pub fn tell_json<T: Serialize + ?Sized>(&mut self, request: u32, target: &str, value: &T) {
         self.tell(request, target, &to_json(value));
     }
@@ -477,7 +492,7 @@ impl Mail<'_> {
     /// Sends mail as JSON, as [`tell_lossy`](Mail::tell_lossy).
     ///
     /// # Panics
-    /// As [`Context::send_json`].
+    /// As [`Context::finish_json`].
     pub fn tell_lossy_json<T: Serialize + ?Sized>(&mut self, request: u32, target: &str, value: &T) {
         self.tell_lossy(request, target, &to_json(value));
     }
@@ -501,7 +516,7 @@ impl Mail<'_> {
     /// Moves a player to another match with a `ctx` as JSON, as [`transfer`](Mail::transfer).
     ///
     /// # Panics
-    /// As [`Context::send_json`].
+    /// As [`Context::finish_json`].
     pub fn transfer_json<T: Serialize + ?Sized>(&mut self, request: u32, seat: Seat, target: &str, ctx: &T) {
         self.transfer(request, seat, target, &to_json(ctx));
     }
@@ -555,26 +570,47 @@ impl<'a> If<'a> {
 /// Reads and writes a collection of durable values. Each request is executed once and in order, even after `finish`, and is answered in
 /// [`Match::answer`](crate::Match::answer).
 pub struct Storage<'a> {
-    host: &'a mut Host,
+    ctx: &'a mut Context,
     place: Place<'a>,
 }
 
 impl Storage<'_> {
+    /// Makes a request about a key or a prefix. `write` is the number of a write.
+    fn request(
+        &mut self,
+        write: Option<u32>,
+        key: &str,
+        make: impl FnOnce(&mut Host, Place<'_>, &str) + Send + 'static,
+    ) {
+        let (owner, collection) = (self.place.owner.map(str::to_owned), self.place.collection.to_owned());
+        let key = key.to_owned();
+        self.ctx.request(write, move |host| {
+            let (owner, collection) = (owner.as_deref(), &collection);
+            make(host, Place { owner, collection }, &key);
+        });
+    }
+
+    fn change(&mut self, request: u32, key: &str, value: Option<&[u8]>, condition: If<'_>) {
+        let (value, version) = (value.map(<[u8]>::to_vec), condition.version().map(str::to_owned));
+        self.request(Some(request), key, move |host, at, key| {
+            host.storage_write(request, at, key, value.as_deref(), version.as_deref());
+        });
+    }
+
     /// Reads a value.
     pub fn read(&mut self, request: u32, key: &str) {
-        self.host.storage_read(request, self.place, key);
+        self.request(None, key, move |host, at, key| host.storage_read(request, at, key));
     }
 
     /// Writes a value.
     pub fn write(&mut self, request: u32, key: &str, value: &[u8], condition: If<'_>) {
-        self.host
-            .storage_write(request, self.place, key, Some(value), condition.version());
+        self.change(request, key, Some(value), condition);
     }
 
     /// Writes a value as JSON.
     ///
     /// # Panics
-    /// As [`Context::send_json`].
+    /// As [`Context::finish_json`].
     pub fn write_json<T: Serialize + ?Sized>(&mut self, request: u32, key: &str, value: &T, condition: If<'_>) {
         self.write(request, key, &to_json(value), condition);
     }
@@ -589,14 +625,15 @@ impl Storage<'_> {
 
     /// Deletes a value.
     pub fn delete(&mut self, request: u32, key: &str, condition: If<'_>) {
-        self.host
-            .storage_write(request, self.place, key, None, condition.version());
+        self.change(request, key, None, condition);
     }
 
     /// Reads up to `limit` values whose keys begin with `prefix`, in key order, and 1,000 at most. In the answer,
     /// [`Context::scan_cursor`] says whether more remain.
     pub fn scan(&mut self, request: u32, prefix: &str, limit: u32) {
-        self.host.storage_scan(request, self.place, prefix, limit);
+        self.request(None, prefix, move |host, at, prefix| {
+            host.storage_scan(request, at, prefix, limit)
+        });
     }
 
     /// Continues a [`scan`](Storage::scan) from the cursor of its answer.

@@ -103,6 +103,7 @@ fn context() -> Context {
         refusal_reason: None,
         sender_module: None,
         is_sync_due: false,
+        held: None,
     }
 }
 
@@ -142,8 +143,12 @@ fn tell_panics() {
 impl<S: Slot> bindings::Guest for S {
     fn describe() -> bindings::Manifest {
         tell_panics();
+        let mut declared = S::declare(S::manifest());
+        if declared.property("readable").is_none() {
+            declared = declared.extra("readable", "[]");
+        }
         manifest(
-            S::declare(S::manifest())
+            declared
                 .extra("scan", "cursor")
                 .extra("refusals", "reason")
                 .extra("sender", "module"),
@@ -158,8 +163,10 @@ impl<S: Slot> bindings::Guest for S {
 
     fn join(joined: bindings::Player, ctx: Vec<u8>) -> Result<(), String> {
         let player = player::<S>(joined);
+        let is_own = |(name, id): &(String, String)| name == FROM && MATCH_ID.with(|own| own.get() == Some(id));
+        let is_back = player.extra.iter().any(is_own);
         play::<S, _>(context(), |game, context| {
-            game.join(context, &player, Payload::from(ctx))
+            context.join(game, &player, Payload::from(ctx), is_back)
         })
         .map_err(|refusal| refusal.to_string())
     }

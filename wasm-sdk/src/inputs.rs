@@ -165,9 +165,9 @@ impl Context {
         }
     }
 
-    /// Logs a problem with an input. A node counts it among the match's errors and warnings, and logs it unless its level is debug. The
+    /// Logs a problem of the match. A node counts it among the match's errors and warnings, and logs it unless its level is debug. The
     /// mock host only logs it.
-    fn report(&mut self, kind: &str, place: &str, level: Level, line: &str) {
+    pub(crate) fn report(&mut self, kind: &str, place: &str, level: Level, line: &str) {
         match cfg!(target_arch = "wasm32") {
             true => self.log(level, &format!("trouble:{kind}\t{}\t{line}", place.replace('\t', " "))),
             false => self.log(level, line),

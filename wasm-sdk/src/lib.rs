@@ -68,6 +68,7 @@ pub mod guide;
 #[doc(hidden)]
 pub mod heap;
 pub mod inputs;
+mod joining;
 mod label;
 pub mod manifest;
 mod matches;

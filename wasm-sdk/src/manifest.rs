@@ -210,6 +210,11 @@ impl Manifest {
         }
     }
 
+    /// Sets the collections in which each player may read the values that the server keeps for them, also in their export. By default none.
+    pub fn readable(self, collections: &[&str]) -> Self {
+        self.extra("readable", &serde_json::Value::from(collections).to_string())
+    }
+
     /// Removes a player whose inputs keep failing the match logic, with the reason `failing_inputs`. By default they are only slowed.
     pub fn remove_failing_players(self) -> Self {
         self.extra("failing-players", "remove")

@@ -59,9 +59,12 @@ pub trait Match: Sized + 'static {
     }
 
     /// Called with the result of a numbered request: no entry or one for a read, many for a scan, and the new version
-    /// for a write.
+    /// for a write. Without this method a failure is reported in the match's log.
     fn answer(&mut self, ctx: &mut Context, request: u32, outcome: Result<Vec<Entry>, Failure>) {
-        let _ = (ctx, request, outcome);
+        if let Err(failure) = outcome {
+            let line = format!("request {request} has failed with {failure:?}, and the match has no method `answer`");
+            ctx.report("request_failed", "answer", crate::context::Level::Warn, &line);
+        }
     }
 
     /// Called for other notifications, such as disconnects and reconnects. [`Signal::read`] decodes them.

@@ -310,6 +310,7 @@ impl<M: Match> Host<M> {
             refusal_reason: None,
             sender_module: None,
             is_sync_due: true,
+            held: None,
         };
         let game = M::start(&mut ctx, &beginning.setup)?;
         let mut host = Host {
@@ -444,7 +445,7 @@ impl<M: Match> Host<M> {
         };
         self.ctx.host.begin(0);
         self.ctx.host.begin_join(seat);
-        let joined = self.game.join(&mut self.ctx, &player, data);
+        let joined = self.ctx.join(&mut self.game, &player, data, is_back);
         self.ctx.host.end_join(joined.is_err());
         if let Err(refusal) = joined {
             self.ctx.host.free(seat);
@@ -1090,8 +1091,8 @@ impl<M: Match> Host<M> {
             .as_ref()
             .expect("only a match on a cluster has unserved requests");
         let is_commit = request.is_commit();
-        let (number, mut outcome) = self.link.serve(cluster, &setup.match_id, &self.ctx.host, request);
-        if is_commit && let Some(warning) = link::take_warning(&mut outcome) {
+        let (number, outcome) = self.link.serve(cluster, &setup.match_id, &self.ctx.host, request);
+        if is_commit && let Some(warning) = link::refusal_in(&outcome) {
             self.ctx.host.log.push((Level::Warn, warning));
         }
         (number, outcome)

@@ -7,6 +7,8 @@ use std::ops::Deref;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::state::check::Check;
+
 /// A payload as it arrived: JSON text in a module whose codec is JSON, any bytes otherwise. Dereferences to its bytes.
 ///
 /// Define your own message types with serde. A module with [`Manifest::json`](crate::Manifest::json) uses the calls
@@ -52,7 +54,7 @@ impl Payload {
     /// Returns a value as JSON, as a client of a JSON module would send it.
     ///
     /// # Panics
-    /// When the type's own `Serialize` fails, or a map has keys that are not strings.
+    /// As [`Context::finish_json`](crate::Context::finish_json).
     pub fn of_json<T: Serialize + ?Sized>(value: &T) -> Self {
         Self(to_json(value))
     }
@@ -131,8 +133,19 @@ impl fmt::Debug for Payload {
     }
 }
 
+/// Returns a value's JSON, or a sentence that names the field which JSON cannot hold.
+pub(crate) fn try_json<T: Serialize + ?Sized>(value: &T) -> Result<String, String> {
+    let unfit = |why: &dyn fmt::Display| format!("JSON cannot hold value{why}");
+    (value.serialize(Check::<true>::of_payload())).map_err(|why| unfit(&why))?;
+    serde_json::to_string(value).map_err(|why| unfit(&format_args!(": {why}")))
+}
+
+pub(crate) fn to_json_text<T: Serialize + ?Sized>(value: &T) -> String {
+    try_json(value).unwrap_or_else(|why| panic!("{why}"))
+}
+
 pub(crate) fn to_json<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    serde_json::to_vec(value).expect("the value cannot be written as JSON")
+    to_json_text(value).into_bytes()
 }
 
 pub(crate) fn to_msgpack<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {

@@ -8,7 +8,7 @@
 //! Whatever is written reads back unchanged. If a value would not, writing panics with its path, which is how `save` refuses. The match
 //! then keeps running, and is stored as a snapshot of its memory.
 
-mod check;
+pub(crate) mod check;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -59,7 +59,7 @@ pub fn readable<T>(saved: Vec<u8>, read: fn(&[u8]) -> Result<T, Refusal>) -> Vec
 
 fn check<const JSON: bool>(state: &impl Serialize) {
     if let Err(unfit) = state.serialize(Check::<JSON>::default()) {
-        panic!("{unfit}");
+        panic!("cannot save self{unfit}");
     }
 }
 

@@ -223,7 +223,8 @@ pub enum Failure {
     TooLarge,
     /// The mail's or transfer's target does not exist or has ended.
     NoTarget,
-    /// The target refused the player. [`Context::refusal_reason`](crate::Context::refusal_reason) says why.
+    /// The target refused the player, and [`Context::refusal_reason`](crate::Context::refusal_reason) says why. For a write or a commit:
+    /// the `join` that made it has refused.
     Refused,
     /// The name belongs to another match.
     Taken,

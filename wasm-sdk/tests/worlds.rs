@@ -49,7 +49,6 @@ impl Match for Zone {
         match order.as_str() {
             "keyless" => ctx.commit_keyless(PAY, gold(amount)),
             "keyed" => ctx.commit(PAY, "buy", gold(amount)),
-            "strict" => ctx.commit_strict(PAY, "buy", gold(amount)),
             "lossy" => ctx.mail().tell_lossy_json(0, "realm/cave", &amount),
             "tell" => ctx.mail().tell_json(0, "realm/cave", &amount),
             "door" => {
@@ -79,24 +78,18 @@ impl Match for Zone {
 }
 
 #[test]
-fn a_commit_needs_no_key_and_a_reused_key_is_logged_or_refused() {
+fn a_commit_needs_no_key_and_a_reused_key_is_refused() {
     let cluster = Cluster::new(Backend::new());
     let mut host = Host::<Zone>::builder().on(&cluster).start().unwrap();
     let ana = host.join("ana").unwrap();
-    for order in [
-        ("keyless", 1),
-        ("keyless", 1),
-        ("keyed", 10),
-        ("strict", 10),
-        ("strict", 20),
-    ] {
+    for order in [("keyless", 1), ("keyless", 1), ("keyed", 10), ("keyed", 10)] {
         host.message(ana, json!(order));
     }
     assert!(host.log().is_empty());
     host.message(ana, json!(["keyed", 20]));
     let (new, repeat) = ("repeat false", "repeat true");
-    assert_eq!(host.game().events, [new, new, new, repeat, "key_reused", repeat]);
-    assert!(matches!(host.log(), [(_, line)] if line.contains("\"buy\" was not applied")));
+    assert_eq!(host.game().events, [new, new, new, repeat, "key_reused"]);
+    assert!(matches!(host.log(), [(_, line)] if line.contains("key_reused: the key \"buy\" was used")));
     assert_eq!(cluster.counter("ana", "gold"), 12);
 }
 

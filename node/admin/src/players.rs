@@ -4,7 +4,7 @@
 //! `http` has the calls by which players export and erase themselves, and `upkeep` has the background work.
 
 mod access;
-mod export;
+pub(crate) mod export;
 pub mod http;
 pub mod upkeep;
 
@@ -17,7 +17,7 @@ use rookery_auth::{Accounts, REFRESH_LIFETIME};
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::peers::{Gathered, Peers};
 use rookery_config::EndpointEvent;
-use rookery_hosting::modules::unavailable;
+use rookery_hosting::modules::{Modules, unavailable};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::players::{Access, PlayerAccess, PlayerSession};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
@@ -43,17 +43,19 @@ pub(crate) struct Sessions {
 pub struct Players {
     context: Arc<NodeContext>,
     peers: Peers,
+    modules: Modules,
     accounts: Arc<Accounts>,
     /// The recent mutes and unmutes made through this node, newest first, each with the time of the change.
     mutes: Mutex<VecDeque<(PlayerId, Sanction, u64)>>,
 }
 
 impl Players {
-    pub fn new(context: Arc<NodeContext>, peers: Peers, accounts: Arc<Accounts>) -> Arc<Self> {
+    pub fn new(context: Arc<NodeContext>, peers: Peers, modules: Modules, accounts: Arc<Accounts>) -> Arc<Self> {
         accounts.set_password_endpoints(listening(&context, EndpointEvent::PasswordChanged));
         Arc::new(Self {
             context,
             peers,
+            modules,
             accounts,
             mutes: Mutex::default(),
         })

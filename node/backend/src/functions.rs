@@ -212,7 +212,7 @@ impl Backend {
             match key.commit(&commit, locked).await? {
                 Committed::Applied(_) => return Ok(Outcome::Kept(receipt)),
                 Committed::Repeat(first) if has_once => return Ok(Outcome::Unkept(first)),
-                Committed::Repeat(first) | Committed::Reused { first, .. } => return Ok(Outcome::Kept(first)),
+                Committed::Repeat(first) => return Ok(Outcome::Kept(first)),
                 Committed::Refused(rejection) => return Err(CallError::of_commit(&rejection)),
                 Committed::Stale(stale) => {
                     contended.extend(stale.iter().map(|index| name_of(&commit, &commit.seen[*index])));
@@ -236,14 +236,8 @@ impl Backend {
     /// Generates an idempotency key for a commit that has none, so that it can be retried. The key begins with the time, so new keys are
     /// adjacent in the index.
     pub fn draw_key(&self) -> CommitKey {
-        CommitKey {
-            key: format!(
-                "call/{:011x}{:020x}",
-                self.context.unix_ms(),
-                rand::random::<u128>() >> 48
-            ),
-            keep_ms: DRAWN_KEY_FOR_MS,
-        }
+        let (now_ms, drawn) = (self.context.unix_ms(), rand::random::<u128>() >> 48);
+        CommitKey::new(format!("call/{now_ms:011x}{drawn:020x}"), DRAWN_KEY_FOR_MS)
     }
 
     /// Applies a commit that has an idempotency key, and retries it for some seconds while its outcome is unknown.
@@ -272,12 +266,14 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// The name of the queue in which calls wait after a conflict on this value, counter or score.
+/// The name of the queue in which calls wait after a conflict on this value, counter, score or list.
 fn name_of(commit: &Commit, seen: &Seen) -> String {
     match seen {
         Seen::Value { key, .. } => format!("value/{key:?}"),
         Seen::Counter(counter) => format!("counter/{}/{}/{}", commit.namespace, counter.owner, counter.name),
         Seen::Score(_) => format!("score/{}", commit.namespace),
+        Seen::List(list) => list.scope(&commit.namespace),
+        Seen::Content(_) => unreachable!("the store does not check content"),
     }
 }
 

@@ -47,7 +47,7 @@ pub enum Seats {
 impl Backend {
     /// Whether sign-ins, names and chat have gates.
     pub fn has_gates(&self) -> bool {
-        self.context.config().backend.gates.is_some()
+        self.context.game_settings().gates.is_some()
     }
 
     /// Passes a chat line through the game's chat gate, and returns the text to post, which the gate may have replaced.
@@ -64,7 +64,7 @@ impl Backend {
         struct Replaced {
             text: Option<String>,
         }
-        let Some(module) = &self.context.config().backend.gates else {
+        let Some(module) = &self.context.game_settings().gates else {
             return Ok(text);
         };
         let data = json!({ "channel": channel, "text": text });
@@ -135,7 +135,7 @@ impl Backend {
     }
 
     async fn ask(self: &Arc<Self>, gate: &str, player: Option<Player>, data: impl Serialize) -> Result<(), Refusal> {
-        match &self.context.config().backend.gates {
+        match &self.context.game_settings().gates {
             Some(module) => self.gate::<IgnoredAny>(module, gate, player, data).await.map(drop),
             None => Ok(()),
         }
@@ -157,7 +157,7 @@ impl Backend {
 
     /// Asks the gates about a new account, and opens it together with their commits if they have any.
     async fn gate_opening(&self, applicant: Applicant) -> Result<Admitted, Refusal> {
-        let Some(module) = &self.context.config().backend.gates else {
+        let Some(module) = &self.context.game_settings().gates else {
             return Ok(Admitted::Passed);
         };
         let mut calls = Vec::new();
@@ -232,6 +232,10 @@ fn verdict_of<T: DeserializeOwned>(
 }
 
 impl Gates for Backend {
+    fn are_on(&self) -> bool {
+        self.has_gates()
+    }
+
     fn sign_in(self: Arc<Self>, player: rookery_store::Player, method: &'static str, is_new: bool) -> Passed {
         let data = json!({ "method": method, "created": is_new });
         Box::pin(async move { self.ask("signIn", Some(player.into()), data).await })

@@ -17,7 +17,7 @@ use axum::routing::post;
 use axum::{Json, Router};
 use bytes::Bytes;
 use rookery_base::metrics::HookOutcome;
-use rookery_protocol::client::JsonText;
+use rookery_protocol::client::{BadPayload, JsonText, has_infinite_number};
 use rookery_protocol::error::{ErrorCode, Refusal};
 
 use self::proof::Verifier;
@@ -143,7 +143,11 @@ fn data(body: &[u8]) -> Result<Option<JsonText>, String> {
     if text.is_empty() {
         return Ok(None);
     }
-    Ok(Some(JsonText::or_string(text)))
+    let data = JsonText::or_string(text);
+    match has_infinite_number(data.as_str().as_bytes()) {
+        true => Err(BadPayload::InfiniteNumber.to_string()),
+        false => Ok(Some(data)),
+    }
 }
 
 fn shown(headers: &HeaderMap, proof: &str) -> BTreeMap<String, String> {

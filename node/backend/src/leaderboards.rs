@@ -16,11 +16,10 @@ use rookery_hosting::modules::{Modules, unavailable};
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::LeaderboardPage;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_rules::requests::Query;
-use rookery_rules::requests::View;
-use rookery_rules::requests::{ScoresQuery, bad_cursor};
-use rookery_store::boards::{self, Board, NoPeriod};
-use rookery_store::{Rejection, Seen};
+use rookery_rules::lists::SeenList;
+use rookery_rules::requests::{Query, ScoresQuery, View};
+use rookery_store::Seen;
+use rookery_store::boards::{self, Board};
 
 pub use self::operators::{BoardSummary, Removed};
 use crate::requests::Fault;
@@ -29,12 +28,6 @@ use crate::requests::Fault;
 pub struct Leaderboards {
     context: Arc<NodeContext>,
     modules: Modules,
-}
-
-impl From<NoPeriod> for Fault {
-    fn from(why: NoPeriod) -> Self {
-        Rejection::invalid(why).into()
-    }
 }
 
 /// Returns the error that a client or an operator gets.
@@ -58,32 +51,45 @@ impl Leaderboards {
         }
     }
 
-    /// Returns a page of a leaderboard. For a job, relative periods (such as the previous one) count from its due time, `due_ms`.
-    pub async fn page(&self, namespace: &str, query: &Query, due_ms: Option<u64>) -> Result<LeaderboardPage, Fault> {
+    /// Returns a page of a leaderboard.
+    pub async fn page(&self, namespace: &str, query: &Query) -> Result<LeaderboardPage, Fault> {
+        self.read(namespace, query, None, &mut Vec::new()).await
+    }
+
+    /// Returns a page for a module, and records it in `seen`. For a job, relative periods count from its due time, `due_ms`.
+    pub(crate) async fn read(
+        &self,
+        namespace: &str,
+        query: &Query,
+        due_ms: Option<u64>,
+        seen: &mut Vec<Seen>,
+    ) -> Result<LeaderboardPage, Fault> {
         let view = match &query.view {
             View::Top { .. } => BoardView::Top,
             View::Around(_) => BoardView::Around,
             View::Among(_) => BoardView::Among,
             View::Friends(_) => BoardView::Friends,
         };
-        let (limit, bucket) = query.check()?;
+        let (limit, _) = query.check()?;
         let (store, board) = (self.context.store(), self.find(namespace, &query.board).await?);
-        let ranking = board.ranking(bucket, board.period_for(query.period, due_ms))?;
+        let (ranking, from) = query.start(&board, due_ms)?;
         self.context.metrics().leaderboard_read(view);
-        Ok(match &query.view {
-            View::Top { cursor: None } => store.top_scores(&ranking, limit).await?,
-            View::Top { cursor: Some(cursor) } => {
-                let page = store.next_scores(&board, bucket, cursor, limit).await?;
-                page.ok_or_else(bad_cursor)?
-            }
-            View::Around(owner) => store.scores_around(&ranking, owner, limit).await?,
-            View::Among(owners) => store.scores_among(&ranking, owners, limit).await?,
+        let owners = match &query.view {
+            View::Top { .. } | View::Around(_) => None,
+            View::Among(owners) => Some(owners.clone()),
             View::Friends(player) => {
                 let friends = store.friends_of(*player).await?;
-                let owners: Vec<String> = friends.iter().chain([player]).map(PlayerId::to_string).collect();
-                store.scores_among(&ranking, &owners, limit).await?
+                seen.push(Seen::List(SeenList::of_friends(*player, &friends)));
+                Some(friends.iter().chain([player]).map(PlayerId::to_string).collect())
             }
-        })
+        };
+        let page = match (&query.view, &owners) {
+            (_, Some(owners)) => store.scores_among(&ranking, owners, limit).await?,
+            (View::Around(owner), None) => store.scores_around(&ranking, owner, limit).await?,
+            (_, None) => store.scores_from(&ranking, from.clone(), limit).await?,
+        };
+        seen.push(query.seen((ranking, from), owners, &page)?);
+        Ok(page)
     }
 
     /// Answers a module's request `scores`.

@@ -67,11 +67,11 @@ impl Backend {
     pub async fn serve_counters(self: Arc<Self>, session: Arc<Session>, request: CounterRequest) -> Answer {
         let CounterRequest::List { module } = request;
         let name = self.matches.modules().resolve(&module).await?.row.name;
-        let (namespace, owner) = (self.context.config().namespace(&name), session.player().to_string());
+        let (namespace, owner) = (self.context.namespace(&name), session.player().to_string());
         let read = self
             .context
             .store()
-            .read_counters((namespace, &owner), "", COUNTERS_MAX)
+            .read_counters((&namespace, &owner), "", COUNTERS_MAX)
             .await;
         let (counters, more) = read.map_err(|error| unavailable(&error))?;
         if more.is_some() {

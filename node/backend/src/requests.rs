@@ -12,6 +12,7 @@ use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_config::Quota;
 use rookery_mods::Denied;
+use rookery_rules::lists::Side;
 use rookery_rules::requests::{self, COUNTERS_MAX, Read, json_of};
 use rookery_store::{Rejection, Scan, Seen, Store, StoreError, ValueKey, ValueRow, op};
 
@@ -65,7 +66,7 @@ impl Backend {
         due_ms: Option<u64>,
         seen: &mut Vec<Seen>,
     ) -> Result<String, Fault> {
-        let namespace = self.context.config().namespace(module);
+        let namespace = &self.context.namespace(module);
         let read = Read::parse(namespace, json, &mut op::player)?;
         let Some(of) = self.context.mods().of(module) else {
             return self.perform_read(namespace, read, due_ms, seen).await;
@@ -102,7 +103,8 @@ impl Backend {
             Read::Content { collection, key } => {
                 let item = (self.content)(&collection, &key);
                 let item = item.map_err(|refusal| Rejection::new("unavailable", refusal.message))?;
-                requests::content(item.map(|(value, version)| (value, version.to_string())))
+                let item = item.map(|(value, version)| (value, version.to_string()));
+                requests::content(item, collection, key, seen)
             }
             Read::Counter { owner, name } => {
                 let value = self
@@ -115,12 +117,16 @@ impl Backend {
                 let (counters, more) = store.read_counters((namespace, &owner), "", COUNTERS_MAX).await?;
                 requests::counters(&counters, more.is_some(), &owner, seen)?
             }
-            Read::Leaderboard(query) => json_of(&self.leaderboards.page(namespace, &query, due_ms).await?),
+            Read::Leaderboard(query) => json_of(&self.leaderboards.read(namespace, &query, due_ms, seen).await?),
             Read::Scores(asked) => self.leaderboards.scores(namespace, &asked, due_ms, seen).await?,
-            Read::Relations(player, kind, paging) => json_of(&store.relations_of(player, kind, paging).await?),
+            Read::Relations(player, kind, paging) => {
+                let page = store.relations_of(player, kind, paging.clone()).await?;
+                requests::relations(&page, Side::Player(player, kind), paging.cursor, seen)
+            }
             Read::Members(group, shown, paging) => {
-                let page = store.members_of(group, shown, paging).await?;
-                json_of(&page.ok_or_else(requests::no_group)?)
+                let page = store.members_of(group, shown, paging.clone()).await?;
+                let page = page.ok_or_else(requests::no_group)?;
+                requests::relations(&page, shown.side(group), paging.cursor, seen)
             }
         })
     }

@@ -649,7 +649,7 @@ metrics! {
     );
     commits: IntCounterVec = counters_from(
         "rookery_commits_total",
-        "Commits of matches, functions and operators. A `stale` one has its function run again. A `reused` one is a repeat with other operations.",
+        "Commits of matches, functions and operators. A `stale` one has its function run again. A `reused` one is refused, since its key stands for another.",
         "outcome",
         CommitOutcome::LABELS,
     );

@@ -115,6 +115,11 @@ impl Deploy {
             plan.changes.settings.removed.count == 0 || self.project.config()?.is_some(),
             "the active release has settings, and no world.toml was found; name their file with --config, or remove them with an empty one"
         );
+        ensure!(
+            plan.left_behind.is_empty() || self.project.force,
+            "{}; keep the namespace as it is, or deploy with --force (upgrade step \"deploys\")",
+            printable(&plan.left_behind.join("; "))
+        );
         self.tell(report::changes(&plan.changes));
         if self.dry_run {
             let bytes = Server::bytes_to_send(&bundle, &plan);

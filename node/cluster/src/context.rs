@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use rookery_base::metrics::Metrics;
 use rookery_base::share::Shares;
 use rookery_config::{Config, GameSettings, Service};
-use rookery_gossip::Cluster;
+use rookery_gossip::{Cluster, Member, MemberState};
 use rookery_mods::Mods;
 use rookery_protocol::NodeLife;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -17,6 +17,8 @@ use rookery_store::Store;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+use crate::facts::Release;
 
 /// The values from which a `NodeContext` is built.
 pub struct ContextParts {
@@ -74,6 +76,21 @@ impl NodeContext {
     /// The game's effective settings: those of the active game release, overridden by this node's own configuration.
     pub fn game_settings(&self) -> Arc<GameSettings> {
         Arc::clone(&self.game_settings.borrow())
+    }
+
+    /// The namespace in which a module keeps its values, counters and leaderboards.
+    pub fn namespace(&self, module: &str) -> String {
+        self.game_settings.borrow().namespace(module).to_owned()
+    }
+
+    /// The name of a living node that runs the previous release, if there is one. What that release lacks waits for it.
+    pub fn older_node(&self) -> Option<String> {
+        let members = self.cluster().members().borrow().clone();
+        let is_older = |member: &&Member| member.state != MemberState::Dead && Release::of(member) < Release::CURRENT;
+        let mut others = members
+            .iter()
+            .filter(|member| member.peer.node.as_str() != self.local().name.as_str());
+        others.find(is_older).map(|member| member.peer.node.as_str().to_owned())
     }
 
     /// Subscribes to changes of [`Self::game_settings`].

@@ -11,13 +11,15 @@ use toml::Value;
 
 use self::classes::{CLASSES, Class};
 use super::setting::{Setting, child};
-use super::{Config, Secret};
+use super::{Config, Create, Secret};
 
 /// Returns a digest for each non-default key that must be the same on all nodes, by path, such as `modules.vault.namespace`.
 pub fn digests(config: &Config) -> BTreeMap<String, String> {
     let (mut config, mut digests) = (config.clone(), BTreeMap::new());
     for (name, module) in &mut config.modules.by_name {
         module.namespace.take_if(|namespace| namespace == name);
+        // The previous release states no digest for it.
+        module.create.take_if(|create| *create == Create::Clients);
     }
     for (name, hook) in &mut config.hooks.by_name {
         hook.function.take_if(|function| function == name);

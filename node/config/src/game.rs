@@ -1,7 +1,7 @@
-//! Parses the settings that belong to a game and ship with its game releases: queues, worlds, public reads, who creates matches, and the
-//! page's fallback and headers. They are written and checked as in a node's configuration file.
+//! Parses the settings that belong to a game and ship with its game releases: queues, worlds, public reads, gates, namespaces, who creates
+//! matches, and the page's fallback and headers. They are written and checked as in a node's configuration file.
 //!
-//! They include nothing that an operator grants: no limit, namespace, endpoint, key or secret. Files that a key names are not read here.
+//! They include no limit, URL, key or secret: of an endpoint or a hook only the name ships. Files that a key names are not read here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -30,6 +30,7 @@ const ZONES_MAX: usize = 1_024;
 const READS_MAX: usize = 64;
 
 const PAGE_FALLBACK: &str = "node.page_fallback";
+const GATES: &str = "backend.gates";
 
 /// The settings of a game: those of a release, or those in force on a node.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -37,8 +38,14 @@ pub struct GameSettings {
     pub queues: BTreeMap<String, Queue>,
     pub worlds: BTreeMap<String, World>,
     pub reads: BTreeMap<String, PublicRead>,
-    /// The modules with `create = "server"`.
-    pub created_by_server: BTreeSet<String>,
+    /// The keys `modules.NAME.create` that are set.
+    pub create: BTreeMap<String, Create>,
+    /// The keys `modules.NAME.namespace` that are set.
+    pub namespaces: BTreeMap<String, String>,
+    /// `backend.gates`.
+    pub gates: Option<String>,
+    /// The endpoints and hooks that the game cannot do without, as their section and their name.
+    needs: BTreeSet<(&'static str, String)>,
     /// `node.page_fallback`, without a leading `/` or `./`.
     pub page_fallback: Option<String>,
     pub page_headers: PageHeaders,
@@ -93,13 +100,19 @@ impl GameSettings {
 
     /// The game's settings in a node's own configuration.
     pub fn of(config: &Config) -> Self {
-        let modules = config.modules.by_name.iter();
-        let by_server = modules.filter(|(_, rules)| rules.create == Create::Server);
+        let modules = || config.modules.by_name.iter();
+        let endpoints = config.endpoints.by_name.iter().filter(|(_, it)| !it.dev_only);
+        let hooks = config.hooks.by_name.iter().filter(|(_, it)| !it.dev_only);
         Self {
             queues: config.queues.by_name.clone(),
             worlds: config.worlds.by_name.clone(),
             reads: config.reads.by_name.clone(),
-            created_by_server: by_server.map(|(name, _)| name.clone()).collect(),
+            create: (modules().filter_map(|(name, it)| Some((name.clone(), it.create?)))).collect(),
+            namespaces: (modules().filter_map(|(name, it)| Some((name.clone(), it.namespace.clone()?)))).collect(),
+            gates: config.backend.gates.clone(),
+            needs: (endpoints.map(|(name, _)| ("endpoints", name.clone())))
+                .chain(hooks.map(|(name, _)| ("hooks", name.clone())))
+                .collect(),
             page_fallback: config.page_fallback().map(str::to_owned),
             page_headers: config.node.page_headers.clone(),
         }
@@ -113,11 +126,70 @@ impl GameSettings {
         self.queues.extend(own.queues);
         self.worlds.extend(own.worlds);
         self.reads.extend(own.reads);
-        self.created_by_server = &self.created_by_server - &config.releases.open_modules.0;
-        self.created_by_server.extend(own.created_by_server);
+        self.create.extend(own.create);
+        self.namespaces.extend(own.namespaces);
+        self.gates = own.gates.or(self.gates);
         self.page_fallback = own.page_fallback.or(self.page_fallback);
         self.page_headers = self.page_headers.under(&own.page_headers);
         self
+    }
+
+    /// The namespace in which a module keeps its values, counters and leaderboards.
+    pub fn namespace<'a>(&'a self, module: &'a str) -> &'a str {
+        self.namespaces.get(module).map_or(module, String::as_str)
+    }
+
+    /// The names of the modules that have this namespace, whether or not they are published.
+    pub fn modules_in<'a>(&'a self, namespace: &'a str) -> BTreeSet<&'a str> {
+        // The module that the namespace is named after needs no key.
+        let named = self.namespaces.keys().map(String::as_str).chain([namespace]);
+        named.filter(|module| self.namespace(module) == namespace).collect()
+    }
+
+    /// The modules whose matches no client may create. A zone trusts the data that a player brings, so its module is among them.
+    pub fn created_by_server(&self) -> BTreeSet<&str> {
+        let zones = self.worlds.values().flat_map(|world| world.zones.values());
+        let named = (zones.map(|zone| name_in(&zone.module))).chain(self.create.keys().map(String::as_str));
+        (named.filter(|name| self.create.get(*name) != Some(&Create::Clients))).collect()
+    }
+
+    /// Why a node would never call this gate of a module, and what to do about that. `None` if it would.
+    pub fn why_uncalled(&self, module: &str, gate: &str) -> Option<String> {
+        let of_entry = |world: &World| {
+            let zone = world.entry_zone().and_then(|entry| world.zones.get(entry));
+            zone.is_some_and(|zone| name_in(&zone.module) == module)
+        };
+        let of_queue = |queue: &Queue| queue.module.as_deref().map(name_in) == Some(module);
+        match (gate, self.gates.as_deref()) {
+            ("signIn" | "name" | "chat", None) => Some(format!("write `gates = \"{module}\"` under `[backend]`")),
+            ("signIn" | "name" | "chat", Some(other)) if other != module => {
+                Some(format!("move it to {other:?}, the module that {GATES} names"))
+            }
+            ("ticket", _) if !self.queues.values().any(of_queue) => Some("give the module a queue".into()),
+            ("enter", _) if !self.worlds.values().any(of_entry) => {
+                Some("make the module that of a world's entry zone".into())
+            }
+            _ => None,
+        }
+    }
+
+    /// The endpoints and hooks that the game needs and this node lacks, such as `endpoints.studio`.
+    pub fn lacking_in(&self, config: &Config) -> Vec<String> {
+        let lacking = self.needs.iter().filter(|(section, name)| match *section {
+            "endpoints" => !config.endpoints.by_name.contains_key(name),
+            _ => !config.hooks.by_name.contains_key(name),
+        });
+        lacking.map(|(section, name)| child(section, name)).collect()
+    }
+
+    /// A key that the previous release of Rookery does not take from a game release, if there is one.
+    pub fn newer_key(&self) -> Option<String> {
+        let namespaces = self.namespaces.keys().map(|name| format!("modules.{name}.namespace"));
+        let open = self.queues.iter().filter(|(_, queue)| queue.open);
+        (self.gates.iter().map(|_| GATES.to_owned()))
+            .chain(namespaces)
+            .chain(open.map(|(name, _)| format!("queues.{name}.open")))
+            .next()
     }
 
     /// The entries that have no effect on a node, because its own configuration sets them differently.
@@ -127,11 +199,7 @@ impl GameSettings {
             SettingChange::Changed(entry) => Some(entry),
             SettingChange::Added(_) | SettingChange::Removed(_) => None,
         });
-        let opened = self.created_by_server.intersection(&config.releases.open_modules.0);
-        opened
-            .map(|name| format!("modules.{name}.create"))
-            .chain(changed)
-            .collect()
+        changed.collect()
     }
 
     /// What differs from earlier settings, in the order of the entries' names.
@@ -160,9 +228,13 @@ impl GameSettings {
                 used.push((format!("worlds.{world}.zones.{name}"), zone.module.as_str()));
             }
         }
-        for name in &self.created_by_server {
+        for name in self.create.keys() {
             used.push((format!("modules.{name}.create"), name.as_str()));
         }
+        for name in self.namespaces.keys() {
+            used.push((format!("modules.{name}.namespace"), name.as_str()));
+        }
+        used.extend(self.gates.as_deref().map(|module| (GATES.to_owned(), module)));
         used
     }
 
@@ -170,14 +242,18 @@ impl GameSettings {
         let queues = (self.queues.iter()).map(|(name, queue)| (child("queues", name), queue.show()));
         let worlds = (self.worlds.iter()).map(|(name, world)| (child("worlds", name), world.show()));
         let reads = (self.reads.iter()).map(|(name, read)| (child("reads", name), read.show()));
-        let modules = (self.created_by_server.iter()).map(|name| (format!("modules.{name}.create"), None));
+        let create = (self.create.iter()).map(|(name, by)| (format!("modules.{name}.create"), by.show()));
+        let namespaces = (self.namespaces.iter()).map(|(name, it)| (format!("modules.{name}.namespace"), it.show()));
+        let gates = self.gates.iter().map(|module| (GATES.to_owned(), module.show()));
         let page = (self.page_fallback.iter()).map(|file| (PAGE_FALLBACK.to_owned(), file.show()));
         let headers =
             (self.page_headers.iter()).map(|(name, value)| (child(page_headers::KEY, name), Some(value.into())));
         queues
             .chain(worlds)
             .chain(reads)
-            .chain(modules)
+            .chain(create)
+            .chain(namespaces)
+            .chain(gates)
             .chain(page)
             .chain(headers)
             .collect()
@@ -188,6 +264,7 @@ impl GameSettings {
         let raw = Raw::from_text(text, source, &mut faults);
         let config = Config::with_defaults(raw, &mut faults);
         rules::check_queues_and_worlds(&config, &mut faults);
+        rules::check_backend(&config, &mut faults);
         config.reads.check(&mut faults);
         let settings = Self::of(&config);
         settings.check_for_release(&mut faults);
@@ -195,7 +272,12 @@ impl GameSettings {
             return Err(faults);
         }
         let mut not_shipped = Vec::new();
-        let table = shipped(text.parse().expect("it was parsed above"), "", &mut not_shipped);
+        let mut table = shipped(text.parse().expect("it was parsed above"), "", &mut not_shipped);
+        for (section, name) in &settings.needs {
+            if let Value::Table(names) = table.entry(*section).or_insert_with(|| Table::new().into()) {
+                names.insert(name.clone(), Table::new().into());
+            }
+        }
         Ok(SplitSettings {
             text: table.to_string(),
             settings,
@@ -226,6 +308,11 @@ impl GameSettings {
     }
 }
 
+/// The name in a module's reference, `name` or `name@digest`.
+fn name_in(reference: &str) -> &str {
+    reference.split_once('@').map_or(reference, |(name, _)| name)
+}
+
 /// Returns the keys of the table at the path `at` that ship with a game release, and adds the paths of the rest to `others`.
 fn shipped(table: Table, at: &str, others: &mut Vec<String>) -> Table {
     let mut kept = Table::new();
@@ -233,8 +320,8 @@ fn shipped(table: Table, at: &str, others: &mut Vec<String>) -> Table {
         let path = child(at, &key);
         let is_shipped = match path.split('.').collect::<Vec<_>>()[..] {
             ["queues" | "worlds" | "reads", _] => value.is_table(),
-            ["modules", _, "create"] | ["node", "page_headers", _, ..] => true,
-            _ => path == PAGE_FALLBACK,
+            ["modules", _, "create" | "namespace"] | ["node", "page_headers", _, ..] => true,
+            _ => path == PAGE_FALLBACK || path == GATES,
         };
         if is_shipped {
             kept.insert(key, value);

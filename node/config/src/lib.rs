@@ -59,7 +59,7 @@ pub use postgres_hosts::PostgresHosts;
 pub use providers::{PlatformKey, Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;
-pub use releases::{OpenModules, ReleasesSection};
+pub use releases::ReleasesSection;
 pub use rules::{CONTENT_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
@@ -150,9 +150,7 @@ impl Config {
     /// Builds the configuration from the raw keys. If `tls.acme.domains` is set, unconfigured listeners get a public server's defaults.
     fn with_defaults(mut raw: Raw, faults: &mut Faults) -> Self {
         let decided = acme::Decided::take(&mut raw);
-        let open_modules = OpenModules::stated_in(&mut raw);
         let mut config = Self::read(raw, "", faults).unwrap_or_default();
-        config.releases.open_modules = open_modules;
         if config.tls.acme.is_on() && !decided.client {
             config.listen.client = (Ipv6Addr::UNSPECIFIED, 443).into();
         }
@@ -203,7 +201,6 @@ impl Config {
         {
             listen.entry("datagrams").or_insert("off".into());
         }
-        self.releases.open_modules.hide_defaults(&mut table);
         toml::to_string_pretty(&table).expect("tables of strings, numbers and lists are TOML")
     }
 
@@ -218,12 +215,6 @@ impl Config {
     pub fn node_name(&self) -> NodeName {
         let configured = self.node.name.clone().or_else(host_name);
         configured.unwrap_or_else(|| "node".parse().expect("four letters are a node name"))
-    }
-
-    /// The namespace in which a module keeps its values, counters and leaderboards.
-    pub fn namespace<'a>(&'a self, module: &'a str) -> &'a str {
-        let rules = self.modules.by_name.get(module);
-        rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
     /// Whether the configuration selects this match for full recording. `None` if the module is left to decide.

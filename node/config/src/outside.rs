@@ -91,6 +91,9 @@ section! {
         events: Vec<EndpointEvent> = Vec::new(),
         /// How many webhooks one node sends at a time, and how many requests of modules. Raise it for a service that is far away.
         at_once: u32 = 16,
+        /// In a project's file: whether the game does without the endpoint in production. Otherwise `rookery deploy` fails if the nodes
+        /// have no endpoint of this name.
+        dev_only: bool = false,
     }
 }
 
@@ -131,6 +134,9 @@ section! {
         id_field: Option<String> = None,
         /// The largest body of a request; 1 MiB at most.
         body_max: Size = Size::kib(64),
+        /// In a project's file: whether the game does without the hook in production. Otherwise `rookery deploy` fails if the nodes have
+        /// no hook of this name.
+        dev_only: bool = false,
     }
 }
 

@@ -661,7 +661,7 @@ fn check_module_keys(config: &Config, faults: &mut Faults) {
     }
 }
 
-fn check_backend(config: &Config, faults: &mut Faults) {
+pub(super) fn check_backend(config: &Config, faults: &mut Faults) {
     let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, b'-' | b'_');
     let mut check_name = |key: &str, name: Option<&String>| {
         if let Some(name) = name.filter(|name| !(1..=64).contains(&name.len()) || !name.bytes().all(allowed)) {

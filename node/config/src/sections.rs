@@ -449,8 +449,8 @@ section! {
 section! {
     /// Commits and functions.
     BackendSection {
-        /// How long the key of a commit, a job or a hook's message is remembered. After that it would count again. Raise it if receipts
-        /// can come back later.
+        /// How long the key of a commit, a job or a hook's message is remembered, with its answer. After that it would count again. A key
+        /// of `once` lasts for ever, and only its answer is forgotten.
         keys_for: Duration = Duration::from_secs(90 * 86_400),
         /// The most that the keys and answers of one player's calls take in the database. A quarter is for long answers, of which the oldest
         /// are dropped. Keys are never dropped early: a player who uses up the rest is slowed down. Raise it if honest players make more than
@@ -458,8 +458,8 @@ section! {
         receipts_per_player: Size = Size::mib(64),
         /// How long an entry in the counters' ledger is kept. The counters themselves stay.
         ledger_for: Duration = Duration::from_secs(400 * 86_400),
-        /// The module whose gates judge sign-ins, names and lines of chat. While it is not published, all these are refused. The gate of
-        /// tickets is that of each queue's module, and needs no key.
+        /// The module whose gates judge sign-ins, names and lines of chat. While it is not published, all these are refused. Other gates
+        /// need no key.
         gates: Option<String> = None,
     }
 }

@@ -11,8 +11,9 @@ use super::setting::{KeyDoc, Setting, child, section, table_of, words};
 section! {
     /// One module's rules.
     Module {
-        /// Who may create matches of the module: `clients` (anybody), or `server` (queues, worlds and operators only).
-        create: Create = Create::Clients,
+        /// Who may create matches of the module: `clients` (anybody), or `server` (queues, worlds, functions and operators only). When it
+        /// is not set, that is `server` for the module of a zone, and `clients` for any other.
+        create: Option<Create> = None,
         /// Where the module keeps its values, counters, leaderboards and the keys of its commits; its own name when it is not set. Give
         /// modules the same one if a shop shall spend what a duel awards. What was stored under another stays there.
         namespace: Option<String> = None,
@@ -43,7 +44,9 @@ section! {
         teams: u32 = 1,
         /// Properties that must be equal in all tickets of a match.
         match_on: Vec<String> = Vec::new(),
-        /// Forms matches of players of like skill.
+        /// Whether anybody may take a free seat in its matches. Otherwise they seat only the players that the matchmaker has sent.
+        open: bool = false,
+        /// Forms matches of players of like skill, and teams of like strength.
         skill: Skill = Skill::default(),
         /// Forms matches of players who are near the same region.
         rtt: Rtt = Rtt::default(),

@@ -125,7 +125,7 @@ fn variables_are_read_by_the_type_of_their_key() {
     assert_eq!(config.limits.connections, 12345);
     assert!(config.node.demo_page);
     assert_eq!(config.matches.records_for.as_secs(), 36 * 3600);
-    assert_eq!(config.modules.by_name["duel"].create, Create::Server);
+    assert_eq!(config.modules.by_name["duel"].create, Some(Create::Server));
     assert_eq!(config.advertise.peer, None);
 }
 

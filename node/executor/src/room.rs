@@ -82,7 +82,7 @@ use self::drowsiness::Drowsiness;
 pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
-pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
+pub use self::inputs::{INPUT_DROPPED, INPUT_MISFIT, INPUT_SLOWED};
 use self::lifecycle::Lifecycle;
 pub(crate) use self::lifecycle::is_commit;
 pub use self::lifecycle::is_http;
@@ -572,10 +572,15 @@ impl Room {
                 listed
                     && shown.players == part.player_count() as u32
                     && shown.connected == Some(part.present_count() as u32)
-                    && shown.joinable == (part.is_joinable() && part.has_free_seat())
+                    && shown.joinable == self.takes_anybody()
                     && shown.label == part.label()
             }
         }
+    }
+
+    fn takes_anybody(&self) -> bool {
+        let part = self.game.part();
+        part.is_joinable() && part.has_free_seat() && !admission::is_matched(part, &self.config)
     }
 
     /// How the match is shown in lists; none if it is not listed.
@@ -588,7 +593,7 @@ impl Room {
             players: part.player_count() as u32,
             max_players: start.max_players,
             label: part.label().to_vec(),
-            joinable: part.is_joinable() && part.has_free_seat(),
+            joinable: self.takes_anybody(),
             locked: start.is_locked,
             node: self.config.node.to_string(),
             connected: Some(part.present_count() as u32),

@@ -2,11 +2,13 @@
 
 use rookery_base::metrics::{CommitOutcome, Metrics};
 use rookery_boxed::boxed;
+use rookery_cluster::context::NodeContext;
 use rookery_cluster::retry;
 use rookery_config::Config;
 use rookery_mods::Denied;
 use rookery_protocol::MatchId;
 use rookery_protocol::mods::is_marked;
+use rookery_rules::keys::REUSED;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{Commit, Committed, Rejection, SocialLimits, Store, StoreError};
@@ -19,13 +21,14 @@ use crate::logs::Logs;
 /// # Errors
 /// `invalid`.
 pub fn read(
-    config: &Config,
+    context: &NodeContext,
     (match_id, module): (MatchId, &str),
     effect: EffectId,
     json: &str,
     at_ms: u64,
 ) -> Result<Commit, Rejection> {
-    let mut commit = Commit::new(config.namespace(module), module, format!("match:{match_id}"), at_ms);
+    let (config, namespace) = (context.config(), context.namespace(module));
+    let mut commit = Commit::new(&namespace, module, format!("match:{match_id}"), at_ms);
     commit.social = social_limits(config);
     let serial = format!("{}.{}.{}", effect.incarnation, effect.event, effect.index);
     commit.of_match((match_id, &serial), json, config.backend.keys_for.as_millis() as u64)
@@ -91,25 +94,18 @@ pub fn count(metrics: &Metrics, committed: &Committed) {
     metrics.committed(match committed {
         Committed::Applied(_) => CommitOutcome::Applied,
         Committed::Repeat(_) => CommitOutcome::Repeat,
-        Committed::Reused { .. } => CommitOutcome::Reused,
+        Committed::Refused(why) if why.error == REUSED => CommitOutcome::Reused,
         Committed::Stale(_) => CommitOutcome::Stale,
         Committed::Refused(_) => CommitOutcome::Refused,
     });
 }
 
-/// Counts the outcome of a match's commit, and logs a refusal or a reused key, since the match may not wait for the answer or may be over.
+/// Counts the outcome of a match's commit, and logs a refusal, since the match may not wait for the answer or may be over.
 pub fn note(metrics: &Metrics, logs: &Logs, match_id: MatchId, committed: &Committed) {
     count(metrics, committed);
-    let is_of_game = !is_marked(match_id);
-    if let Some(why) = committed.warning() {
-        if is_of_game {
-            tracing::warn!(target = %match_id, why, "a match has used the key of a commit for other operations");
-        }
-        logs.line(match_id, LogLevel::Warn, why);
-    }
     if let Committed::Refused(rejection) = committed {
         let why = rejection.to_string();
-        if is_of_game {
+        if !is_marked(match_id) {
             tracing::warn!(target = %match_id, why, "a commit of a match was refused");
         }
         logs.line(match_id, LogLevel::Warn, format!("a commit was refused, {why}"));

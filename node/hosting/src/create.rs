@@ -28,6 +28,7 @@ use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::trouble::Occurrence;
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use rookery_runtime::matches::part::Invitee;
+use rookery_runtime::wasm::Limits;
 use rookery_store::{
     Cas, Configuration, CreateMatchError, Durability, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap,
 };
@@ -85,11 +86,13 @@ impl Matches {
     ) -> Result<MatchId, Refusal> {
         let published = self.version_for_new(&request.module).await?;
         let settings = self.context.game_settings();
-        if settings.created_by_server.contains(&published.manifest.name) {
-            return Err(Refusal::new(
-                ErrorCode::Forbidden,
-                "only the server creates matches of this module",
-            ));
+        let name = published.manifest.name.as_str();
+        if settings.created_by_server().contains(name) {
+            let message = format!(
+                "only the server creates matches of this module, unless the game's settings have \
+                 `modules.{name}.create = \"clients\"` (upgrade step \"modules of worlds\")"
+            );
+            return Err(Refusal::new(ErrorCode::Forbidden, message));
         }
         self.create_published(published, Some(player), request, code).await
     }
@@ -177,7 +180,7 @@ impl Matches {
             durability: start_record::stored_durability(published.manifest.durability),
             params,
             seed: rand::random(),
-            limits: start_record::limits_text(self.context.config()),
+            limits: self.limits_text(start_record::limits(self.context.config())),
             invited: "[]".into(),
             creator,
             private: false,
@@ -204,26 +207,36 @@ impl Matches {
             } else {
                 Durability::Memory
             },
-            limits: serde_json::to_string(&mods::limits(self.context.config(), of)).expect("limits are plain numbers"),
+            limits: self.limits_text(mods::limits(self.context.config(), of)),
             owner: choose(&candidates).unwrap_or(row.owner),
             creator_alive_max: row.creator_alive_max.map(|max| max.min(mods::CREATED_PER_PLAYER)),
             ..row
         }
     }
 
-    /// Builds the database row for a match that the matchmaker has formed.
-    pub fn formed_row(&self, published: &Published, invited: &[Invitee]) -> NewRow {
+    /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life, on any node.
+    fn limits_text(&self, mut limits: Limits) -> String {
+        limits.takes_all_writes &= self.context.older_node().is_none();
+        serde_json::to_string(&limits).expect("limits are plain numbers")
+    }
+
+    /// Builds the database row for a match that the matchmaker has formed. One of an open queue also seats players who were not sent.
+    pub fn formed_row(&self, published: &Published, invited: &[Invitee], is_open: bool) -> NewRow {
+        let mut row = self.new_row(published, Bytes::new(), None);
+        if is_open {
+            row.limits = start_record::with_field(&row.limits, start_record::OPEN, true);
+        }
         NewRow {
             invited: serde_json::to_string(invited).expect("names and numbers"),
             creator_alive_max: None,
-            ..self.new_row(published, Bytes::new(), None)
+            ..row
         }
     }
 
     /// Records the first owner's region in a new match's row as its home. Rebalancing moves the match back there if it had to leave.
     pub fn with_home(&self, mut row: NewRow) -> NewRow {
         if let Some(region) = self.member.region_of(&row.owner.name) {
-            row.limits = start_record::homed_limits_text(&row.limits, &region);
+            row.limits = start_record::with_field(&row.limits, start_record::HOME, region);
         }
         row
     }

@@ -5,6 +5,7 @@ mod boards;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_config::GameSettings;
 use rookery_protocol::client::{BadPayload, has_reserved_key};
 use rookery_rules::schedule::Schedule;
 use rookery_runtime::wasm::Manifest;
@@ -74,6 +75,21 @@ impl Declared {
             Ok(declared) => declared.faults(),
             Err(error) => vec![format!("the declarations of its backend cannot be read: {error}")],
         }
+    }
+
+    /// A sentence for each gate of a module that nothing would call under these settings.
+    pub fn uncalled_gates(manifest: &Manifest, settings: &GameSettings) -> Vec<String> {
+        let name = &manifest.name;
+        let sentence = |gate: &String| {
+            let remedy = match gate.as_str() {
+                "join" | "watch" | "replay" if !manifest.has_match() => "move it to the module of the match".into(),
+                gate => settings.why_uncalled(name, gate)?,
+            };
+            Some(format!(
+                "nothing would call the gate `{gate}` of the module {name:?}: {remedy}, or remove the gate (upgrade step \"deploys\")"
+            ))
+        };
+        Self::of(manifest).gates.iter().filter_map(sentence).collect()
     }
 
     pub fn has(&self, kind: Kind, name: &str) -> bool {

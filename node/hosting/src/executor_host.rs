@@ -504,7 +504,7 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         let Effect::Backend { json, at_ms, .. } = effect else {
             continue;
         };
-        let mut commit = commits::read(context.config(), (match_id, module), *id, json, *at_ms);
+        let mut commit = commits::read(context, (match_id, module), *id, json, *at_ms);
         if let (Ok(read), Some(of)) = (&commit, context.mods().of(module)) {
             let is_repeat = || commits::is_repeat(context.store(), read);
             let decided = commits::until_decided(|| of.admit_commit(read), is_repeat).await;

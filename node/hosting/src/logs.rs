@@ -170,7 +170,7 @@ impl Logs {
     }
 
     /// Adds a line that a match has logged.
-    pub(crate) fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
+    pub fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
         let level = match level {
             LogLevel::Debug => "debug",
             LogLevel::Info => "info",

@@ -15,6 +15,7 @@ mod current;
 mod heads;
 pub(crate) mod mod_code;
 pub mod precompile;
+pub mod readable;
 mod rewriting;
 mod serving;
 pub mod task;
@@ -32,6 +33,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use rookery_base::metrics::{Metrics, ModuleFault, ModuleWork, Publishing};
 use rookery_boxed::boxed;
+use rookery_config::GameSettings;
 use rookery_config::signature::{KeyId, Keys, NotASignature, Signature, Untrusted};
 use rookery_mods::{Mod, Mods};
 use rookery_protocol::Digest;
@@ -44,7 +46,7 @@ use rookery_store::boards::Definitions;
 use rookery_store::{
     ModuleCopy, ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError,
 };
-use tokio::sync::{Notify, OnceCell, oneshot};
+use tokio::sync::{Notify, OnceCell, oneshot, watch};
 
 pub use self::boards::refusal as refusal_of_boards;
 use self::copies::Copies;
@@ -112,8 +114,6 @@ pub struct Rules {
     pub limits: ModuleLimits,
     /// The limit on the total size of the components that are compiled ahead of their use.
     pub ahead_bytes_max: u64,
-    /// The namespaces of the modules whose namespace is not their name.
-    pub namespaces: HashMap<String, String>,
 }
 
 type Cell = Arc<OnceCell<Module>>;
@@ -141,6 +141,7 @@ struct Inner {
     /// Notified when a module was published or removed.
     announced: Notify,
     mod_code: OnceLock<ModCode>,
+    settings: OnceLock<watch::Receiver<Arc<GameSettings>>>,
     copies: Copies,
 }
 
@@ -179,6 +180,7 @@ impl Modules {
             refused: Mutex::default(),
             announced: Notify::new(),
             mod_code: OnceLock::new(),
+            settings: OnceLock::new(),
             copies: Copies::default(),
         };
         Self { inner: Arc::new(inner) }
@@ -191,6 +193,18 @@ impl Modules {
         } = &*self.inner;
         (self.inner.mod_code)
             .get_or_init(|| ModCode::new(Arc::clone(mods), store.clone(), Arc::clone(metrics), copies.clone()));
+    }
+
+    /// From now on modules have the namespaces that these settings give them. Only the first call counts.
+    pub fn follow_settings(&self, settings: watch::Receiver<Arc<GameSettings>>) {
+        self.inner.settings.get_or_init(|| settings);
+    }
+
+    fn settings(&self) -> Arc<GameSettings> {
+        let settings = self.inner.settings.get();
+        settings
+            .map(|settings| Arc::clone(&settings.borrow()))
+            .unwrap_or_default()
     }
 
     pub(crate) fn mod_code(&self) -> Result<&ModCode, Refusal> {
@@ -519,6 +533,10 @@ impl Modules {
     async fn take_in(&self, publication: Publication) -> Result<Module, Refusal> {
         let Checked { module, new, declared } = self.verify(publication).await?;
         let (manifest, limits) = (module.manifest(), &self.inner.rules.limits);
+        // A module that is published by hand may come before its settings, so only a deploy is refused for this.
+        for why in crate::declared::Declared::uncalled_gates(manifest, &self.settings()) {
+            tracing::warn!(why, "a gate is not in force");
+        }
         let put = self.inner.store.put_module_with(&new, *limits, &declared).await;
         let put = put.map_err(|error| unavailable(&error))?;
         let too_many = |what: &str, key: &str, limit: u32| {

@@ -412,6 +412,7 @@ impl Matches {
             spectators_max: rules.spectators_max,
             password: start_record::password_of(row),
             private: row.private,
+            is_of_open_queue: start_record::is_open(row),
             reserve_ms: self.context.config().queues.reserve.as_millis() as u64,
             version: module.manifest().version.as_str().into(),
             leased: row.is_leased(),
@@ -426,11 +427,9 @@ impl Matches {
     }
 
     fn kin_of(&self, row: &MatchRow) -> Kin {
-        let config = self.context.config();
-        let namespace = config.namespace(&row.module);
-        // The module that the namespace is named after needs no entry in the configuration.
-        let named = config.modules.by_name.keys().map(String::as_str).chain([namespace]);
-        let modules = named.filter(|module| *module != row.module && config.namespace(module) == namespace);
+        let settings = self.context.game_settings();
+        let modules = settings.modules_in(settings.namespace(&row.module)).into_iter();
+        let modules = modules.filter(|module| *module != row.module);
         let zone = row.name.as_deref().filter(|_| row.kind == MatchKind::Zone);
         Kin {
             modules: modules.map(str::to_owned).collect(),

@@ -6,34 +6,42 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::{Invitee, StartRecord, seed_of};
 use rookery_runtime::wasm::{Durability, Limits, Manifest};
 use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
+use serde_json::Value;
 
 /// The JSON field that holds a match's home region, inside the limits stored in its row.
-const HOME: &str = "region";
+pub(crate) const HOME: &str = "region";
 
-/// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
-pub(crate) fn limits_text(config: &Config) -> String {
-    serde_json::to_string(&limits(config)).expect("limits are plain numbers")
-}
+/// The JSON field, beside [`HOME`], that is true for a match of an open queue.
+pub(crate) const OPEN: &str = "open";
 
 /// The limits of a match with a password, as text for its row: `[limits, hash]`.
 pub(crate) fn locked_limits_text(limits: &str, hash: &str) -> String {
-    format!("[{limits},{}]", serde_json::Value::from(hash))
+    format!("[{limits},{}]", Value::from(hash))
 }
 
-/// Adds the region in which a match is created to the JSON text of its limits. Older releases ignore that field, and preserve it.
-pub(crate) fn homed_limits_text(limits: &str, region: &str) -> String {
-    let mut fields: serde_json::Value = serde_json::from_str(limits).expect("this node has written the text");
-    fields[HOME] = region.into();
+/// Adds a field to the JSON text of a match's limits. Older releases ignore it, and preserve it.
+pub(crate) fn with_field(limits: &str, name: &str, value: impl Into<Value>) -> String {
+    let mut fields: Value = serde_json::from_str(limits).expect("this node has written the text");
+    fields[name] = value.into();
     fields.to_string()
+}
+
+fn field_of(row: &MatchRow, name: &str) -> Option<Value> {
+    if !row.limits.contains(name) {
+        return None;
+    }
+    let limits: Value = serde_json::from_str(&row.limits).ok()?;
+    limits.get(0).unwrap_or(&limits).get(name).cloned()
 }
 
 /// A match's home region. `None` for a zone, and for a match whose first node had no region.
 pub(crate) fn home_of(row: &MatchRow) -> Option<String> {
-    if !row.limits.contains(HOME) {
-        return None;
-    }
-    let limits: serde_json::Value = serde_json::from_str(&row.limits).ok()?;
-    Some(limits.get(0).unwrap_or(&limits)[HOME].as_str()?.to_owned())
+    Some(field_of(row, HOME)?.as_str()?.to_owned())
+}
+
+/// Whether the match was formed by a queue that is declared open.
+pub(crate) fn is_open(row: &MatchRow) -> bool {
+    field_of(row, OPEN).is_some()
 }
 
 /// Parses the limits and the password hash from a match's row. `None` if the match has no password.

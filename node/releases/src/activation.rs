@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use rookery_base::metrics::ReleaseOutcome;
 use rookery_boxed::boxed;
+use rookery_hosting::declared::Declared;
 use rookery_hosting::modules::{Checked, Publication, refusal_of_boards, unavailable};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -85,6 +86,8 @@ impl Deployer {
             };
             if let Some(mut outcome) = done {
                 outcome.warnings.extend(self.nodes.load().await);
+                // The settings may have moved a module that is not in the release.
+                (self.modules.add_missing_boards().await).map_err(|error| unavailable(&error))?;
                 self.sweep_due.notify_one();
                 return Ok(outcome);
             }
@@ -144,17 +147,29 @@ impl Deployer {
             warnings: Vec::new(),
         };
         let chunks = match order {
-            Order::Deploy { candidate, .. } => self.complete(candidate).await?,
+            Order::Deploy { candidate, .. } => {
+                self.check_needs(&candidate.settings)?;
+                self.complete(candidate).await?
+            }
             // A retained release keeps its chunks.
             Order::RollBack { .. } => BTreeSet::new(),
         };
         let mut signatures = signatures_of(&row).map(|all| all.modules).unwrap_or_default();
         let (mut modules, mut seats) = (Vec::new(), BTreeMap::new());
+        let in_force = (*release.settings).clone().under(self.context.config());
         for change in &outcome.changes.modules {
             let compiled = self.compile(&release, change, signatures.remove(&change.name)).await;
-            let (checked, warnings) =
+            let (mut checked, warnings) =
                 compiled.map_err(|refusal| about(&format!("module {:?}", change.name), refusal))?;
             outcome.warnings.extend(warnings);
+            for sentence in Declared::uncalled_gates(checked.module.manifest(), &in_force) {
+                // Nobody can edit the release of a rollback.
+                match order {
+                    Order::Deploy { .. } => return Err(Refusal::new(ErrorCode::ModuleInvalid, sentence)),
+                    Order::RollBack { .. } => outcome.warnings.push(sentence),
+                }
+            }
+            checked.declared.namespace = in_force.namespace(&change.name).to_owned();
             for reference in [change.name.clone(), format!("{}@{}", change.name, change.digest)] {
                 seats.insert(reference, checked.module.manifest().max_players);
             }

@@ -95,9 +95,12 @@ impl Catalog {
             // The key of a module that was published by hand goes with its release.
             let manifests = self.entries.iter().filter_map(|entry| entry.manifest.as_ref());
             let released = BTreeSet::from_iter(manifests.flat_map(|manifest| manifest.modules.keys()));
-            guarded.retain(|name| released.contains(name) || !active.settings.created_by_server.contains(name));
+            let own = active.settings.created_by_server();
+            guarded.retain(|name| released.contains(name) || !own.contains(name.as_str()));
         }
-        &guarded | &next.settings.created_by_server
+        guarded.retain(|name| !next.settings.create.contains_key(name));
+        guarded.extend(next.settings.created_by_server().into_iter().map(str::to_owned));
+        guarded
     }
 
     /// The cached entry for this release, if its digest and signatures are unchanged, so that it need not be read and verified again.

@@ -1,6 +1,6 @@
 //! Handles the operators' requests about game releases. The steps of deploys and rollbacks are in `activation`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use rookery_config::GameSettings;
 use rookery_hosting::modules::{Modules, unavailable};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::StoreError;
 use rookery_store::releases::CHUNK_OVERHEAD;
 use tokio::sync::{Mutex, Notify, Semaphore};
 
@@ -91,6 +92,7 @@ impl Deployer {
         let candidate = self.admit(request.manifest, request.signatures).await?;
         let catalog = self.releases.read().await?;
         let changes = self.compare(&catalog, &candidate.manifest, &candidate.settings).await?;
+        self.check_needs(&candidate.settings)?;
         let wanted = BTreeMap::from_iter(candidate.manifest.chunks());
         let missing = chunks::missing(self.context.store(), wanted).await?;
         let cost: u64 = missing.values().map(|len| len + CHUNK_OVERHEAD).sum();
@@ -104,7 +106,41 @@ impl Deployer {
             active: catalog.state.active,
             missing: missing.into_keys().collect(),
             changes,
+            left_behind: self.left_behind(&candidate.settings).await?,
         })
+    }
+
+    /// Refuses a release whose game needs an endpoint or a hook that the nodes lack.
+    pub(crate) fn check_needs(&self, settings: &GameSettings) -> Result<(), Refusal> {
+        let lacking = settings.lacking_in(self.context.config());
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "the nodes lack {}, which the project has. Add each to their configuration, or give it `dev_only = true` in the \
+             project's file (upgrade step \"deploys\")",
+            lacking.join(", ")
+        );
+        Err(Refusal::new(ErrorCode::BadMessage, message))
+    }
+
+    /// A sentence for each published module that these settings would move out of a namespace that has data.
+    async fn left_behind(&self, settings: &GameSettings) -> Result<Vec<String>, Refusal> {
+        let (old, new) = (
+            self.context.game_settings(),
+            settings.clone().under(self.context.config()),
+        );
+        let (store, mut sentences) = (self.context.store(), Vec::new());
+        for module in BTreeSet::from_iter(old.namespaces.keys().chain(new.namespaces.keys())) {
+            let (from, to) = (old.namespace(module), new.namespace(module));
+            let has_data = async { Ok(store.find_module(module).await?.is_some() && store.has_data_in(from).await?) };
+            if from != to && has_data.await.map_err(|error: StoreError| unavailable(&error))? {
+                sentences.push(format!(
+                    "the module {module:?} would move to the namespace {to:?}, and no longer see what is stored in {from:?}"
+                ));
+            }
+        }
+        Ok(sentences)
     }
 
     /// Receives a [`batch`] when there is room for it, and stores its chunks. After an error some may be stored.
@@ -169,7 +205,13 @@ impl Deployer {
         manifest: &Arc<Manifest>,
         settings: &GameSettings,
     ) -> Result<Changes, Refusal> {
-        // The key `create` for a module that is not there is a typing error in a new release, and harmless in one that is retained.
+        if let Some((key, node)) = settings.newer_key().zip(self.context.older_node()) {
+            let message = format!(
+                "{key}: the node {node} runs a version that takes this from no release; upgrade all nodes first (upgrade step \"deploys\")"
+            );
+            return Err(Refusal::new(ErrorCode::BadMessage, message));
+        }
+        // A key of a module that is not there is a typing error in a new release, and harmless in one that is retained.
         let is_retained = (catalog.entries.iter()).any(|entry| entry.manifest.as_ref() == Some(manifest));
         let mut used = settings.modules_used();
         used.retain(|(key, _)| !(is_retained && key.starts_with("modules.")));

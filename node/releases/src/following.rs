@@ -9,8 +9,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rookery_boxed::boxed;
 use rookery_cluster::context::{GameSettingsSource, NodeContext};
-use rookery_config::GameSettings;
 use rookery_config::signature::Keys;
+use rookery_config::{Create, GameSettings};
 use rookery_hosting::modules::Modules;
 use rookery_protocol::Digest;
 use rookery_protocol::error::Refusal;
@@ -129,7 +129,7 @@ impl Releases {
         let gauge = &context.metrics().release_active;
         let apply = |settings: &GameSettings| {
             let mut settings = settings.clone();
-            settings.created_by_server.extend(catalog.state.guarded.iter().cloned());
+            (settings.create).extend(catalog.state.guarded.iter().map(|name| (name.clone(), Create::Server)));
             context.set_game_settings(settings);
         };
         match catalog.active().map(|entry| &entry.verdict) {

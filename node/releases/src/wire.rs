@@ -57,6 +57,9 @@ pub struct Plan {
     /// The chunks to upload. The others stay stored for an hour at least, unless the storage is full.
     pub missing: Vec<Digest>,
     pub changes: Changes,
+    /// A sentence for each module whose namespace would change, and has data.
+    #[serde(default)]
+    pub left_behind: Vec<String>,
 }
 
 /// The body of `POST /v1/releases`. It is refused with `storage.not_found` while a chunk is missing.

@@ -100,6 +100,7 @@ struct Queue {
     rules: Rules,
     /// The leaderboard from which players' skill ratings are read, if any.
     board: Option<String>,
+    is_open: bool,
     rtt: RttRule,
     waiting_max: u64,
     expires_ms: u64,
@@ -127,6 +128,7 @@ impl Queue {
                 fill_for_ms: queue.fill_for.as_millis() as u64,
             },
             board: skill.board.clone(),
+            is_open: queue.open,
             rtt: RttRule {
                 limit_ms: queue.rtt.limit.as_millis() as u64,
                 widen_ms: queue.rtt.widen.as_millis() as u64,

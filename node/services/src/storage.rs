@@ -1,5 +1,5 @@
 //! Players' storage: clients read and write their player's values by collection and key, and may require a certain version for a write.
-//! With `module` they read the values that this module stores for the player; only the module's matches write those.
+//! With `module` they read the values that this module stores for the player and declares readable; only the server writes those.
 //!
 //! The values are in `store::values`. Requests of one session are served in their order, so that a client that writes and then reads,
 //! without waiting for the answer, reads what it wrote.
@@ -98,7 +98,7 @@ impl PlayerStorage {
                 key,
                 module,
             } => {
-                let (module, codec) = self.namespace(module).await?;
+                let (module, codec) = self.namespace(module, &collection).await?;
                 let key = value_key(player, module, collection, key)?;
                 let Some(row) = self.read(&key).await? else {
                     return Err(not_found());
@@ -148,7 +148,7 @@ impl PlayerStorage {
                 cursor,
                 module,
             } => {
-                let (module, codec) = self.namespace(module).await?;
+                let (module, codec) = self.namespace(module, &collection).await?;
                 keys::check_collection(&collection)?;
                 for text in key.iter().chain(&cursor) {
                     keys::check_part(text)?;
@@ -176,14 +176,27 @@ impl PlayerStorage {
 
     /// Resolves the namespace and codec of the values that a request refers to. A player's own values have no namespace and are JSON. A
     /// module's values use the codec in its manifest, and all versions of a module share them.
-    async fn namespace(&self, module: Option<String>) -> Result<(Option<String>, PayloadCodec), Refusal> {
+    async fn namespace(
+        &self,
+        module: Option<String>,
+        collection: &str,
+    ) -> Result<(Option<String>, PayloadCodec), Refusal> {
         let Some(module) = module else {
             return Ok((None, PayloadCodec::Json));
         };
         keys::check_part(&module)?;
         let manifest = self.modules.resolve(&module).await?.manifest;
-        let namespace = self.context.config().namespace(&manifest.name);
-        Ok((Some(namespace.to_owned()), manifest.codec))
+        let namespace = self.context.namespace(&manifest.name);
+        if !self.modules.readable_in(&namespace).await?.has(collection) {
+            keys::check_collection(collection)?;
+            let message = format!(
+                "players may not read this collection: the manifest of {} would need `readable: [{collection:?}]`, in Rust \
+                 `.readable(&[{collection:?}])` (upgrade step \"readable values\")",
+                manifest.name
+            );
+            return Err(Refusal::new(ErrorCode::Forbidden, message));
+        }
+        Ok((Some(namespace), manifest.codec))
     }
 
     fn check_size(&self, value: &Bytes) -> Result<(), Refusal> {

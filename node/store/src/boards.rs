@@ -20,4 +20,5 @@ pub use self::counts::{Folded, RANK_EXACT_MAX};
 pub use self::definitions::{BOARDS_MAX, BoardRefusal, Definitions};
 pub(super) use self::definitions::{board_of, define};
 pub use self::pages::BoardScores;
+pub(crate) use self::pages::listed;
 pub use self::removal::Removal;

@@ -1,9 +1,9 @@
 //! Applies commits. A commit is a set of operations on values, counters, scores, relations, inboxes and jobs that takes effect atomically,
 //! and at most once per idempotency key.
 //!
-//! Any number of commits share one transaction with a fixed number of statements, and come out as if they were applied one after the other.
+//! Any number of commits share one transaction with a fixed number of statements, and one more for each list that a function has read. They come out as if they were applied one after the other.
 //! The transaction locks their rows, lets `rookery_rules` evaluate the operations in memory, and writes the results of the accepted
-//! commits. Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, accounts of
+//! commits. Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, scopes of lists, keys, accounts of
 //! receipts, values, counters, scores, relations, channels, jobs.
 //!
 //! Invariants: a refused commit changes nothing and leaves its keys free. An attempt that was given up may still commit, but it holds its
@@ -13,6 +13,7 @@
 pub(super) mod counters;
 pub(super) mod jobs;
 mod keys;
+mod lists;
 mod locks;
 mod news;
 mod receipts;
@@ -147,7 +148,7 @@ pub(super) async fn write(
         let own: Vec<Committed> = committed.by_ref().take(counted(write)).collect();
         let refused = own.iter().find_map(|committed| match committed {
             Committed::Refused(why) => Some(&why.error),
-            Committed::Applied(_) | Committed::Repeat(_) | Committed::Reused { .. } | Committed::Stale(_) => None,
+            Committed::Applied(_) | Committed::Repeat(_) | Committed::Stale(_) => None,
         });
         if let Some(end) = write.end.as_ref().filter(|end| live.contains(&end.id))
             && let Some(error) = refused.or(write.unread.as_ref())
@@ -193,9 +194,10 @@ async fn lock_for(
     let commits = Vec::from_iter(commits.iter().map(|commit| commit.with_group_ids(rand::random)));
     let commits: Vec<&Commit> = commits.iter().map(AsRef::as_ref).collect();
     let (mut subjects, mut jobs) = (Subjects::default(), Jobs::default());
+    lists::lock(transaction, &commits).await?;
     let keys = Keys::lock(transaction, &commits, &mut subjects).await?;
     let mut new = commits.clone();
-    new.retain(|commit| subjects.receipt(commit).is_none());
+    new.retain(|commit| !subjects.knows(commit));
     let owners = new.iter().flat_map(|commit| commit.owners()).collect();
     let erased = Excluded::erased(transaction, owners).await?;
     let full = receipts::charge(transaction, &new, &keys, &erased).await?;
@@ -216,18 +218,21 @@ async fn lock_for(
     }
     subjects.values = values::lock(transaction, value_keys).await?.into();
     subjects.counters = counters::lock(transaction, &new).await?;
-    let stored_scores;
+    let mut stored_scores;
     (subjects.scores, stored_scores) = scores::lock(transaction, &new).await?;
     let mut relations = SocialDraft::lock(transaction, &changes, &notified).await?;
     subjects.social = std::mem::take(&mut relations.social);
+    if purpose == Purpose::Apply {
+        lists::load(transaction, &new, (&mut subjects, &mut stored_scores)).await?;
+    }
 
     let mut outcomes = Vec::new();
     for commit in commits.into_iter().filter(|_| purpose == Purpose::Apply) {
-        if commit.player.is_some_and(|player| erased.has_player(player)) && subjects.receipt(commit).is_none() {
+        if commit.player.is_some_and(|player| erased.has_player(player)) && !subjects.knows(commit) {
             outcomes.push(Committed::Refused(Rejection::new("erased", "the player is erased")));
             continue;
         }
-        if full.refuses(commit) && subjects.receipt(commit).is_none() {
+        if full.refuses(commit) && !subjects.knows(commit) {
             let why = Rejection::new(ReceiptLimit::REACHED, "the player has too many receipts");
             outcomes.push(Committed::Refused(why));
             continue;

@@ -19,7 +19,7 @@ const VALUES: Sql = Sql {
                from jsonb_array_elements($1::jsonb) with ordinality as r (v, no) order by no",
 };
 
-const COUNTERS: Sql = Sql::both(
+pub(crate) const COUNTERS: Sql = Sql::both(
     "select name, value from counters where namespace = $1 and owner = $2 and name > $3 order by name limit $4",
 );
 

@@ -68,7 +68,7 @@ impl Store {
 fn passes(outcome: &Committed) -> bool {
     match outcome {
         Committed::Applied(_) => true,
-        Committed::Repeat(first) | Committed::Reused { first, .. } => lets_pass(first),
+        Committed::Repeat(first) => lets_pass(first),
         Committed::Stale(_) | Committed::Refused(_) => false,
     }
 }

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use self::draft::SocialDraft;
 pub use self::lists::RelationChange;
+pub(crate) use self::lists::listed;
 use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
 

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use rookery_rules::lists::Span;
+use rookery_rules::values::Columns;
 pub use rookery_rules::values::{Expect, ValueChange, ValueKey, ValueRow, WriteOutcome};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -137,12 +139,37 @@ const SCAN: Sql = Sql {
                  order by key collate "C" limit (select $7)"#,
 };
 
+/// Selects as [`SCAN`] does, but no values, and with $5 as the last key.
+const VERSIONS: Sql = Sql {
+    sqlite: "select key, version from storage
+             where module = $1 and owner = $2 and collection = $3 and key >= $4 and key <= $5 and key <> $6 order by key limit $7",
+    postgres: r#"select key, version from storage
+                 where module collate "C" = $1 and owner collate "C" = $2 and collection collate "C" = $3
+                     and key collate "C" >= $4 and key collate "C" <= $5 and key <> $6
+                 order by key collate "C" limit (select $7)"#,
+};
+
 /// How many times `char::MAX` is appended to a prefix to get an upper bound for all keys with that prefix. That many exceed the maximum key
 /// length of 512 bytes.
 const BEYOND_KEYS: usize = 129;
 
+const HAS_DATA: Sql = Sql {
+    sqlite: "select 1 where exists (select 1 from storage where module = $1) or exists (select 1 from counters where namespace = $1)
+                 or exists (select 1 from board_scores where namespace = $1)",
+    postgres: r#"select 1 where exists (select 1 from storage where module collate "C" = $1)
+                     or exists (select 1 from counters where namespace = $1) or exists (select 1 from board_scores where namespace = $1)"#,
+};
+
 #[boxed]
 impl Store {
+    /// Whether a namespace has a value, a counter or a score.
+    pub async fn has_data_in(&self, namespace: &str) -> Result<bool, StoreError> {
+        Ok(!self
+            .read("read_namespace", &HAS_DATA, args![namespace])
+            .await?
+            .is_empty())
+    }
+
     /// Reads many values with one statement, and returns them in the order of the keys.
     pub async fn read_values(&self, keys: &[&ValueKey]) -> Result<Vec<Option<ValueRow>>, StoreError> {
         let possible = (0_u32..)
@@ -191,6 +218,24 @@ impl Store {
         let rows = self.read("read_values", &SCAN, args).await?;
         rows.iter().map(value_row).collect()
     }
+}
+
+/// Returns the keys and versions of at most `limit` values that a function has listed.
+pub(crate) async fn versions(
+    transaction: &mut Transaction,
+    prefix: &ValueKey,
+    Span { after, through }: &Span,
+    limit: u32,
+) -> Result<Vec<(Columns, String)>, StoreError> {
+    let [module, owner, collection, start] = prefix.columns();
+    let last = (through.clone()).unwrap_or_else(|| start.clone() + &char::MAX.to_string().repeat(BEYOND_KEYS));
+    let first = after.max(&start).as_str();
+    let args = args![&*module, &*owner, &*collection, first, last, after.as_str(), limit];
+    let read = |row: &Row| {
+        let columns = [module.clone(), owner.clone(), collection.clone(), row.get("key")?];
+        Ok((columns, row.get("version")?))
+    };
+    transaction.rows(&VERSIONS, args).await?.iter().map(read).collect()
 }
 
 /// Which values to scan. Keys are never empty, so without `after` the scan starts at the first one.

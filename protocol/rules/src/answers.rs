@@ -9,6 +9,7 @@ use rookery_protocol::{ErrorCode, SessionId};
 use serde::{Deserialize, Serialize};
 
 use crate::commit::Receipt;
+use crate::keys::{Calling, CommitKey};
 
 /// The prefix that marks a stored refusal as a failure of the call. Stored receipts have no separate kind for failures.
 const FAILED: &str = "the call has failed: ";
@@ -77,6 +78,14 @@ impl Asker {
             Self::Player(None) | Self::Operator => false,
             // Release 0.2.0 has stored the refusals of hooks.
             Self::Service => matches!(first, Receipt::Refused(_)),
+        }
+    }
+
+    /// Lets the key that a caller has chosen stand for this call alone. A service may word a message differently when it resends it.
+    pub fn bind(self, key: CommitKey, calling: Calling) -> CommitKey {
+        match self {
+            Self::Player(_) | Self::Operator => key.for_call(calling),
+            Self::Service => key,
         }
     }
 

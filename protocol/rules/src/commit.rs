@@ -1,7 +1,6 @@
 //! Defines a commit and its outcome as data, and builds one from a match's request or a function call's end. `subjects` applies it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::fmt;
 
 use rookery_protocol::{GroupId, MatchId, PlayerId};
@@ -13,6 +12,9 @@ use serde_json::{Value, json};
 use crate::boards::SeenScore;
 use crate::counters::{Add, SeenCounter};
 use crate::jobs::Enqueue;
+use crate::keys::Calling;
+pub use crate::keys::CommitKey;
+use crate::lists::SeenList;
 use crate::notifications::{Notify, read_notify};
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::relations::op::{NO_ID, read_relate};
@@ -22,9 +24,6 @@ use crate::values::{self, ValueChange, ValueKey};
 
 /// The most operations of one commit. Other commits of the node wait while they are written.
 const OPS_MAX: usize = 1_000;
-
-/// The maximum length of an idempotency key that an author or a player chooses.
-const KEY_BYTES_MAX: usize = 256;
 
 /// The maximum number of values, counters and scores that one commit may depend on. All of them are locked.
 const SEEN_MAX: usize = 5_000;
@@ -57,23 +56,6 @@ pub struct Commit {
     pub social: SocialLimits,
     /// The player's storage limit for receipts, if the commit's keys count against it. A node sets it for players' own calls.
     pub receipt_limit: Option<ReceiptLimit>,
-    /// The check that detects a reused key with different operations. It is set for a match's commit, whose own key is the first of `keys`.
-    #[serde(default)]
-    pub ops_check: Option<OpsCheck>,
-}
-
-/// Tells a repeat of a match's commit from another commit under the same key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpsCheck {
-    /// The digest of the operations, which is stored with the key.
-    pub digest: i64,
-    /// Whether the commit is refused if its key was used before with a different digest.
-    pub is_strict: bool,
-}
-
-impl OpsCheck {
-    /// The error of a strict commit whose key is known with other operations.
-    pub(crate) const REUSED: &str = "key_reused";
 }
 
 /// How much the receipts of one player's calls may take.
@@ -89,13 +71,6 @@ impl ReceiptLimit {
     pub const REACHED: &str = "receipts";
 }
 
-/// An idempotency key. Within a namespace, a commit with this key is applied only once.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CommitKey {
-    pub key: String,
-    pub keep_ms: u64,
-}
-
 /// Something that a function has read.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Seen {
@@ -106,6 +81,17 @@ pub enum Seen {
     },
     Counter(SeenCounter),
     Score(SeenScore),
+    List(SeenList),
+    Content(SeenContent),
+}
+
+/// An item of shared content as a function has read it. Nodes read content from memory, so they check it there, just before the commit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeenContent {
+    pub collection: String,
+    pub key: String,
+    /// `None` if the item was absent.
+    pub version: Option<String>,
 }
 
 /// The stored answer of the first call or commit with an idempotency key, which retries get too.
@@ -127,12 +113,6 @@ pub enum Committed {
     /// The commit was applied. Holds the result of each operation.
     Applied(Vec<Value>),
     Repeat(Receipt),
-    /// A repeat whose operations differ from the first ones under the match's own key. Only a commit with an [`OpsCheck`] gets it.
-    Reused {
-        /// The idempotency key, as the match gave it.
-        key: String,
-        first: Receipt,
-    },
     /// The commit was not applied, because data that it had read has changed. Holds the indices of those entries in [`Commit::seen`].
     Stale(Vec<usize>),
     Refused(Rejection),
@@ -166,21 +146,10 @@ impl Committed {
         let result = |results: &[Value], repeat| json!({ "results": results, "repeat": repeat }).to_string();
         match self {
             Self::Applied(results) => Ok(result(&results, false)),
-            Self::Reused { first, .. } => Self::Repeat(first).answer(),
             Self::Repeat(Receipt::Results(results)) => Ok(result(&results, true)),
             Self::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => Ok(result(&[], true)),
             Self::Refused(rejection) => Err(rejection),
             Self::Stale(_) => unreachable!("a match's commit depends on no reads"),
-        }
-    }
-
-    /// Returns a warning for the match's log if a reused key caused the commit's operations to be dropped, which the answer hides.
-    pub fn warning(&self) -> Option<String> {
-        match self {
-            Self::Reused { key, .. } => Some(format!(
-                "the commit {key:?} was not applied: its key was used before with other operations, and it got their results"
-            )),
-            Self::Applied(_) | Self::Repeat(_) | Self::Stale(_) | Self::Refused(_) => None,
         }
     }
 }
@@ -237,26 +206,6 @@ impl Op {
     }
 }
 
-impl CommitKey {
-    /// Builds an idempotency key from a caller's chosen `key`, valid within `scope`.
-    ///
-    /// # Errors
-    /// The key is empty, too long, or has control characters.
-    pub fn chosen(scope: impl fmt::Display, key: &str, keep_ms: u64) -> Result<Self, Rejection> {
-        op::check_text("a key", key, 1..=KEY_BYTES_MAX)?;
-        let key = format!("{scope}/{key}");
-        Ok(Self { key, keep_ms })
-    }
-
-    /// Builds an idempotency key that is valid across the whole namespace.
-    ///
-    /// # Errors
-    /// As [`CommitKey::chosen`].
-    pub fn once(key: &str, keep_ms: u64) -> Result<Self, Rejection> {
-        Self::chosen("once", key, keep_ms)
-    }
-}
-
 impl Commit {
     /// A commit without keys, conditions or operations.
     pub fn new(namespace: &str, module: &str, source: String, at_ms: u64) -> Self {
@@ -272,7 +221,6 @@ impl Commit {
             receipt: None,
             social: SocialLimits::default(),
             receipt_limit: None,
-            ops_check: None,
         }
     }
 
@@ -309,31 +257,24 @@ impl Commit {
             #[serde(rename = "op")]
             _op: IgnoredAny,
             key: Option<String>,
-            #[serde(default)]
-            strict: bool,
+            /// Published modules send it. Every key is strict.
+            #[serde(rename = "strict")]
+            _strict: Option<bool>,
             once: Option<String>,
+            once_ms: Option<u64>,
             #[serde(borrow)]
             ops: Vec<&'a RawValue>,
         }
-        let Asked {
-            key, strict, once, ops, ..
-        } = op::read(request)?;
-        self.keys.push(match &key {
+        let asked: Asked = op::read(request)?;
+        let key = match &asked.key {
             Some(key) => CommitKey::chosen(format_args!("match/{match_id}"), key, keep_ms)?,
             // An author's key has a slash after the match's id.
-            None => CommitKey {
-                key: format!("match/{match_id}#{serial}"),
-                keep_ms,
-            },
-        });
-        self.keys
-            .extend(once.map(|once| CommitKey::once(&once, keep_ms)).transpose()?);
-        self.ops = Op::read_each(&self.namespace, &ops, players)?;
-        self.ops_check = Some(OpsCheck {
-            digest: digest_of(&ops)?,
-            // A commit without a key must never get the results of another.
-            is_strict: strict || key.is_none(),
-        });
+            None => CommitKey::new(format!("match/{match_id}#{serial}"), keep_ms),
+        };
+        self.ops = Op::read_each(&self.namespace, &asked.ops, players)?;
+        self.keys.push(key.for_ops(&asked.ops)?);
+        let once = CommitKey::asked((asked.once, asked.once_ms), &asked.ops, keep_ms)?;
+        self.keys.extend(once);
         Ok(self)
     }
 
@@ -342,7 +283,7 @@ impl Commit {
     pub fn of_function(
         mut self,
         request: &str,
-        seen: Vec<Seen>,
+        (calling, seen): (Calling, Vec<Seen>),
         keep_ms: u64,
         players: ReadPlayer,
     ) -> Result<Self, BadEnd> {
@@ -354,6 +295,7 @@ impl Commit {
             #[serde(borrow)]
             data: Option<&'a RawValue>,
             once: Option<String>,
+            once_ms: Option<u64>,
             #[serde(borrow)]
             ops: Option<Vec<&'a RawValue>>,
         }
@@ -368,12 +310,14 @@ impl Commit {
             return Err(BadEnd::LongAnswer(data.len()));
         }
         self.receipt = Some(Receipt::Data(data.to_owned()));
-        self.ops = Op::read_each(&self.namespace, &over.ops.unwrap_or_default(), players).map_err(BadEnd::Malformed)?;
-        if seen.len() > SEEN_MAX && !self.ops.is_empty() {
+        let ops = over.ops.unwrap_or_default();
+        self.ops = Op::read_each(&self.namespace, &ops, players).map_err(BadEnd::Malformed)?;
+        let rows = (seen.iter()).filter(|seen| !matches!(seen, Seen::List(_) | Seen::Content(_)));
+        if rows.count() > SEEN_MAX && !self.ops.is_empty() {
             return Err(BadEnd::ManyReads);
         }
-        let once = over.once.map(|once| CommitKey::once(&once, keep_ms));
-        self.keys.extend(once.transpose().map_err(BadEnd::Malformed)?);
+        let once = CommitKey::asked((over.once, over.once_ms), &ops, keep_ms).map_err(BadEnd::Malformed)?;
+        self.keys.extend(once.map(|once| once.for_call(calling)));
         self.seen = seen;
         Ok(self)
     }
@@ -391,35 +335,14 @@ impl Commit {
         commit
     }
 
-    /// Returns a match commit's own idempotency key with its namespace, and the check that detects its reuse with other operations.
-    pub(crate) fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
-        let check = self.ops_check?;
-        Some((self.key_names().next()?, check))
+    /// Whether an item of shared content that the function has read has another version by now.
+    pub fn has_stale_content(&self, version: impl Fn(&str, &str) -> Option<String>) -> bool {
+        let is_stale = |item: &SeenContent| version(&item.collection, &item.key) != item.version;
+        (self.seen.iter()).any(|seen| matches!(seen, Seen::Content(item) if is_stale(item)))
     }
 
     /// Returns the commit's idempotency keys, each with the namespace.
     pub fn key_names(&self) -> impl Iterator<Item = (String, String)> {
         self.keys.iter().map(|key| (self.namespace.clone(), key.key.clone()))
     }
-}
-
-/// FNV-1a over the fields of each operation, whatever their order and without those that are `null`, so that SDKs agree. Digests are
-/// stored, so this must never change.
-fn digest_of(ops: &[&RawValue]) -> Result<i64, Rejection> {
-    let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
-    // JSON has no zero byte, so one ends each text.
-    let mut take = |text: &str| {
-        for byte in text.bytes().chain([0]) {
-            digest = (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        }
-    };
-    for op in ops {
-        let fields: BTreeMap<String, &RawValue> = op::read(op.get())?;
-        for (name, value) in fields.iter().filter(|(_, value)| value.get() != "null") {
-            take(name);
-            take(value.get());
-        }
-        take("");
-    }
-    Ok(digest as i64)
 }

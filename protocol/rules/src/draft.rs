@@ -26,6 +26,11 @@ impl<K: Ord + Clone, V> Draft<K, V> {
         &self.rows
     }
 
+    /// Adds a row as the database has it, unless it is held already.
+    pub fn load(&mut self, key: K, row: V) {
+        self.rows.entry(key).or_insert(row);
+    }
+
     pub(crate) fn set(&mut self, key: K, row: V) {
         let was = self.rows.insert(key.clone(), row);
         self.undo.push((key, was));

@@ -13,6 +13,8 @@ pub mod commit;
 pub mod counters;
 pub mod draft;
 pub mod jobs;
+pub mod keys;
+pub mod lists;
 pub mod memory;
 pub mod names;
 pub mod notifications;

@@ -1,7 +1,7 @@
 //! An in-memory backend of one namespace, for the mock hosts. It answers requests and applies commits like a node with the default
 //! configuration, and holds the jobs and schedules. It runs no module, and its clock advances only when the caller advances it.
 //!
-//! Unlike a node, it accepts any name as a player, and never expires idempotency keys, leaderboard periods or notifications.
+//! Unlike a node, it accepts any name as a player, and keeps for ever all answers, periods, notifications, and keys without a lifetime.
 
 mod players;
 mod queue;
@@ -10,8 +10,7 @@ mod reads;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rookery_protocol::{ErrorCode, SessionId};
-use serde_json::Value;
+use rookery_protocol::{ErrorCode, PlayerId, SessionId};
 
 use self::players::Players;
 pub use self::queue::{Failure, Job, Queue};
@@ -20,8 +19,9 @@ use crate::boards::{Board, Definition};
 use crate::commit::{BadEnd, Commit, CommitKey, Committed, Op, Receipt, Seen};
 use crate::counters::Line;
 use crate::jobs::{Enqueue, JobTarget};
+use crate::keys::{Calling, Used};
 use crate::notifications::Notify;
-use crate::op::{self, Rejection};
+use crate::op::Rejection;
 use crate::subjects::Subjects;
 use crate::values::{ValueChange, ValueKey, ValueRow, WriteOutcome};
 
@@ -39,23 +39,39 @@ pub struct Memory {
     subjects: Subjects,
     /// Shared content with its version, by collection and key.
     content: BTreeMap<(String, String), (Bytes, String)>,
+    /// When each key of `once` that names a lifetime is free again.
+    free_at_ms: BTreeMap<(String, String), u64>,
     players: Players,
     serial: u64,
     /// The number of commits that matches have requested so far.
     asked: u64,
 }
 
-/// The idempotency key of a function call, with the caller who chose it.
-#[derive(Debug)]
-pub struct CallKey {
-    key: CommitKey,
-    asker: Asker,
+/// A call of a function, as a mock describes it.
+#[derive(Debug, serde::Deserialize)]
+pub struct Call {
+    /// The kind of caller that the function sees, such as `player`.
+    pub caller: String,
+    /// A text that tells the function from all others.
+    pub function: String,
+    /// The player's name.
+    pub player: Option<String>,
+    /// The argument, as JSON.
+    pub data: String,
+    pub key: Option<String>,
 }
 
-impl CallKey {
-    fn name(&self) -> (String, String) {
-        (NAMESPACE.to_owned(), self.key.key.clone())
-    }
+/// A call that has begun, with its idempotency key.
+#[derive(Debug)]
+pub struct CallKey {
+    key: Option<CommitKey>,
+    asker: Asker,
+    player: Option<PlayerId>,
+    calling: Calling,
+}
+
+fn name_of(key: &CommitKey) -> (String, String) {
+    (NAMESPACE.to_owned(), key.key.clone())
 }
 
 impl Memory {
@@ -82,23 +98,17 @@ impl Memory {
         self.content.insert((collection, key), (json.into(), version));
     }
 
-    /// Applies a match's `commit` request, and returns the result as JSON. Where a node would write a line to the match's log, the result
-    /// carries that line in the field `warning`, which the mock removes.
+    /// Applies a match's `commit` request, and returns the result as JSON.
     pub fn commit(&mut self, module: &str, match_id: &str, json: &str) -> Result<String, Rejection> {
         let commit = self.new_commit(module);
         let serial = next(&mut self.asked).to_string();
         let commit = commit.of_request((&match_id, &serial), json, FOR_EVER, &mut self.players.reader())?;
-        let committed = self.apply(&commit);
-        let (warning, answer) = (committed.warning(), committed.answer()?);
-        let Some(warning) = warning else { return Ok(answer) };
-        let mut answer: Value = op::read(&answer)?;
-        answer["warning"] = warning.into();
-        Ok(answer.to_string())
+        self.apply(&commit).answer()
     }
 
-    /// Builds a function call's idempotency key, scoped to `scope` and the kind of `caller` that the function sees, such as `player`.
-    pub fn call_key(caller: &str, scope: &str, key: Option<&str>) -> Result<Option<CallKey>, Rejection> {
-        let asker = match caller {
+    /// Builds a function call's idempotency key, scoped to its function and its caller.
+    pub fn call_key(&mut self, call: &Call) -> Result<CallKey, Rejection> {
+        let asker = match &*call.caller {
             // A mock's player has one connection.
             "player" => Asker::Player(Some(Origin {
                 session: SessionId::from_u128(0),
@@ -107,65 +117,78 @@ impl Memory {
             "operator" => Asker::Operator,
             _ => Asker::Service,
         };
-        let key = key.map(|key| CommitKey::chosen(format_args!("{caller}/{scope}"), key, FOR_EVER));
-        Ok(key.transpose()?.map(|key| CallKey { key, asker }))
+        let player = call.player.as_deref().map(|name| self.players.id(name));
+        let data = if call.caller == "gate" { "" } else { &call.data };
+        let calling = Calling::new(&call.function, player, data);
+        let scope = format!("{}/{player:?}/{}", call.caller, call.function);
+        let key = call.key.as_deref().map(|key| CommitKey::chosen(scope, key, FOR_EVER));
+        Ok(CallKey {
+            key: key.transpose()?.map(|key| asker.bind(key, calling)),
+            asker,
+            player,
+            calling,
+        })
     }
 
     /// Returns the stored answer for a call's idempotency key, or `None` if the function has to run.
     ///
     /// # Errors
     /// The first call with this key failed, and that failure is final.
-    pub fn receipt(&mut self, key: Option<&CallKey>) -> Result<Option<Receipt>, Rejection> {
-        let Some(key) = key else { return Ok(None) };
-        let (name, receipts) = (key.name(), &mut self.subjects.receipts);
-        if receipts.get(&name).is_some_and(|first| key.asker.tries_again(first)) {
-            receipts.remove(&name);
+    pub fn receipt(&mut self, call: &CallKey) -> Result<Option<Receipt>, Rejection> {
+        if let Some(key) = &call.key
+            && self.first(call).is_some_and(|first| call.asker.tries_again(&first))
+        {
+            self.subjects.used.remove(&name_of(key));
         }
-        match receipts.get(&name) {
-            Some(first) if Failed::of(first).is_some() => Err(Rejection::new("failed", Failed::REPEATED)),
-            first => Ok(first.cloned()),
+        match self.first(call) {
+            Some(first) if Failed::of(&first).is_some() => Err(Rejection::new("failed", Failed::REPEATED)),
+            first => Ok(first),
         }
     }
 
     /// Records under a call's idempotency key that the call has failed.
-    pub fn fail_call(&mut self, key: Option<&CallKey>) {
+    pub fn fail_call(&mut self, call: &CallKey) {
         let failed = Failed {
             code: ErrorCode::FunctionFailed,
             kind: None,
-            session: key.and_then(|key| key.asker.session()),
+            session: call.asker.session(),
             at_ms: 0,
         };
-        self.keep(key, Ending::Failed(failed));
+        self.keep(call, Ending::Failed(failed));
     }
 
     /// Parses the `return` or `refuse` request that ends a function's run into a commit for [`Memory::end_call`].
-    pub fn read_end(&mut self, module: &str, json: &str, seen: Vec<Seen>) -> Result<Commit, BadEnd> {
-        let commit = self.new_commit(module);
-        commit.of_function(json, seen, FOR_EVER, &mut self.players.reader())
+    pub fn read_end(&mut self, module: &str, call: &CallKey, json: &str, seen: Vec<Seen>) -> Result<Commit, BadEnd> {
+        let mut commit = self.new_commit(module);
+        commit.player = call.player;
+        commit.of_function(json, (call.calling, seen), FOR_EVER, &mut self.players.reader())
     }
 
     /// Applies the commit that ends a function's run. Returns the call's answer and whether that answer came from this commit, or `None` if
     /// the function must run again.
-    pub fn end_call(&mut self, key: Option<&CallKey>, mut commit: Commit) -> Result<Option<(Receipt, bool)>, BadEnd> {
-        if let Some(first) = key.and_then(|key| self.subjects.receipts.get(&key.name())) {
-            return Ok(Some((first.clone(), false)));
+    pub fn end_call(&mut self, call: &CallKey, mut commit: Commit) -> Result<Option<(Receipt, bool)>, BadEnd> {
+        if let Some(first) = self.first(call) {
+            return Ok(Some((first, false)));
         }
         let receipt = commit.receipt.clone().expect("the end of a run has the answer");
         if !commit.writes() {
-            self.keep(key, Ending::Answered(receipt.clone()));
+            self.keep(call, Ending::Answered(receipt.clone()));
             return Ok(Some((receipt, true)));
         }
-        commit.keys.splice(..0, key.map(|key| key.key.clone()));
+        if commit.has_stale_content(|collection, key| Some(self.content(collection.into(), key.into())?.1)) {
+            return Ok(None);
+        }
+        commit.keys.splice(..0, call.key.clone());
         match self.apply(&commit) {
             Committed::Applied(_) => Ok(Some((receipt, true))),
-            Committed::Repeat(first) | Committed::Reused { first, .. } => {
-                self.keep(key, Ending::Answered(first.clone()));
+            Committed::Repeat(first) => {
+                self.keep(call, Ending::Answered(first.clone()));
                 Ok(Some((first, false)))
             }
             Committed::Stale(_) => Ok(None),
             Committed::Refused(why) if why.is_authors_fault() => Err(BadEnd::Malformed(why)),
             Committed::Refused(why) => {
-                self.keep(key, Ending::Rejected(why.message.clone()));
+                self.keep(call, Ending::Rejected(why.message.clone()));
                 Ok(Some((Receipt::Refused(why.message), false)))
             }
         }
@@ -225,12 +248,23 @@ impl Memory {
         all.filter(move |notify| notify.player == player)
     }
 
+    /// What a call gets whose idempotency key is known.
+    fn first(&self, call: &CallKey) -> Option<Receipt> {
+        let key = call.key.as_ref()?;
+        let first = key.repeat(self.subjects.used.get(&name_of(key))?);
+        Some(first.unwrap_or_else(|why| Receipt::Refused(why.message)))
+    }
+
     /// Stores a call's outcome under its idempotency key, unless the key already has an answer.
-    fn keep(&mut self, key: Option<&CallKey>, ending: Ending) {
-        if let Some(key) = key
-            && let Some(receipt) = key.asker.receipt(ending, false)
+    fn keep(&mut self, call: &CallKey, ending: Ending) {
+        if let Some(key) = &call.key
+            && let Some(receipt) = call.asker.receipt(ending, false)
         {
-            self.subjects.receipts.entry(key.name()).or_insert(receipt);
+            self.subjects.used.entry(name_of(key)).or_insert(Used {
+                receipt,
+                player: call.player,
+                purpose: key.purpose,
+            });
         }
     }
 
@@ -239,13 +273,22 @@ impl Memory {
     }
 
     fn apply(&mut self, commit: &Commit) -> Committed {
-        self.subjects.social.graph.now_ms = self.queue.now_ms();
+        let now_ms = self.queue.now_ms();
+        for (name, _) in self.free_at_ms.extract_if(.., |_, at_ms| *at_ms <= now_ms) {
+            self.subjects.used.remove(&name);
+        }
+        self.subjects.social.graph.now_ms = now_ms;
         for board in self.subjects.scores.boards.values_mut() {
-            board.now_ms = self.queue.now_ms() as i64;
+            board.now_ms = now_ms as i64;
         }
         let commit = commit.with_group_ids(|| next(&mut self.serial).into());
         let committed = self.subjects.commit(&commit, || next(&mut self.serial).to_string());
-        for op in commit.ops.iter().filter(|_| matches!(committed, Committed::Applied(_))) {
+        if !matches!(committed, Committed::Applied(_)) {
+            return committed;
+        }
+        let brief = commit.key_names().zip(&commit.keys).filter(|(_, key)| key.is_brief);
+        (self.free_at_ms).extend(brief.map(|(name, key)| (name, now_ms + key.keep_ms)));
+        for op in &commit.ops {
             let Op::Enqueue(job) = op else { continue };
             match &job.target {
                 JobTarget::Function { name } => self.queue.enqueue(&commit.module, name, &job.data, job.after_ms),

@@ -9,7 +9,7 @@ use rookery_protocol::client::RelationKind;
 use rookery_protocol::{GroupId, PlayerId};
 
 pub use self::boards::{PAGE_LEN_MAX, Query, ScoresQuery, View, bad_cursor};
-pub use self::relations::{Paging, Shown, no_group};
+pub use self::relations::{Paging, Shown, no_group, relations};
 pub use self::stored::{COUNTERS_MAX, ScanQuery, content, counter, counters, value};
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::values::ValueKey;

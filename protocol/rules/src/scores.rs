@@ -21,7 +21,7 @@ const DATA_BYTES_MAX: usize = 1 << 10;
 pub struct Submit {
     #[serde(rename = "op", default, skip_serializing)]
     _op: IgnoredAny,
-    board: String,
+    pub(crate) board: String,
     pub(crate) owner: String,
     score: i64,
     bucket: Option<String>,

@@ -441,6 +441,9 @@ pub enum BadPayload {
     /// to pass it on (RUSTSEC-2026-0650).
     #[error("no JSON object may begin with the key `$serde_json::private::RawValue`")]
     ReservedKey,
+    /// A number such as `1e999`, which a script would read as infinity.
+    #[error("a number is too large to be finite")]
+    InfiniteNumber,
 }
 
 /// The base64 codec for payloads. It accepts input with or without padding, since clients write both.
@@ -454,6 +457,9 @@ impl Payload {
     pub fn into_bytes(self, codec: PayloadCodec) -> Result<Bytes, BadPayload> {
         match (self, codec) {
             (Self::Absent, _) => Ok(Bytes::new()),
+            (Self::Json(text) | Self::Raw(text), PayloadCodec::Json) if has_infinite_number(&text) => {
+                Err(BadPayload::InfiniteNumber)
+            }
             (Self::Json(text), PayloadCodec::Json) => Ok(text),
             (Self::Json(text), PayloadCodec::Binary) => {
                 let text: std::borrow::Cow<'_, str> = std::str::from_utf8(&text)
@@ -482,6 +488,34 @@ pub fn is_json_text(bytes: &[u8]) -> bool {
 /// Returns whether the bytes are JSON that has [`BadPayload::ReservedKey`].
 pub fn has_reserved_key(bytes: &[u8]) -> bool {
     json_text(bytes) == Err(BadPayload::ReservedKey)
+}
+
+/// Returns whether a JSON text has [`BadPayload::InfiniteNumber`].
+pub fn has_infinite_number(json: &[u8]) -> bool {
+    let mut at = 0;
+    while let Some(byte) = json.get(at) {
+        let start = at;
+        at += 1;
+        if *byte == b'"' {
+            while let Some(&byte) = json.get(at) {
+                at += 1 + usize::from(byte == b'\\');
+                if byte == b'"' {
+                    break;
+                }
+            }
+        } else if byte.is_ascii_digit() {
+            let mut has_exponent = false;
+            while let Some(byte @ (b'0'..=b'9' | b'.' | b'+' | b'-' | b'e' | b'E')) = json.get(at) {
+                has_exponent |= byte.is_ascii_alphabetic();
+                at += 1;
+            }
+            let number = || String::from_utf8_lossy(&json[start..at]).parse();
+            if (has_exponent || at - start > f64::MAX_10_EXP as usize) && number() == Ok(f64::INFINITY) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 fn json_text(bytes: &[u8]) -> Result<&str, BadPayload> {

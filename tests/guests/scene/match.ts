@@ -36,7 +36,7 @@ export const jobs = {
 };
 
 export default class {
-  static manifest = { name: "game", maxPlayers: 64 };
+  static manifest = { name: "game", maxPlayers: 64, readable: ["bag"] };
   start(ctx, { params }) {
     if (params?.scene) ctx.setLabel(params);
   }

@@ -9,7 +9,9 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
 use super::*;
-use rookery_store::boards::{BOARDS_MAX, Board, BoardRefusal, Definition, Definitions, Keep, NoPeriod, Order, Period};
+use rookery_store::boards::{
+    BOARDS_MAX, Board, BoardRefusal, Definition, Definitions, Keep, NoPeriod, Order, Period, Ranking,
+};
 
 suite! {
     many_nodes_submit_to_one_board_and_every_point_counts,
@@ -104,10 +106,19 @@ async fn fold_all(store: &Store) {
     }
 }
 
+async fn first_page(store: &Store, ranking: &Ranking<'_>, limit: u32) -> LeaderboardPage {
+    store.scores_from(ranking, ranking.places().start, limit).await.unwrap()
+}
+
+async fn next_page(store: &Store, board: &Board, bucket: &str, cursor: &str, limit: u32) -> Option<LeaderboardPage> {
+    let (ranking, from) = board.after_cursor(bucket, cursor)?;
+    Some(store.scores_from(&ranking, from, limit).await.unwrap())
+}
+
 async fn top(store: &Store, name: &str, period: i64) -> LeaderboardPage {
     let board = board(store, name).await;
     let ranking = board.ranking("", period).unwrap();
-    store.top_scores(&ranking, 100).await.unwrap()
+    first_page(store, &ranking, 100).await
 }
 
 fn scores(page: &LeaderboardPage) -> Vec<(&str, i64)> {
@@ -297,22 +308,22 @@ async fn old_periods_can_be_read_until_they_are_swept(place: &Place) {
     let store = place.open().await;
     assert_eq!(store.sweep_board(&daily).await.unwrap().removed, 1);
     assert_eq!(store.sweep_board(&always).await.unwrap().removed, 0);
-    let oldest = store.top_scores(&daily.ranking("", -31).unwrap(), 9).await.unwrap();
+    let oldest = first_page(&store, &daily.ranking("", -31).unwrap(), 9).await;
     assert_eq!(scores(&oldest), [("old", 1)]);
 
-    let cursor = store.top_scores(&daily.ranking("", 0).unwrap(), 1).await;
-    let cursor = cursor.unwrap().cursor.unwrap();
+    let cursor = first_page(&store, &daily.ranking("", 0).unwrap(), 1).await;
+    let cursor = cursor.cursor.unwrap();
     let tomorrow = Board {
         now_ms: THEN_MS + DAY_MS,
         ..daily
     };
-    let next = store.next_scores(&tomorrow, "", &cursor, 9).await.unwrap().unwrap();
+    let next = next_page(&store, &tomorrow, "", &cursor, 9).await.unwrap();
     assert_eq!(
         (scores(&next), next.entries[0].rank, next.from),
         (vec![("ana", 1)], 2, today.from)
     );
     for wrong in ["", "zz", "é", &cursor[1..], &cursor[..40], &cursor.repeat(9)] {
-        assert_eq!(store.next_scores(&tomorrow, "", wrong, 9).await.unwrap(), None);
+        assert_eq!(next_page(&store, &tomorrow, "", wrong, 9).await, None);
     }
-    assert_eq!(store.next_scores(&always, "", &cursor, 9).await.unwrap(), None);
+    assert_eq!(next_page(&store, &always, "", &cursor, 9).await, None);
 }

@@ -15,8 +15,9 @@ suite! {
     two_nodes_that_trade_in_opposite_orders_do_not_collide_and_count_a_key_once,
     the_last_commits_of_a_match_share_the_transaction_of_its_end,
     a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer,
-    a_known_key_with_other_operations_is_reported_or_refused,
+    a_known_key_with_other_operations_is_refused,
     keys_and_lines_go_when_their_time_is_over,
+    a_key_of_once_lasts_as_a_hash_unless_it_names_a_lifetime,
     the_receipts_of_a_player_are_bounded_and_no_key_counts_twice,
     nobody_changes_the_rows_that_are_locked_for_a_run,
 }
@@ -146,7 +147,7 @@ async fn commits_in_one_transaction_come_out_as_one_after_the_other(place: &Plac
         let (_, outcomes) = store.finish_match_marking(end_of(id, 1), commits, None).await.unwrap();
         let word = |outcome: &Committed| match outcome {
             Committed::Applied(_) => "applied".into(),
-            Committed::Repeat(_) | Committed::Reused { .. } => "repeat".into(),
+            Committed::Repeat(_) => "repeat".into(),
             Committed::Stale(_) => "stale".into(),
             Committed::Refused(why) => format!("{} {}", why.error, why.index.unwrap()),
         };
@@ -264,11 +265,11 @@ async fn a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer(place:
     assert_eq!(amounts(&store, "a").await, [10]);
 }
 
-async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place) {
+async fn a_known_key_with_other_operations_is_refused(place: &Place) {
     let store = place.open().await;
     let match_id = store.create_match(new_match()).await.unwrap().id;
-    let asked = |event: u64, key: Option<&str>, strict: bool, amount: i64| {
-        let request = json!({"op": "commit", "key": key, "strict": strict, "ops": [add("a", amount)]});
+    let asked = |event: u64, key: Option<&str>, amount: i64| {
+        let request = json!({"op": "commit", "key": key, "ops": [add("a", amount)]});
         let commit = Commit::new("game", "duel", String::new(), 0);
         let commit = commit.of_match((match_id, &event.to_string()), &request.to_string(), DAY_MS);
         let id = EffectId {
@@ -285,25 +286,18 @@ async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place)
         other => panic!("{other:?}"),
     };
     // The key's row is inserted for a commit that is refused, and gets the digest of the one that is applied.
-    let both = [asked(1, Some("buy"), false, -5), asked(2, Some("buy"), false, 10)];
+    let both = [asked(1, Some("buy"), -5), asked(2, Some("buy"), 10)];
     store.apply_effects(&both).await.unwrap();
-    let first = Receipt::Results(vec![json!({"value": 10})]);
-    let repeat = Committed::Repeat(first.clone());
-    assert_eq!(apply(asked(3, Some("buy"), true, 10)).await, repeat);
-    let key = "buy".to_owned();
-    let reused = Committed::Reused { key, first };
+    let repeat = Committed::Repeat(Receipt::Results(vec![json!({"value": 10})]));
+    assert_eq!(apply(asked(3, Some("buy"), 10)).await, repeat);
     for _repeat in 0..2 {
-        assert_eq!(apply(asked(4, Some("buy"), false, 7)).await, reused);
+        let refused = apply(asked(4, Some("buy"), 7)).await;
+        assert!(matches!(refused, Committed::Refused(why) if why.error == "key_reused"));
     }
-    let refused = apply(asked(5, Some("buy"), true, 7)).await;
-    assert!(matches!(refused, Committed::Refused(why) if why.error == "key_reused"));
 
     // Commits without a key count each, and take no key from an author.
     for (event, key) in [(6, None), (7, None), (8, Some("7"))] {
-        assert!(matches!(
-            apply(asked(event, key, false, 1)).await,
-            Committed::Applied(_)
-        ));
+        assert!(matches!(apply(asked(event, key, 1)).await, Committed::Applied(_)));
     }
 
     let forget = Sql::both("update commit_keys set ops_digest = null");
@@ -312,7 +306,7 @@ async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place)
         .await
         .unwrap();
     assert_eq!(
-        apply(asked(9, Some("buy"), true, 7)).await,
+        apply(asked(9, Some("buy"), 7)).await,
         repeat,
         "a key that 0.4.0 has stored has no digest"
     );
@@ -337,6 +331,27 @@ async fn keys_and_lines_go_when_their_time_is_over(place: &Place) {
         lines.iter().map(|line| (line.number, line.value)).collect::<Vec<_>>(),
         [(3, 3)]
     );
+}
+
+async fn a_key_of_once_lasts_as_a_hash_unless_it_names_a_lifetime(place: &Place) {
+    let store = place.open().await;
+    let is_applied = async |key, is_brief| {
+        let mut commit = commit(&[key], &[add("a", 1)]);
+        (commit.keys[0].keep_ms, commit.keys[0].is_brief) = (1, is_brief);
+        let committed = store.commit(commit).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        matches!(committed, Committed::Applied(_))
+    };
+    let mut applied = Vec::new();
+    for sweeps in [false, false, true, true] {
+        if sweeps {
+            store.sweep_commit_keys(10).await.unwrap();
+            assert!(store.read_receipt("game", "once/receipt-17").await.unwrap().is_none());
+        }
+        applied.push((is_applied("receipt-17", false).await, is_applied("gift", true).await));
+    }
+    assert_eq!(applied, [(true, true), (false, true), (false, true), (false, true)]);
+    assert_eq!(gold(&store, "a").await, 5);
 }
 
 async fn the_receipts_of_a_player_are_bounded_and_no_key_counts_twice(place: &Place) {

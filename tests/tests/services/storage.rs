@@ -157,10 +157,10 @@ async fn check_values(cluster: &TestCluster) {
 
 /// Checks the values that a module stores for its players, which its matches write and the players read.
 async fn check_modules_values(cluster: &TestCluster) {
-    cluster.publish("echo").await;
+    cluster.ops(0).publish(rookery_tests::harness::courier()).await;
     for encoding in BOTH {
         let ana = cluster.node(0).guest(encoding).await;
-        let wins = json!({"collection": "wins", "key": "all", "module": "echo"});
+        let wins = json!({"collection": "keepsakes", "key": "all", "module": "courier"});
         assert_eq!(code(&ana, "storage.get", wins.clone()).await, "storage.not_found");
         let mut put = wins.clone();
         put["value"] = 7.into();
@@ -170,7 +170,7 @@ async fn check_modules_values(cluster: &TestCluster) {
         assert_eq!(code(&ana, "storage.get", nobody.clone()).await, "module.not_found");
         assert_eq!(code(&ana, "storage.list", nobody).await, "module.not_found");
         let listed = ana
-            .ask("storage.list", json!({"collection": "wins", "module": "echo"}))
+            .ask("storage.list", json!({"collection": "keepsakes", "module": "courier"}))
             .await
             .unwrap();
         assert_eq!(listed["values"], json!([]));

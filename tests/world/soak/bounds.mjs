@@ -58,7 +58,7 @@ export const BOUNDS = {
   },
   "table commit_keys": {
     page: "operating.md",
-    says: "after `backend.keys_for`; that of a player's call after 7 days",
+    says: "after `backend.keys_for`; that of a player's call after 7 days; one of `once` without a lifetime leaves its hash",
     per: rows({ hero: 6, plot: 1, "visit of a mod": 2 }),
     forMinutes: 8 * DAY,
   },

@@ -26,10 +26,11 @@ use crate::context::If;
 /// ```
 ///
 /// # Panics
-/// Its methods panic when a value cannot be written as JSON, as [`Context::send_json`](crate::Context::send_json) does.
+/// Its methods panic when a value cannot be written as JSON, as [`Context::finish_json`](crate::Context::finish_json) does.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Commit {
     once: Option<String>,
+    once_ms: Option<u64>,
     ops: Vec<Object>,
 }
 
@@ -49,11 +50,21 @@ impl Commit {
         self.ops.is_empty()
     }
 
-    /// Gives the commit an idempotency key that is unique in the whole namespace, such as a receipt's id. A later commit with this key
-    /// changes nothing and gets the first answer.
+    /// Gives the commit an idempotency key that counts once in the whole namespace and for ever, such as a receipt's id. A repeat changes
+    /// nothing and gets the first answer. Another player's commit under the key is refused, and so is one that is no repeat.
+    ///
+    /// # Panics
+    /// When the commit has another such key.
     pub fn once(&mut self, key: &str) -> &mut Self {
-        self.once = Some(key.to_owned());
+        let first = self.once.get_or_insert_with(|| key.to_owned());
+        assert!(first == key, "a commit has one key of once, and this one has {first:?}");
         self
+    }
+
+    /// Gives the commit a key as [`once`](Commit::once) does, which is free again after `lifetime_ms`, at most 366 days.
+    pub fn once_for(&mut self, key: &str, lifetime_ms: u64) -> &mut Self {
+        self.once_ms = Some(lifetime_ms);
+        self.once(key)
     }
 
     /// Writes a value as JSON, for a player or for the namespace (`None`).
@@ -132,6 +143,9 @@ impl Commit {
     /// Adds the commit's idempotency key (`once`) and operations (`ops`) to a request's JSON object.
     pub(crate) fn within(&self, request: Object) -> Object {
         let mut request = request.with("once", &self.once);
+        if let Some(lifetime_ms) = self.once_ms {
+            request.set("once_ms", &lifetime_ms);
+        }
         let ops: Vec<String> = self.ops.iter().map(Object::text).collect();
         request.set_text("ops", ["[", &ops.join(","), "]"].concat());
         request

@@ -468,9 +468,9 @@ impl Schedule {
     /// Sets the job's input.
     ///
     /// # Panics
-    /// As [`Context::send_json`].
+    /// As [`Context::finish_json`].
     pub fn data<T: Serialize + ?Sized>(mut self, data: &T) -> Self {
-        self.data = serde_json::to_string(data).expect("the value cannot be written as JSON");
+        self.data = crate::payload::to_json_text(data);
         self
     }
 

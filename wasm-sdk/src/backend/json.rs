@@ -3,6 +3,8 @@
 
 use serde::Serialize;
 
+use crate::payload::to_json_text;
+
 /// The fields of one object, each as JSON text.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Object(Vec<(&'static str, String)>);
@@ -19,8 +21,7 @@ impl Object {
     }
 
     pub(crate) fn set<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) {
-        let text = serde_json::to_string(value).expect("the value cannot be written as JSON");
-        self.set_text(name, text);
+        self.set_text(name, to_json_text(value));
     }
 
     pub(crate) fn set_text(&mut self, name: &'static str, text: String) {

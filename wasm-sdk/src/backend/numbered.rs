@@ -17,42 +17,43 @@ impl Way for Numbered<'_> {
     type Answer<T> = ();
 
     fn ask<T: DeserializeOwned>(self, json: String) {
-        self.ctx.host.ask(self.request, &json);
+        self.ctx.ask(self.request, json);
     }
 }
 
 /// The [backend](crate::backend). Answers come to [`Match::answer`](crate::Match::answer), where [`decode`](super::decode) reads them.
 /// Use request numbers below 2^31: an upgrade of the match waits for requests with higher ones.
 impl Context {
-    /// Commits all operations or none. `key` is an idempotency key within this match: a second commit with it changes nothing, even after
-    /// the match was restored from an earlier save. A commit in the call that [finishes](Context::finish) the match shares the transaction
-    /// that ends it, and if it is refused the match ends all the same. The answer is a [`Committed`](super::Committed).
+    /// Commits all operations or none. `key` is an idempotency key within this match: a repeat changes nothing, even after the match was
+    /// restored from an earlier save, and other operations under the key are refused with `key_reused`. A commit in the call that
+    /// [finishes](Context::finish) the match shares the transaction that ends it, and if it is refused the match ends all the same. The
+    /// answer is a [`Committed`](super::Committed).
     pub fn commit(&mut self, request: u32, key: &str, commit: impl AsRef<Commit>) {
         let json = commit.as_ref().within(Object::op("commit").with("key", key));
-        self.host.ask(request, &json.text());
+        self.request(Some(request), move |host| host.ask(request, &json.text()));
     }
 
-    /// Commits as [`commit`](Context::commit) does, but a known key with other operations is refused with `key_reused`.
+    /// The same as [`commit`](Context::commit).
+    #[deprecated = "every key is strict: call `commit` (upgrade step \"keys\")"]
     pub fn commit_strict(&mut self, request: u32, key: &str, commit: impl AsRef<Commit>) {
-        let head = Object::op("commit").with("key", key).with("strict", &true);
-        self.host.ask(request, &commit.as_ref().within(head).text());
+        self.commit(request, key, commit);
     }
 
     /// Like [`commit`](Context::commit), but without an idempotency key. Each call is applied once. If the match is restored from a save
     /// and plays the same part again, it commits again.
     pub fn commit_keyless(&mut self, request: u32, commit: impl AsRef<Commit>) {
         let json = commit.as_ref().within(Object::op("commit"));
-        self.host.ask(request, &json.text());
+        self.request(Some(request), move |host| host.ask(request, &json.text()));
     }
 
     /// Reads a counter. The answer is an `i64`, and 0 if the counter was never changed.
     pub fn counter<'o>(&mut self, request: u32, owner: impl Into<Owner<'o>>, name: &str) {
-        self.host.ask(request, &requests::counter(owner.into(), name));
+        self.ask(request, requests::counter(owner.into(), name));
     }
 
     /// Reads all counters of an owner. The answer is a `BTreeMap<String, i64>`.
     pub fn counters<'o>(&mut self, request: u32, owner: impl Into<Owner<'o>>) {
-        self.host.ask(request, &requests::counters(owner.into()));
+        self.ask(request, requests::counters(owner.into()));
     }
 
     /// Begins a request to a leaderboard. The answer is a [`BoardPage`](super::BoardPage), except for [`scores`](BoardQuery::scores).
@@ -68,6 +69,10 @@ impl Context {
     /// Calls an endpoint. The answer is a [`Response`](super::Response). The request may be sent again after a take-over; use a
     /// [webhook](Commit::webhook) for what must arrive.
     pub fn http(&mut self, request: u32, endpoint: &str, http: Http) {
-        self.host.ask(request, &http.to(endpoint));
+        self.ask(request, http.to(endpoint));
+    }
+
+    fn ask(&mut self, request: u32, json: String) {
+        self.request(None, move |host| host.ask(request, &json));
     }
 }

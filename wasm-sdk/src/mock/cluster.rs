@@ -237,31 +237,36 @@ impl Cluster {
 
     fn run(&self, call: Value) -> Result<Value, CallError> {
         let text = |field: &str| call[field].as_str().unwrap_or_default();
-        let scope = format!("{}/{}", call["player"]["id"], text("name"));
         let failed = |why: BadEnd| CallError::Failed(why.to_string());
-        let key = Memory::call_key(text("caller"), &scope, call["key"].as_str());
+        let key = self.0.services.memory().call_key(&memory::Call {
+            caller: text("caller").into(),
+            function: text("name").into(),
+            player: call["player"]["id"].as_str().map(Into::into),
+            data: call["data"].to_string(),
+            key: call["key"].as_str().map(Into::into),
+        });
         let key = key.map_err(|why| failed(BadEnd::Malformed(why)))?;
         let (services, module) = (&self.0.services, self.module(text("kind"), text("name")));
         let mut runs = Runs::new(module.as_ref().ok_or(CallError::NotFound)?, services, &call);
         let mut run_until_committed = || loop {
-            let first = services.memory().receipt(key.as_ref());
+            let first = services.memory().receipt(&key);
             if let Some(first) = first.map_err(|why| CallError::Failed(why.message))? {
                 return Ok(first);
             }
             let (last, seen) = runs.run()?;
-            let commit = services.memory().read_end(MODULE, &last, seen).map_err(failed)?;
+            let commit = services.memory().read_end(MODULE, &key, &last, seen).map_err(failed)?;
             if text("caller") == "read" {
                 return rookery_rules::read_only::answer(commit).map_err(failed);
             }
             let interruption = lock(&self.0.interruptions).pop_front_if(|_| commit.writes());
             interruption.into_iter().for_each(|meanwhile| meanwhile(self));
-            if let Some((receipt, _)) = services.memory().end_call(key.as_ref(), commit).map_err(failed)? {
+            if let Some((receipt, _)) = services.memory().end_call(&key, commit).map_err(failed)? {
                 return Ok(receipt);
             }
         };
         let ended: Result<Receipt, CallError> = run_until_committed();
         lock(&self.0.log).append(&mut runs.log);
-        match ended.inspect_err(|_| services.memory().fail_call(key.as_ref()))? {
+        match ended.inspect_err(|_| services.memory().fail_call(&key))? {
             Receipt::Data(json) => Ok(parse(&json)),
             Receipt::Refused(reason) => Err(CallError::Refused(reason)),
             // A match has used the key of `once` first.

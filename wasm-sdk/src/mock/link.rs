@@ -48,13 +48,11 @@ impl Link {
     }
 }
 
-/// Removes the `warning` field from the answer to a commit, and returns it for the match's log.
-pub(super) fn take_warning(outcome: &mut Outcome) -> Option<String> {
-    let entry = outcome.as_mut().ok()?.first_mut()?;
-    let mut answer: Value = entry.data.json().ok()?;
-    let warning = answer.get_mut("ok")?.as_object_mut()?.remove("warning")?;
-    entry.data = Payload::of_json(&answer);
-    warning.as_str().map(str::to_owned)
+/// Returns the line that a node logs if this is the answer to a refused commit.
+pub(super) fn refusal_in(outcome: &Outcome) -> Option<String> {
+    let answer: Value = outcome.as_ref().ok()?.first()?.data.json().ok()?;
+    let (error, message) = (answer["error"].as_str()?, answer["message"].as_str()?);
+    Some(format!("a commit was refused, {error}: {message}"))
 }
 
 /// Returns the answer to a scan of these values, with a cursor if more remain.

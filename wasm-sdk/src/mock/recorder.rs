@@ -285,9 +285,15 @@ impl Recorder {
     }
 
     /// Records a request, or answers it with `busy` if there are too many. Only the current call's requests are counted, because the mock
-    /// does not know when earlier ones complete. So whatever is `busy` here is also `busy` on a node.
+    /// does not know when earlier ones complete. So no write is `busy` here.
     fn request(&mut self, bytes: usize, number: Option<u32>, request: Request) -> bool {
-        let is_taken = self.take(bytes, number);
+        let is_for_the_end = matches!(
+            request,
+            Request::Tell { .. } | Request::Say { .. } | Request::Release { .. }
+        );
+        let is_exempt =
+            matches!(request, Request::Write { .. }) || is_for_the_end && (self.outcome.is_some() || self.is_over);
+        let is_taken = self.take(bytes, number, is_exempt);
         self.requests.extend(is_taken.then_some(request));
         is_taken
     }
@@ -300,10 +306,10 @@ impl Recorder {
         }
     }
 
-    fn take(&mut self, bytes: usize, number: Option<u32>) -> bool {
+    fn take(&mut self, bytes: usize, number: Option<u32>, is_exempt: bool) -> bool {
         self.meter.charge(bytes);
         let (count, sum) = (self.requested.0 + 1, self.requested.1 + bytes);
-        if count <= budget::REQUESTS_MAX && sum <= budget::REQUEST_BYTES_MAX {
+        if is_exempt || count <= budget::REQUESTS_MAX && sum <= budget::REQUEST_BYTES_MAX {
             self.requested = (count, sum);
             return true;
         }
@@ -639,7 +645,7 @@ impl Imports for Recorder {
 
     fn ask(&mut self, request: u32, json: &str) {
         if let Some(note) = Note::read(json) {
-            if self.take(json.len(), None)
+            if self.take(json.len(), None, false)
                 && let Err(why) = note.and_then(|note| self.notes.take(note))
             {
                 self.log.push((Level::Warn, dropped(&why)));
@@ -650,9 +656,10 @@ impl Imports for Recorder {
             self.has_cluster,
             "the match uses the backend: start it by `Host::builder().on(&cluster)`, with `mock::Cluster::new(backend())`"
         );
-        if self.take(json.len(), Some(request)) {
-            let json = json.to_owned();
-            self.unserved.push_back(Unserved::Backend { request, json });
+        let (bytes, json) = (json.len(), json.to_owned());
+        let asked = Unserved::Backend { request, json };
+        if self.take(bytes, Some(request), asked.is_commit()) {
+            self.unserved.push_back(asked);
         }
     }
 }

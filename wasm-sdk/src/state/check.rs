@@ -1,4 +1,4 @@
-//! Finds values in a state that would serialize without error but not read back unchanged. It walks the state as a serializer that writes
+//! Finds the parts of a state or a payload that would serialize without error but not read back unchanged. It walks the value as a serializer that writes
 //! nothing.
 
 use std::fmt::{self, Display};
@@ -14,7 +14,7 @@ const STEPS_SHOWN: usize = 16;
 
 /// The error for a value that cannot be saved, with its path, innermost segment first.
 #[derive(Debug)]
-pub(super) struct Unfit {
+pub(crate) struct Unfit {
     what: String,
     path: Vec<String>,
 }
@@ -22,15 +22,17 @@ pub(super) struct Unfit {
 /// A serializer that only checks a value, and tracks where in the state the value is. `JSON` is a const parameter so that a module links
 /// only the format that it uses.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Check<const JSON: bool> {
+pub(crate) struct Check<const JSON: bool> {
     depth: u32,
     /// Whether the value is directly inside a `Some`, which both formats write as just its content.
     is_in_some: bool,
     is_key: bool,
+    /// Whether the value is no state, so that its reader need not tell `Some(None)` from `None`.
+    is_payload: bool,
 }
 
 /// A sequence, map or struct that is being walked.
-pub(super) struct Compound<const JSON: bool> {
+pub(crate) struct Compound<const JSON: bool> {
     inner: Check<JSON>,
     index: usize,
 }
@@ -53,7 +55,6 @@ impl Unfit {
 
 impl Display for Unfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("cannot save self")?;
         let mut shown = self.path.iter().rev().take(STEPS_SHOWN);
         shown.try_for_each(|step| f.write_str(step))?;
         let more = if self.path.len() > STEPS_SHOWN { "…" } else { "" };
@@ -70,17 +71,29 @@ impl ser::Error for Unfit {
 }
 
 impl<const JSON: bool> Check<JSON> {
+    pub(crate) fn of_payload() -> Self {
+        Self {
+            is_payload: true,
+            ..Self::default()
+        }
+    }
+
+    fn beyond_json(self, what: &str) -> Unfit {
+        match self.is_payload {
+            true => unfit(&format!("{what} (upgrade step \"values\")")),
+            false => unfit(&format!("{what}: use `serde_state!(msgpack)`")),
+        }
+    }
+
     fn refuse_key(self) -> Checked {
         match JSON && self.is_key {
-            true => Err(unfit(
-                "has a key that is no string or number: use `serde_state!(msgpack)`",
-            )),
+            true => Err(self.beyond_json("has a key that is no string or number")),
             false => Ok(()),
         }
     }
 
     fn null(self) -> Checked {
-        match self.is_in_some {
+        match self.is_in_some && !self.is_payload {
             true => Err(unfit("is `Some` of a value that is written as `None` is")),
             false => self.refuse_key(),
         }
@@ -88,7 +101,7 @@ impl<const JSON: bool> Check<JSON> {
 
     fn float(self, is_finite: bool) -> Checked {
         match JSON && !is_finite {
-            true => Err(unfit("is NaN or infinite: use `serde_state!(msgpack)`")),
+            true => Err(self.beyond_json("is NaN or infinite")),
             false => Ok(()),
         }
     }
@@ -101,6 +114,7 @@ impl<const JSON: bool> Check<JSON> {
         }
         let inner = Self {
             depth,
+            is_payload: self.is_payload,
             ..Self::default()
         };
         Ok(Compound { inner, index: 0 })

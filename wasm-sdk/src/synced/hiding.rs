@@ -43,7 +43,7 @@ impl Layout {
         all
     }
 
-    fn with_those_below(&self, number: usize) -> u64 {
+    pub(super) fn with_those_below(&self, number: usize) -> u64 {
         let tables = self.tables.iter().enumerate();
         tables.fold(1 << number, |bits, (at, table)| {
             bits | table.parent.map_or(0, |parent| bits >> parent & 1) << at

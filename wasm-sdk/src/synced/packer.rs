@@ -106,6 +106,8 @@ pub struct Packer {
     deciding: Vec<Deciding>,
     /// The rows of the last packing in which a field that determines visibility was invalid.
     pub(super) spoilt: Vec<Spoilt>,
+    /// The numbers of the last packing that their fields cannot hold, each with its row.
+    pub(super) lost: Vec<(Fault, u32)>,
 }
 
 impl Packer {
@@ -134,6 +136,7 @@ impl Packer {
         }
         self.wanted = wanted;
         self.spoilt.clear();
+        self.lost.clear();
         mem::swap(&mut self.open, &mut self.tables[0]);
         self.open.count = 1;
         root(self);
@@ -236,6 +239,14 @@ impl Packer {
     fn blob(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u32);
         self.open.extend(bytes.len()).copy_from_slice(bytes);
+    }
+
+    /// Records a number that its field cannot hold. What is written in its place reaches no client.
+    #[cold]
+    pub(super) fn lose(&mut self, at: At, what: &'static str) {
+        let (table, field, why) = (at.table, Some(at.field), (what, "; clients do not get that row"));
+        self.lost.push((Fault { table, field, why }, self.open.count - 1));
+        self.fault(at, why);
     }
 
     #[cold]

@@ -4,12 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::f64::consts::TAU;
 use std::iter;
 
-use super::packer::{At, Packer, RowKey, Why};
+use super::packer::{At, Packer, RowKey};
 use super::shape::{Form, KeyKind, MEMBERS, Plan, Shape, Size};
 use super::stepping::{Rounder, Spot};
 use crate::types::Seat;
-
-const NOT_FINITE: Why = ("is NaN or infinite", "; clients get 0");
 
 /// A type that can be a field of synced state. Only `#[derive(Synced)]` implements it outside of the SDK.
 #[diagnostic::on_unimplemented(
@@ -92,8 +90,8 @@ macro_rules! narrow {
             #[inline(always)]
             fn pack(&self, out: &mut Packer, at: At) {
                 let word = fit(*self).unwrap_or_else(|| {
-                    out.fault(at, ("does not fit a signed integer of 32 bits", " and is clamped; an i64 or u64 holds 53 bits"));
-                    if *self > 0 { i32::MAX } else { i32::MIN }
+                    out.lose(at, "does not fit a signed integer of 32 bits, unlike an i64 or u64");
+                    0
                 });
                 out.word(word.cast_unsigned());
             }
@@ -118,7 +116,7 @@ macro_rules! wide {
                 const EXACT_MAX: f64 = ((1u64 << 53) - 1) as f64;
                 let value = *self as f64;
                 if value.abs() > EXACT_MAX {
-                    out.fault(at, ("has more than 53 bits", " and is clamped; send it as text"));
+                    out.lose(at, "has more than 53 bits, so it must be sent as text");
                 }
                 out.double(value.clamp(-EXACT_MAX, EXACT_MAX));
             }
@@ -146,14 +144,14 @@ macro_rules! real {
             fn pack(&self, $out: &mut Packer, at: At) {
                 let mut $value = *self;
                 if !$value.is_finite() {
-                    $out.fault(at, NOT_FINITE);
+                    $out.lose(at, "is NaN or infinite");
                     $value = 0.0;
                 }
                 match at.form {
                     Form::Fixed(scale) => {
                         let steps = steps(f64::from($value), scale);
                         if !(f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&steps) {
-                            $out.fault(at, ("is too large for its `fixed`", " and is clamped"));
+                            $out.lose(at, "is too large for its `fixed`");
                         }
                         $out.word((steps as i32).cast_unsigned());
                     }
@@ -163,8 +161,12 @@ macro_rules! real {
             }
 
             fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
-                let value = if self.is_finite() { f64::from(*self) } else { 0.0 };
+                let value = f64::from(*self);
+                let is_beyond = |scale| !(f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&steps(value, scale));
+                // What the field cannot hold stays, so that the next sync reports it.
                 let rounded = match spot.form {
+                    _ if !value.is_finite() => value,
+                    Form::Fixed(scale) if is_beyond(scale) => value,
                     Form::Fixed(scale) => f64::from(steps(value, scale) as i32) / scale,
                     Form::Angle(bits) => f64::from(turns(value, bits)) * (TAU / f64::from(1u32 << bits)),
                     Form::Plain | Form::Bytes => value,

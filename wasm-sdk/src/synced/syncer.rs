@@ -6,7 +6,7 @@ use std::ops::Index;
 use super::Synced;
 use super::layout::{Layout, joined};
 use super::losses;
-use super::packer::{At, Packer, RowKey};
+use super::packer::{At, Fault, Packer, RowKey, Spoilt};
 use super::shape::{Form, Shape};
 use crate::manifest::Manifest;
 
@@ -101,11 +101,7 @@ impl Syncer {
         }
         self.renewed.clear();
         for fault in self.packer.faults[self.told..].iter().take(WARNINGS_MAX) {
-            let table = &tables[fault.table];
-            let path = joined(
-                &joined("state", &[&table.name]),
-                fault.field.map_or(&[][..], |field| &table.columns[field].path),
-            );
+            let (table, path) = (&tables[fault.table], self.path_of(fault));
             let (what, otherwise) = fault.why;
             let instead = match fault.field.map_or(0, |field| self.packer.hidden_by(fault.table, field)) {
                 0 => otherwise,
@@ -117,12 +113,43 @@ impl Syncer {
         }
     }
 
+    fn path_of(&self, fault: &Fault) -> String {
+        let table = &self.layout.tables[fault.table];
+        let path = fault.field.map_or(&[][..], |field| &table.columns[field].path);
+        joined(&joined("state", &[&table.name]), path)
+    }
+
+    /// Hides the rows that have a number which clients would get as another.
+    ///
+    /// # Panics
+    /// Unless each is a map's row in a match with ticks. That fails no tick, since a player could end the match with it.
+    #[cold]
+    fn leave_out_lost(&mut self) {
+        for (fault, row) in std::mem::take(&mut self.packer.lost) {
+            let (number, table) = (fault.table, &self.layout.tables[fault.table]);
+            if table.is_viewers {
+                continue;
+            }
+            assert!(
+                self.is_ticking && !matches!(table.key, "none" | "index"),
+                "{} {} (upgrade step \"values\")",
+                self.path_of(&fault),
+                fault.why.0
+            );
+            let (table, hides) = (number, self.layout.with_those_below(number));
+            self.packer.spoilt.push(Spoilt { table, row, hides });
+        }
+    }
+
     /// Packs the tables that are due to be sent, and returns them as a bit set.
     fn pack(&mut self, pack: &dyn Fn(&mut Packer)) -> u64 {
         let touched = std::mem::take(&mut self.touched);
         let (count, mut wanted) = (self.layout.tables.len(), self.due(touched | 1));
         loop {
             self.packer.fill(count, wanted, pack);
+            if !self.packer.lost.is_empty() {
+                self.leave_out_lost();
+            }
             let packed = self.hid.iter_mut().enumerate().filter(|(at, _)| wanted >> at & 1 == 1);
             packed.for_each(|(_, hid)| *hid = 0);
             if self.packer.spoilt.is_empty() {

@@ -92,6 +92,14 @@ void rookery_large_number(const char *text, size_t len, JSValueConst reviver);
     if (unlikely(fabs(JS_VALUE_GET_FLOAT64(value)) >= 0x1p53)) \
         rookery_large_number((const char *)(parser)->token.ptr, (parser)->buf_ptr - (parser)->token.ptr, (record) ? rookery_reviver : JS_UNDEFINED);
 
+/* Notes a value that JSON may not hold as it is, or one that lies as deep as the node allows, for `stringify` of exports.c. */
+bool rookery_is_json_doubtful;
+#define ROOKERY_DOUBT(value, holders) \
+    if (JS_IsObject(value) ? (JS_VALUE_GET_OBJ(value)->class_id != JS_CLASS_OBJECT && JS_VALUE_GET_OBJ(value)->class_id != JS_CLASS_ARRAY) || \
+                                 JS_VALUE_GET_OBJ(holders)->u.array.count >= 127 \
+        : JS_TAG_IS_FLOAT64(JS_VALUE_GET_TAG(value)) ? !isfinite(JS_VALUE_GET_FLOAT64(value)) : JS_IsSymbol(value)) \
+        rookery_is_json_doubtful = true;
+
 /* rows.c: the traps of the proxies that have this handler. */
 static JSValue rows_handler;
 static JSValue rows_watched_get(JSValueConst watched, JSAtom atom);

@@ -102,6 +102,17 @@ void rookery_large_number(const char *at, size_t len, JSValueConst reviver) {
     JS_FreeValue(js, tell);
 }
 
+/* stringify(value): its JSON, or undefined if there is a doubt (declarations.h) or an error. A `toJSON` may call this again. */
+static JSValue stringify(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
+    extern bool rookery_is_json_doubtful;
+    bool was_doubtful = rookery_is_json_doubtful;
+    rookery_is_json_doubtful = false;
+    JSValue json = JS_JSONStringify(ctx, argv[0], JS_UNDEFINED, JS_UNDEFINED);
+    if (JS_IsException(json) || rookery_is_json_doubtful) JS_FreeValue(ctx, JS_IsException(json) ? JS_GetException(ctx) : json), json = JS_UNDEFINED;
+    rookery_is_json_doubtful = was_doubtful;
+    return json;
+}
+
 /* ---- Promises ---- */
 
 static void track(JSContext *ctx, JSValueConst promise, JSValueConst reason, bool is_handled, void *opaque) {
@@ -273,6 +284,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "settle", JS_NewCFunction(js, settle, "settle", 0));
     JS_SetPropertyStr(js, engine, "encode", JS_NewCFunction(js, encode, "encode", 1));
     JS_SetPropertyStr(js, engine, "decode", JS_NewCFunction(js, decode, "decode", 1));
+    JS_SetPropertyStr(js, engine, "stringify", JS_NewCFunction(js, stringify, "stringify", 1));
     JS_SetPropertyStr(js, engine, "setClock", JS_NewCFunction(js, set_clock, "setClock", 1));
     JS_SetPropertyStr(js, engine, "isProxy", JS_NewCFunction(js, is_proxy, "isProxy", 1));
     JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));

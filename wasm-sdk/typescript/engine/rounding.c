@@ -74,11 +74,11 @@ INLINE double rounding_of_word(RoundPlan *plan, double word) {
 }
 
 INLINE double rounding_of(RoundPlan *plan, double number) {
-    if (plan->kind == ROUND_FLOAT) return (float)(fabs(number) > __FLT_MAX__ ? copysign(__FLT_MAX__, number) : number);
+    if (plan->kind == ROUND_FLOAT) return fabs(number) > __FLT_MAX__ ? number : (float)number;
     double word = floor(number * plan->scale + 0.5);
     if (unlikely(fabs(word) > INT32_MAX)) {
-        if (plan->kind == ROUND_WORD) word = word > 0 ? INT32_MAX : INT32_MIN;
-        else word = isfinite(word) ? fmod(word, 65536) : 0;
+        if (plan->kind != ROUND_WORD) word = isfinite(word) ? fmod(word, 65536) : 0;
+        else if (word != INT32_MIN) return number;
     }
     return rounding_of_word(plan, word);
 }

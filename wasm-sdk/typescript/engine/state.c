@@ -5,7 +5,8 @@
  * node knows whether it had that key. `set` on a key that is there makes no entry, and a copy of a Map has lost none.
  *
  * Invariants: no value makes it fail, and it runs no JavaScript while it reads. So it needs no references, and shapes stay as they are.
- * No default and no limit decides who sees a row: where such a field is wrong, the rows that depend on it are left out. */
+ * No default and no limit decides who sees a row: where such a field is wrong, the rows that depend on it are left out. No number stands
+ * for one that its field cannot hold: a Map's row with one is left out, and for any other row the SDK fails the call. */
 
 #define STATE_ROWS_MAX 65536u
 #define STATE_BYTES_MAX (1u << 20)
@@ -90,7 +91,8 @@ static no_inline void state_fault(JSContext *ctx, StateField *field, uint32_t de
     if (walk.is_patch) return;
     if (JS_IsUninitialized(value)) kind = FAULT_GETTER, value = JS_UNDEFINED;
     if (field) walk.row.hides |= field->hides, walk.table->hid |= field->hides;
-    if ((field ? field->told : walk.table->told) >> kind & 1 || walk.faults_len == STATE_FAULTS_MAX) return;
+    bool fails_call = kind == FAULT_RANGE && walk.table->key <= KEY_INDEX;
+    if ((!fails_call && (field ? field->told : walk.table->told) >> kind & 1) || walk.faults_len == STATE_FAULTS_MAX) return;
     if (field) field->told |= 1 << kind;
     else walk.table->told |= 1 << kind;
     JSValue parts[5 + STATE_TABLES_MAX] = {js_int32(kind), js_dup(value), js_int32(walk.table - walk.plan->tables),
@@ -99,6 +101,22 @@ static no_inline void state_fault(JSContext *ctx, StateField *field, uint32_t de
     for (StateRow *row = &walk.row; row != walk.kept; row = &walk.kept[row->parent]) parts[len++] = js_dup(row->key);
     if (!walk.faults_len) walk.faults = JS_NewArray(ctx);
     JS_DefinePropertyValueUint32(ctx, walk.faults, walk.faults_len++, JS_NewArrayFrom(ctx, len, parts), JS_PROP_C_W_E);
+}
+
+/* A bit for the current table, and for each table below it. */
+static uint64_t state_below(void) {
+    uint32_t index = walk.table - walk.plan->tables;
+    uint64_t below = 1ull << index;
+    for (uint32_t at = index + 1; at < walk.plan->len; at++) below |= (below >> walk.plan->tables[at].parent & 1) << at;
+    return below;
+}
+
+/* Notes a value that `state_value` has refused, or that the field's path does not reach. */
+static no_inline void state_misfit(JSContext *ctx, StateField *field, uint32_t depth, JSValueConst value) {
+    bool takes_numbers = field->type == STATE_INT || (field->type >= STATE_FIXED && field->type <= STATE_DOUBLE);
+    bool is_range = depth == field->path_len && takes_numbers && !field->is_label && JS_IsNumber(value) && !(walk.table->flags & IS_VIEWERS);
+    state_fault(ctx, field, depth, is_range ? FAULT_RANGE : FAULT_TYPE, value);
+    if (is_range && walk.table->key > KEY_INDEX) walk.row.hides |= state_below(), walk.table->hid |= state_below();
 }
 
 /* ---- Reading ---- */
@@ -191,7 +209,7 @@ static bool state_bytes(JSObject *array, uint32_t most) {
     return true;
 }
 
-/* Writes the columns of a value. False if its type is wrong. `room` is what the row's blobs may still take. */
+/* Writes the columns of a value. False if the field cannot hold it. `room` is what the row's blobs may still take. */
 static inline bool state_value(JSContext *ctx, StateField *field, JSValueConst value, uint32_t *room) {
     double number;
     switch (field->type) {
@@ -203,10 +221,7 @@ static inline bool state_value(JSContext *ctx, StateField *field, JSValueConst v
     case STATE_FIXED:
         if (!state_finite(value, &number)) return false;
         number = floor(number * field->scale + 0.5);
-        if (unlikely(number > INT32_MAX || number < INT32_MIN)) {
-            state_fault(ctx, field, field->path_len, FAULT_RANGE, value);
-            number = number > 0 ? INT32_MAX : INT32_MIN;
-        }
+        if (unlikely(number > INT32_MAX || number < INT32_MIN)) return false;
         return state_word((int32_t)number), true;
     case STATE_ANGLE:
         if (!state_finite(value, &number)) return false;
@@ -214,11 +229,7 @@ static inline bool state_value(JSContext *ctx, StateField *field, JSValueConst v
         if (unlikely(fabs(number) > INT32_MAX)) number = isfinite(number) ? fmod(number, 65536) : 0;
         return state_word((int32_t)number & field->mask), true;
     case STATE_FLOAT:
-        if (!state_finite(value, &number)) return false;
-        if (unlikely(fabs(number) > __FLT_MAX__)) {
-            state_fault(ctx, field, field->path_len, FAULT_RANGE, value);
-            number = copysign(__FLT_MAX__, number);
-        }
+        if (!state_finite(value, &number) || unlikely(fabs(number) > __FLT_MAX__)) return false;
         return state_word((union { float number; uint32_t word; }){(float)number}.word), true;
     case STATE_DOUBLE:
         if (!state_finite(value, &number)) return false;
@@ -294,7 +305,7 @@ static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32
         bool is_reached = depth == field->path_len;
         if (field->is_optional) state_word(1);
         if (likely(is_reached && state_value(ctx, field, value, &room))) continue;
-        if (!(is_reached && field->is_optional && state_is_absent(value))) state_fault(ctx, field, depth, FAULT_TYPE, value);
+        if (!(is_reached && field->is_optional && state_is_absent(value))) state_misfit(ctx, field, depth, value);
         walk.len = columns;
         for (int words = 1 + field->is_optional + (field->type == STATE_DOUBLE); words--;) state_word(0);
     }
@@ -389,7 +400,7 @@ static void state_forget(uint32_t path, uint32_t len) {
 
 /* Names the rows of the entries from `first` on. The node drops what is in a row that it replaces, so manual tables below are read too. */
 static no_inline void state_renewed(uint32_t first) {
-    uint32_t start = walk.len, count = 0, index = walk.table - walk.plan->tables;
+    uint32_t start = walk.len, count = 0;
     for (StateEntry *entry = walk.entries + first; entry < walk.entries + walk.entries_len; entry++) {
         if (!entry->len) continue;
         state_reserve(4 + entry->len);
@@ -399,9 +410,7 @@ static no_inline void state_renewed(uint32_t first) {
     }
     if (!count) return;
     memcpy(walk.out + start, &count, 4);
-    uint64_t below = 1ull << index;
-    for (uint32_t at = index + 1; at < walk.plan->len; at++) below |= (below >> walk.plan->tables[at].parent & 1) << at;
-    walk.renewed |= below;
+    walk.renewed |= state_below();
 }
 
 /* Writes a table under the kept rows from `first` to before `last`. */

@@ -5,7 +5,7 @@ import { inspect } from "./inspect.ts";
 /** Validates an argument, and returns it in the form that the node expects. `what` names the argument in the error. */
 export type Check<V> = (what: string, value: unknown) => V;
 
-function wrong(what: string, wanted: string, value: unknown): TypeError {
+export function wrong(what: string, wanted: string, value: unknown): TypeError {
   const given = value instanceof Promise ? "a promise: is an `await` missing?" : inspect(value).slice(0, 80);
   return new TypeError(`${what} must be ${wanted}, not ${given}`);
 }
@@ -70,25 +70,4 @@ export function optionsOf<O>(method: string, given: unknown, checks: { [K in key
     if (value !== undefined) options[key as keyof O] = checks[key as keyof O](`\`${key}\` of ${method}`, value);
   }
   return options;
-}
-
-const { stringify } = JSON;
-const { toString: kindOf } = Object.prototype;
-
-/** Like `JSON.stringify`, but throws for values that `JSON.stringify` would turn into `null` or `{}`. */
-export function toJson(what: string, value: unknown): string {
-  if (typeof value === "boolean" || value === null) return `${value}`;
-  const replace = (key: string, item: unknown): unknown => {
-    const kind = typeof item;
-    if (kind === "string") return (item as string).toWellFormed();
-    const isFit =
-      kind === "object"
-        ? item === null || Array.isArray(item) || kindOf.call(item) === "[object Object]"
-        : kind === "number"
-          ? Number.isFinite(item)
-          : kind === "boolean" || (kind === "undefined" && key !== "");
-    if (isFit) return item;
-    throw wrong(key === "" ? what : `\`${key}\` in ${what}`, "JSON", item);
-  };
-  return stringify(value, replace);
 }

@@ -13,7 +13,7 @@ import { Requests, resultOf } from "./requests.ts";
 import type { Context, MatchClass, Script } from "./rookery.d.ts";
 import { report, UNLOGGED } from "./trouble.ts";
 
-const ALONE_KEYS = ["name", "version", "cpuMs"];
+const ALONE_KEYS = ["name", "version", "cpuMs", "readable"];
 
 /** The placeholder match classes that `standInFor` has made for scripts with only functions. */
 const standIns = new WeakSet<object>();

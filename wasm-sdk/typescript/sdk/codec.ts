@@ -1,18 +1,18 @@
 // The codecs that convert between a script's values and message payloads: JSON and binary.
 
 import { engine, type Payload } from "./host.ts";
+import { fromJson, STORED, toJson } from "./json.ts";
 
 export interface Codec {
-  encode(value: unknown): Payload;
+  /** Throws for a value that would not come back equal. `what` names it in the error. */
+  encode(value: unknown, what?: string, leeway?: typeof STORED): Payload;
   decode(payload: Payload): unknown;
 }
 
-const { parse, stringify } = JSON;
-
 export const CODECS: Record<"json" | "binary", Codec> = {
   json: {
-    encode: (value) => stringify(value) ?? "null",
-    decode: (payload) => (payload === "" ? undefined : parse(payload as string)),
+    encode: (value, what = "a payload", leeway = STORED) => (value === undefined ? "null" : toJson(what, value, leeway)),
+    decode: (payload) => (payload === "" ? undefined : fromJson(payload as string)),
   },
   binary: {
     encode(value) {

@@ -1,8 +1,9 @@
 // The builder with which authors write commits to the backend. Each operation is validated and copied when it is added.
 
-import { any, flag, natural, oneOf, optionsOf, ownerOf, text, toJson, whole } from "./arguments.ts";
-import { type Answer, UNAWAITED } from "./awaited.ts";
+import { any, flag, natural, oneOf, optionsOf, ownerOf, text, whole } from "./arguments.ts";
+import { type Answer, JOIN_REFUSED, UNAWAITED } from "./awaited.ts";
 import { type Host, LEVELS } from "./host.ts";
+import { toJson } from "./json.ts";
 import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
 import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
 import { report, UNLOGGED } from "./trouble.ts";
@@ -24,7 +25,7 @@ const RELATE = {
 };
 const JOB = { afterMs: natural };
 const WEBHOOK = { path: text };
-const COMMIT = { strict: flag };
+const ONCE = { forMs: natural };
 
 const { stringify } = JSON;
 
@@ -35,6 +36,7 @@ export class Operations implements Commit {
   #json = "";
   #count = 0;
   #once: string | undefined;
+  #onceMs: number | undefined;
   /** Set once the commit is closed: the error message that any further change throws. */
   #closed: string | undefined;
 
@@ -86,11 +88,12 @@ export class Operations implements Commit {
     return this.#push({ op: "signal", match: text("the match of signal", match), data });
   }
 
-  once(key: unknown): this {
+  once(key: unknown, options?: unknown): this {
     if (this.#closed) throw new Error(this.#closed);
     const once = text("the key of once", key).toWellFormed();
     if (this.#once !== undefined && this.#once !== once) throw new Error(`a commit has one key of once, and this one has "${this.#once}"`);
     this.#once = once;
+    this.#onceMs = optionsOf("once", options, ONCE).forMs ?? this.#onceMs;
     return this;
   }
 
@@ -100,7 +103,8 @@ export class Operations implements Commit {
    */
   close(why: string): string {
     this.#closed ??= why;
-    if (this.#once !== undefined) return `,"once":${stringify(this.#once)},"ops":[${this.#json}]`;
+    const lifetime = this.#onceMs === undefined ? "" : `,"once_ms":${this.#onceMs}`;
+    if (this.#once !== undefined) return `,"once":${stringify(this.#once)}${lifetime},"ops":[${this.#json}]`;
     return this.#count > 0 ? `,"ops":[${this.#json}]` : "";
   }
 
@@ -131,10 +135,11 @@ export class CommitOfMatch extends Operations implements MatchCommit {
   /** `given` are the arguments of `ctx.commit`. An explicit `undefined` key is refused, as the author relies on it for idempotency. */
   constructor(requests: Requests, host: Host, given: unknown[]) {
     super(requests);
-    const key = given.length > 0 && stringify(text("the key of a commit", given[0]).toWellFormed());
-    const { strict } = optionsOf("commit", given[1], COMMIT);
-    const head = `"op":"commit"${key ? `,"key":${key}` : ""}${strict ? ',"strict":true' : ""}`;
+    const chosen = given.length > 0 ? text("the key of a commit", given[0]).toWellFormed() : undefined;
+    const key = chosen !== undefined && stringify(requests.reversed?.has(chosen) ? `${chosen} (${requests.reversed.get(chosen)})` : chosen);
+    const head = `"op":"commit"${key ? `,"key":${key}` : ""}`;
     const { awaited } = requests;
+    const { joining } = awaited;
     this.#name = key ? `the commit ${key}` : "the commit";
     const send = (request: number): void => {
       const fields = this.#close("its call ended");
@@ -144,15 +149,37 @@ export class CommitOfMatch extends Operations implements MatchCommit {
     };
     const read = (answer: Answer): Committed => {
       // The node logs what the backend refuses. This one has not come that far.
-      if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
-      return resultOf(this.#name, answer);
+      if (answer === JOIN_REFUSED) this.#isAwaited = true;
+      else if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
+      const committed = resultOf<Committed>(this.#name, answer);
+      if (!committed.repeat) joining?.wrote(this.#name, () => this.#reverse(requests, host, chosen, joining.player));
+      return committed;
     };
     awaited.hold();
-    this.#outcome = awaited.ask(send, read, new Error());
+    this.#outcome = awaited.ask(send, read, new Error(), true);
     // A refusal that nobody awaits fails no call.
     this.#outcome.catch((error: unknown) => {
       if (!this.#isAwaited) report(host, "request_failed", "commit", String(error), UNLOGGED);
     });
+  }
+
+  /**
+   * Reverses the changes of counters, if this commit has charged the player, and frees its key for their next try. Returns whether nothing
+   * of it stays. A key of `once` cannot be freed, so what it has paid for stays paid.
+   */
+  #reverse(requests: Requests, host: Host, key: string | undefined, player: string): boolean {
+    const { once, ops = [] }: { once?: string; ops?: { op: string; owner: string | null; name: string; amount: number }[] } = JSON.parse(
+      `{${this.#close("it was answered").slice(1)}}`,
+    );
+    const adds = ops.filter(({ op }) => op === "add");
+    if (once !== undefined || !adds.some(({ owner, amount }) => owner === player && amount < 0)) return ops.length === 0;
+    requests.awaited.joining = undefined;
+    const refund = new CommitOfMatch(requests, host, []);
+    const options = { floor: Number.MIN_SAFE_INTEGER, reason: "the join was refused" };
+    for (const { owner, name, amount } of adds) refund.add(owner, name, -amount, options);
+    requests.reversed ??= new Map();
+    if (key !== undefined) requests.reversed.set(key, (requests.reversed.get(key) ?? 0) + 1);
+    return adds.length === ops.length;
   }
 
   // biome-ignore lint/suspicious/noThenProperty: a commit can be awaited.

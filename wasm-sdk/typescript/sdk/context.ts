@@ -2,17 +2,36 @@
 
 import { flag, optionsOf, text } from "./arguments.ts";
 import { entriesOf } from "./awaited.ts";
-import { type Host, LOSSY, TO } from "./host.ts";
+import { CODECS } from "./codec.ts";
+import { engine, type Host, LEVELS, LOSSY, type Payload, TO } from "./host.ts";
+import { SENT } from "./json.ts";
 import { labelTexts } from "./label.ts";
+import { caller } from "./origins.ts";
 import type { Context, Mail, Random } from "./rookery.d.ts";
 import { type Channel, content, storageOf } from "./storage.ts";
 import { FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
+import { report } from "./trouble.ts";
 
 const TELL = { lossy: flag };
 
 export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => string): Context {
   const { host } = channel;
   const { encode } = channel.codec;
+  const quickly = channel.codec === CODECS.json ? engine.stringify : undefined;
+  /** Encodes what players are to get. If that fails, only this message does: it may hold what a player has sent. */
+  const outgoing = (method: string, value: unknown): Payload | undefined => {
+    try {
+      return encode(value, "the message", SENT);
+    } catch (error) {
+      if (channel.codec === CODECS.binary || !(error instanceof TypeError)) throw error;
+      report(host, "value_lost", caller() ?? method, `${method} has sent nothing: ${error.message}`, LEVELS.error);
+      return undefined;
+    }
+  };
+  const publish = (seat: number | undefined, key: string, value: unknown): void => {
+    const payload = outgoing("publish", value);
+    if (payload !== undefined) host.publish(seat, key, payload);
+  };
   return {
     sync: needSchema,
     touch: needSchema,
@@ -27,24 +46,26 @@ export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => s
     keepRecording: needBackend,
     watchers: 0,
     send(to, data) {
-      if (typeof to === "number") host.send(TO.one, to, encode(data));
-      else if (to === "everyone" || to === "players" || to === "spectators") host.send(TO[to], 0, encode(data));
-      else if (Array.isArray(to) && to.every(isSeat)) host.sendToSome(new Uint8Array(Uint32Array.from(to).buffer), encode(data));
-      else if (to instanceof Object && "except" in to) host.send(TO.except, to.except, encode(data));
+      const payload = quickly?.(data) ?? outgoing("send", data);
+      if (payload === undefined) return;
+      if (typeof to === "number") host.send(TO.one, to, payload);
+      else if (to === "everyone" || to === "players" || to === "spectators") host.send(TO[to], 0, payload);
+      else if (Array.isArray(to) && to.every(isSeat)) host.sendToSome(new Uint8Array(Uint32Array.from(to).buffer), payload);
+      else if (to instanceof Object && "except" in to) host.send(TO.except, to.except, payload);
       else throw new TypeError('send takes "everyone", "players", "spectators", a seat, an array of seats or { except: seat } first');
     },
-    publish: (key, value) => host.publish(undefined, key, encode(value)),
+    publish: (key, value) => publish(undefined, key, value),
     publishTo(seat, key, value) {
       // Without a seat everybody would see it.
       if (!isSeat(seat)) throw new TypeError(`publishTo takes a seat, not ${seat}`);
-      host.publish(seat, key, encode(value));
+      publish(seat, key, value);
     },
     unpublish: (key, seat) => host.publish(seat, key, undefined),
     kick: (seat, reason) => host.kick(seat, reason),
     addBot: (name) => host.addBot(name),
     setJoinable: (joinable) => host.setJoinable(joinable ? 1 : 0),
     setLabel: (label) => host.setLabel(...labelTexts(label)),
-    finish: (result) => host.finish(encode(result)),
+    finish: (result) => host.finish(encode(result, "the result")),
     get matchId() {
       return matchId();
     },
@@ -111,9 +132,9 @@ function mailOf({ host, codec: { encode }, awaited }: Channel): Mail {
   return {
     tell(request, target, data, options) {
       const isLossy = options !== undefined && optionsOf("tell", options, TELL).lossy;
-      host.tell(request, isLossy ? LOSSY + text("the target of tell", target) : target, encode(data));
+      host.tell(request, isLossy ? LOSSY + text("the target of tell", target) : target, encode(data, "the data of tell"));
     },
-    transfer: (request, seat, target, data) => host.transfer(request, seat, target, encode(data)),
+    transfer: (request, seat, target, data) => host.transfer(request, seat, target, encode(data, "the data of transfer")),
     say: (channel, text) => host.say(channel, text),
     claim: ((first: number | string, name: string) => {
       if (typeof first !== "string") return host.claim(first, name);

@@ -93,6 +93,8 @@ interface Engine extends Natives {
   settle(): void;
   encode(text: string): Uint8Array;
   decode(bytes: Uint8Array): string;
+  /** `JSON.stringify`, but undefined if that fails, or if the value may not be JSON as it is. `json.ts` then takes a closer look. */
+  stringify(value: unknown): string | undefined;
   /** Sets the time that `Date` reports in tests. */
   setClock(unixMs: number): void;
   isProxy(value: unknown): boolean;

@@ -44,10 +44,14 @@ export class Inputs {
     [this.schema, this.records] = declareInputs((type.parts.variants ?? []).map(([key, variant]) => [tagsOf(key)[0], variant]));
   }
 
-  /** Creates a match class's validator. Undefined unless `static inputs` is a `t.tagged`, as a class may use that name otherwise. */
+  /** Creates a match class's validator. Undefined unless `static inputs` is a schema, as a class may use that name otherwise. */
   static of(logic: object, codec: string, host: Pick<Host, "log">): Inputs | undefined {
-    const type = Reflect.get(logic, "inputs") as Type | undefined;
-    if (type?.parts?.kind !== "tagged") return undefined;
+    const type: unknown = Reflect.get(logic, "inputs");
+    if (!isType(type)) {
+      if (isObject(type) && Object.values(type).some(isType))
+        throw new TypeError("`static inputs` must be one schema: write t.tagged({ … })");
+      return undefined;
+    }
     if (codec !== "json") throw new TypeError("`static inputs` checks JSON, and cannot be used with the codec binary");
     return new Inputs(type, host);
   }
@@ -208,6 +212,10 @@ function boundNear({ kind, min, max }: Parts, value: unknown): number | undefine
  */
 function tagsOf(key: string): (string | number)[] {
   return String(Number(key)) === key && Number.isFinite(Number(key)) ? [Number(key), key] : [key];
+}
+
+function isType(value: unknown): value is Type {
+  return isObject(value) && isObject(value.parts) && typeof value.initial === "function";
 }
 
 function isObject(value: unknown): value is Row {

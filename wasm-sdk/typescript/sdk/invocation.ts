@@ -1,7 +1,7 @@
 // Runs one invocation of a backend function, job, hook or gate. A node gives each invocation a fresh instance, which copies each memory
 // page that is written to. So the invocation's objects are created in advance, during the build.
 
-import { any, flag, optionsOf, text, toJson } from "./arguments.ts";
+import { any, flag, optionsOf, text } from "./arguments.ts";
 import type { Awaited } from "./awaited.ts";
 import { Operations } from "./commit.ts";
 import { randomOf } from "./context.ts";
@@ -9,6 +9,7 @@ import { CALLED, type Declarations } from "./declarations.ts";
 import { enter, type Timers } from "./globals.ts";
 import type { Host } from "./host.ts";
 import { inspect } from "./inspect.ts";
+import { fromJson, toJson } from "./json.ts";
 import { Refusal } from "./refusal.ts";
 import { Requests } from "./requests.ts";
 import type { CallContext, Identity, Values } from "./rookery.d.ts";
@@ -41,7 +42,7 @@ const NO_TIMERS: Timers = {
   clear(): void {},
 };
 
-const { parse, stringify } = JSON;
+const { stringify } = JSON;
 
 export class Invocation {
   /** The timers behind the global `setTimeout` and `setInterval`, which throw in a function. The globals use this field with `host`. */
@@ -61,10 +62,6 @@ export class Invocation {
     const requests = new Requests(host, awaited, declared);
     this.#commit = new Operations(requests);
     this.rounding = new Rounding(host);
-    const body = (): string | undefined => {
-      if (this.#call?.body !== undefined) this.rounding.forget();
-      return this.#call?.body;
-    };
     this.#ctx = {
       caller: "operator",
       player: undefined,
@@ -72,13 +69,7 @@ export class Invocation {
       attempt: undefined,
       due: undefined,
       headers: undefined,
-      get body() {
-        return body();
-      },
-      // Scripts keep values of their own in the context.
-      set body(value) {
-        Object.defineProperty(this, "body", { value, writable: true });
-      },
+      body: undefined,
       commit: this.#commit,
       get unixMs() {
         return host.unix();
@@ -96,7 +87,7 @@ export class Invocation {
   /** Starts the function that `json` (a `Call`) names. Any throw but a `Refusal` becomes an unhandled rejection, which fails the call. */
   async begin(json: string): Promise<void> {
     enter(this);
-    const call: Call = this.rounding.hold(() => parse(json));
+    const call: Call = fromJson(json);
     const ctx = this.#ctx;
     this.#call = call;
     ctx.caller = call.caller;
@@ -105,6 +96,7 @@ export class Invocation {
     ctx.attempt = call.attempt;
     ctx.due = call.due;
     ctx.headers = call.headers;
+    ctx.body = call.body;
     if (call.caller === "read") this.#commit.close("a public read changes nothing, so it has no commit");
     const table = this.declared[CALLED[call.kind]] as Record<string, (ctx: CallContext, data: unknown) => unknown>;
     try {
@@ -113,8 +105,6 @@ export class Invocation {
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       this.#last = `{"op":"refuse","reason":${stringify(error.message.toWellFormed())}}`;
-    } finally {
-      this.rounding.release();
     }
   }
 
@@ -132,8 +122,10 @@ export class Invocation {
   #dataOf({ kind, name }: Call, answer: unknown): string {
     // `(ctx) => ctx.commit.add(…)` returns the commit.
     if (answer === undefined || answer === this.#commit) return "";
-    if (kind === "gate" && typeof answer !== "object" && typeof answer !== "boolean") {
-      throw new TypeError(`the gate ${name} has returned ${inspect(answer)}: return false to refuse, or an object with the changes`);
+    // `return stored && stored.value.isMember` gives null for a stranger.
+    if (kind === "gate" && (answer === null || (typeof answer !== "object" && typeof answer !== "boolean"))) {
+      const remedy = 'return false to refuse, nothing to admit, or an object with the changes (upgrade step "gates")';
+      throw new TypeError(`the gate ${name} has returned ${inspect(answer)}: ${remedy}`);
     }
     return `,"data":${toJson(`the answer of ${name}`, answer)}`;
   }

@@ -10,15 +10,15 @@ const BYTES_MAX = 256;
 
 /** Validates a label, and returns its names and values as strings, alternating in one flat list. */
 export function labelTexts(label: Parameters<Context["setLabel"]>[0]): string[] {
-  const pairs = Array.isArray(label) ? label : Object.entries(label);
+  const pairs = Array.isArray(label) || label instanceof Map ? [...label] : Object.entries(label);
   if (pairs.length > KEYS_MAX) throw new RangeError(`a label has at most ${KEYS_MAX} keys, not ${pairs.length}`);
   return pairs.flatMap(([key, value]) => [textOf("a key", key), textOf(`\`${key}\``, value)]);
 }
 
 function textOf(what: string, value: unknown): string {
-  if (typeof value === "boolean" || typeof value === "number") return String(value);
+  if (typeof value === "boolean" || Number.isFinite(value)) return String(value);
   if (typeof value !== "string")
-    throw new TypeError(`${what} of a label must be a string, a number or a boolean, not ${inspect(value).slice(0, 80)}`);
+    throw new TypeError(`${what} of a label must be a string, a finite number or a boolean, not ${inspect(value).slice(0, 80)}`);
   const bytes = engine.encode(value).length;
   if (bytes > BYTES_MAX) throw new RangeError(`${what} of a label has at most ${BYTES_MAX} bytes, not ${bytes}`);
   return value;

@@ -1,5 +1,6 @@
 // Validates a script's default export and its manifest. The node checks the ranges of the manifest's values.
 
+import { texts } from "./arguments.ts";
 import { definedSaves } from "./define-save.ts";
 import { inspect } from "./inspect.ts";
 import type { Manifest, MatchClass } from "./rookery.d.ts";
@@ -27,6 +28,7 @@ const DEFAULTS: Required<Manifest> = {
   accepts: "any",
   failingPlayers: "slow",
   pace: false,
+  readable: [],
   title: "",
   author: "",
   description: "",
@@ -54,7 +56,8 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   const given = Object.entries(logic.manifest).filter(([, value]) => value !== undefined);
   for (const [key, value] of given) {
     if (!Object.hasOwn(DEFAULTS, key)) throw new TypeError(`a manifest has no \`${key}\`, only ${Object.keys(DEFAULTS).join(", ")}`);
-    if (key === "pace" || ((key === "emptyMs" || key === "graceMs") && typeof value === "number" && value > U32_MAX)) continue;
+    if (key === "pace" || key === "readable" || ((key === "emptyMs" || key === "graceMs") && typeof value === "number" && value > U32_MAX))
+      continue;
     const kind = typeof DEFAULTS[key as keyof Manifest];
     const fits = CHOICES[key]?.includes(value) ?? (kind === "number" ? value === value >>> 0 : typeof value === kind);
     const wanted = CHOICES[key]?.join(" or ") ?? (kind === "number" ? "a whole number" : `of type ${kind}`);
@@ -71,6 +74,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
     throw new TypeError(`\`graceMs\` of the manifest must be up to a day, or up to a year with \`sleepAfterMs\`, not ${graceMs}`);
   }
   checkPace(logic.manifest);
+  texts("`readable` of the manifest", logic.manifest.readable ?? []);
   if (logic.prototype.save && !logic.prototype.load) throw new TypeError("a match with `save` needs `load`");
   if (!logic.prototype.save) [logic, ...Object.values(logic.classes ?? {})].forEach(refusePrivateFields);
   return { ...DEFAULTS, ...Object.fromEntries(given) };
@@ -114,6 +118,7 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
     accepts,
     failingPlayers,
     pace,
+    readable: ___,
     comeBack,
     emptyMs,
     sleepAfterMs,

@@ -7,6 +7,7 @@ import { Operations } from "./commit.ts";
 import { CALLED, type Declarations, declarationsOf } from "./declarations.ts";
 import { engine } from "./host.ts";
 import { type Call, Invocation } from "./invocation.ts";
+import { fromJson } from "./json.ts";
 import { answerOf, type MockEndpoint, MockStore, next } from "./mock-store.ts";
 import { type Asked, type Fields, Recorder } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
@@ -213,7 +214,13 @@ export class MockBackend<S extends Script = Script> {
   #call(call: Call, { player, key, meanwhile }: CallOptions): unknown {
     const { store } = this;
     const json = jsonOf({ ...call, key, player: player === undefined ? undefined : { id: player, name: player } });
-    const scoped = [call.caller, JSON.stringify([this.module, call.name, player]), key];
+    const scoped = {
+      caller: call.caller,
+      function: `${this.module}.${call.name}`,
+      player,
+      key,
+      data: call.body ?? JSON.stringify(call.data) ?? "null",
+    };
     const made = new Map<string, string>();
     let receipt = this.#order<Receipt | null>({ receipt: scoped });
     try {
@@ -281,8 +288,7 @@ function jsonOf(call: Call): string {
   const rest = JSON.stringify({ ...call, data: undefined });
   if (text === "") return rest;
   try {
-    // With a reviver that takes the source, the warning of a large integer is left to the run.
-    JSON.parse(text, (_key, value, _source?: unknown) => value);
+    fromJson(text);
     return `{"data":${text},${rest.slice(1)}`;
   } catch {
     return JSON.stringify({ ...call, data: text });

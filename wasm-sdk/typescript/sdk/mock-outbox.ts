@@ -47,9 +47,7 @@ export function perform(backend: MockBackend, match: string, node: Recorder, { k
 
 function commit(backend: MockBackend, match: string, node: Recorder, request: Fields): object {
   try {
-    const { warning, ...committed } = backend.store.commit(backend.module, match, request);
-    if (warning !== undefined) node.log(LEVELS.warn, warning);
-    return committed;
+    return backend.store.commit(backend.module, match, request);
   } catch (error) {
     const name = request.key === undefined ? "the commit" : `the commit "${request.key}"`;
     if (error instanceof RequestError) node.log(LEVELS.warn, `${name} was refused: ${error.code}: ${error.message}`);

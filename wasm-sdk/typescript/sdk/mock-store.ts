@@ -2,6 +2,7 @@
 // node/tools/src/script/mock_backends.rs executes the commands. This file keeps only what a test mocks or inspects.
 
 import { engine, SCAN } from "./host.ts";
+import { fromJson } from "./json.ts";
 import type { Fields } from "./recorder.ts";
 import { RequestError } from "./request-error.ts";
 import type { HttpAnswer, HttpRequest } from "./rookery.d.ts";
@@ -12,8 +13,6 @@ export type MockEndpoint = (request: HttpRequest) => Partial<Omit<HttpAnswer, "b
 interface MockCommitted {
   results: object[];
   repeat: boolean;
-  /** A line for the match's log, which is no part of the answer. */
-  warning?: string;
 }
 
 let serial = 0;
@@ -48,7 +47,7 @@ export class MockStore {
   order<V>(order: Fields, module = ""): V {
     const answer = new Uint8Array(engine.host.addBot(JSON.stringify([this.#number, Math.floor(this.nowMs), module, order])) ?? 0);
     engine.host.finish(answer);
-    const { ok, error, message, index } = JSON.parse(engine.decode(answer));
+    const { ok, error, message, index } = fromJson<Fields>(engine.decode(answer));
     if (error !== undefined) throw new RequestError(error, message, index);
     return ok;
   }

@@ -465,7 +465,9 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   }
 
   #payload(value: unknown): Payload {
-    return value === undefined ? "" : this.#codec.encode(value).slice();
+    if (value === undefined) return "";
+    // As another client or module might write it.
+    return this.#codec === CODECS.json ? (JSON.stringify(value) ?? "null") : this.#codec.encode(value).slice();
   }
 
   #call<R>(call: (runner: Runner) => R, seenAtMs?: number): R {

@@ -1,13 +1,12 @@
 // Implements the backend requests that both matches and functions can make. docs/reference/backend-requests.md specifies them.
 
-import { any, type Check, natural, oneOf, optionsOf, ownerOf, text, texts, toJson, whole } from "./arguments.ts";
+import { any, type Check, natural, oneOf, optionsOf, ownerOf, text, texts, whole } from "./arguments.ts";
 import { type Answer, type Awaited, entriesOf } from "./awaited.ts";
 import type { Declarations } from "./declarations.ts";
 import { engine, type Host } from "./host.ts";
+import { fromJson, toJson } from "./json.ts";
 import { RequestError } from "./request-error.ts";
 import type { Leaderboard, Services } from "./rookery.d.ts";
-
-const { parse } = JSON;
 
 const SCORES = { bucket: text, period: whole };
 const WINDOW = { ...SCORES, limit: natural };
@@ -22,6 +21,8 @@ export class Requests {
   readonly board: Check<string>;
   /** Validates that a job's name is one that the script declares. */
   readonly job: Check<string>;
+  /** How often the commit with each key was reversed, because its `join` refused. The next one with that key must count again. */
+  reversed: Map<string, number> | undefined;
 
   constructor(
     readonly host: Pick<Host, "ask">,
@@ -80,10 +81,12 @@ export class Requests {
   }
 }
 
+type Result<V> = { ok: V; error?: string; message?: string; index?: number | null };
+
 /** Extracts the result from the backend's answer, or throws a `RequestError`. `what` names the request in the error. */
 export function resultOf<V>(what: string, answer: Answer): V {
   const data = entriesOf(what, answer)[0][1];
-  const { ok, error, message, index } = parse(typeof data === "string" ? data : engine.decode(data));
+  const { ok, error, message, index } = fromJson<Result<V>>(typeof data === "string" ? data : engine.decode(data));
   if (error === undefined) return ok;
   throw new RequestError(error, `${what}: ${error}: ${message}`, index ?? undefined);
 }

@@ -35,7 +35,13 @@ export type TypesOf<M> = {
 }[keyof M & keyof Match];
 
 /** The type of the inputs that clients send to a match class, derived from its `static inputs`. Without those, it is `Otherwise`. */
-export type InputOf<Class, Otherwise = unknown> = Class extends { inputs: { readonly isTagged: true } & Sends<infer W> } ? W : Otherwise;
+export type InputOf<Class, Otherwise = unknown> = Class extends { inputs: infer S }
+  ? S extends { readonly isTagged: true } & Sends<infer W>
+    ? W
+    : S extends Schema & { create(): unknown }
+      ? Sent<S>
+      : Otherwise
+  : Otherwise;
 
 /** The payload types of a match class, as a client uses them: `game.quick<ClientTypes<typeof Game>>("game")`. */
 export type ClientTypes<Class extends new () => unknown> = [InputOf<Class, never>] extends [never]
@@ -113,6 +119,8 @@ export interface Manifest {
    * world. Default: any.
    */
   accepts?: "any" | "namespace";
+  /** The collections in which each player may read the values that the server keeps for them, also in their export. Default: none. */
+  readable?: readonly string[];
   /**
    * What happens to a player on whose inputs the match keeps throwing: they are slowed down, or kicked with the reason `failing_inputs`.
    * Default: slow.
@@ -365,9 +373,11 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   commit(): MatchCommit;
   /**
    * Begins a commit with an idempotency key: it is applied once per match, even if the match is restored from a save. A repeated key
-   * changes nothing and returns the first results. With `strict`, a repeated key with different operations is refused with `key_reused`.
+   * changes nothing and returns the first results. With other operations it is refused with `key_reused`.
    */
-  commit(key: string, options?: { strict?: boolean }): MatchCommit;
+  commit(key: string): MatchCommit;
+  /** @deprecated Every key is strict: leave the option out (upgrade step "keys"). */
+  commit(key: string, options: { strict?: boolean }): MatchCommit;
   /**
    * Asks the matchmaking queue for `seats` more players, replacing any earlier request. The signal `invitee.added` announces each player,
    * and one who does not show up is replaced. They can join even while the match is not joinable.

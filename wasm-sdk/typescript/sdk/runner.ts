@@ -13,10 +13,12 @@ import { type Constructed, construct, FIELDS, GameObject, withPlace } from "./fi
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, REFUSED_FOR, ROLES } from "./host.ts";
 import { Inputs, MISFIT } from "./inputs.ts";
+import { Joining } from "./joining.ts";
+import { fromJson, SAVED } from "./json.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { failure } from "./origins.ts";
 import { Refusal } from "./refusal.ts";
-import type { Context, Manifest, Match, MatchClass, Outcome, Player, Setup } from "./rookery.d.ts";
+import type { Context, Invitee, Manifest, Match, MatchClass, Outcome, Player, Setup, Signal } from "./rookery.d.ts";
 import { Rounding } from "./rounding.ts";
 import type { Type } from "./schema.ts";
 import { START_STALL_MS, START_TIMER, Starting } from "./starting.ts";
@@ -81,7 +83,13 @@ export class Runner {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
     const backend = this.backend && { backend: this.backend.describe(this.logic) };
     const inputs = this.inputs?.records[0] && { "packed-inputs": this.inputs.schema };
-    const own = { scan: "cursor", refusals: "reason", sender: "module", "start-timer": String(START_TIMER) };
+    const own = {
+      readable: JSON.stringify(this.manifest.readable),
+      scan: "cursor",
+      refusals: "reason",
+      sender: "module",
+      "start-timer": String(START_TIMER),
+    };
     return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, ...own, ...schema, ...inputs, ...backend } });
   }
 
@@ -89,7 +97,7 @@ export class Runner {
     this.matchId = setup[0];
     this.constructed = construct(this.logic);
     this.game = this.constructed.game;
-    const refusal = this.begin(() => {
+    const refusal = this.begin("start", () => {
       const result: unknown = this.game.start?.(this.ctx, this.setupOf(setup));
       this.starting.follow(result);
       return result;
@@ -114,7 +122,27 @@ export class Runner {
       extra,
     };
     if (extra["previous-seat"]) player.previousSeat = Number(extra["previous-seat"]);
-    return this.refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)), seat);
+    // What a match writes for a traveller who has come back is no charge.
+    const joining = extra.from === this.matchId ? undefined : new Joining(this.host, id);
+    const refuse = (): void => joining && this.awaited.refuse(joining);
+    this.awaited.joining = joining;
+    const refusal = this.refusalOf(
+      () => this.game.join?.(this.ctx, player, this.decodeForeign(data)),
+      (reason) => {
+        refuse();
+        this.ctx.kick(seat, reason);
+      },
+    );
+    if (refusal !== undefined) refuse();
+    this.releaseWithoutBackend();
+    return refusal;
+  }
+
+  /** Sends what a `join` has held back. With a backend, that is done at the end of every call. */
+  private releaseWithoutBackend(): void {
+    if (this.backend || !this.awaited.isHolding) return;
+    engine.settle();
+    this.awaited.release();
   }
 
   leave(seat: number, reason: number): void {
@@ -174,6 +202,7 @@ export class Runner {
     if (request >= FIRST_AWAITED) {
       if (this.awaited.answer(request, rows)) {
         this.starting.advance();
+        this.releaseWithoutBackend();
         return;
       }
       // A script that has awaited nothing may use such numbers itself.
@@ -206,7 +235,7 @@ export class Runner {
       return;
     }
     if (this.synced && topic === "match.ending") this.synced.isDue = true;
-    this.game.signal?.(this.ctx, { ...JSON.parse(data), topic });
+    this.game.signal?.(this.ctx, { ...fromJson<Signal>(data), topic } as Signal);
   }
 
   resync(seat: number): void {
@@ -228,7 +257,7 @@ export class Runner {
     this.needMethod("save");
     const state = this.game.save?.();
     try {
-      return this.codec.encode(state);
+      return this.codec.encode(state, "it", SAVED);
     } catch (error) {
       throw failure("cannot encode what `save` has returned", error);
     }
@@ -277,7 +306,7 @@ export class Runner {
         state = changed;
       },
     };
-    const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), given));
+    const refusal = this.begin("load", () => this.game.load?.(this.ctx, this.setupOf(setup), given));
     // A `load` that awaits a request may read it later.
     if (isIgnored && this.awaited.isIdle)
       return refusal ?? `version ${by} has a \`save\` of its own, so no field is restored: \`load\` must read \`saved.state\``;
@@ -291,20 +320,20 @@ export class Runner {
   }
 
   /** Makes the first call on the match's object, `start` or `load`. Returns the reason if it refuses. */
-  private begin(call: () => unknown): string | undefined {
-    this.synced?.begin(this.game);
-    const refusal = this.refusalOf(call);
+  private begin(which: "start" | "load", call: () => unknown): string | undefined {
+    this.synced?.begin(this.game, which === "load");
+    const refusal = this.refusalOf(call, (reason) => this.refuseLate(reason));
     // A match that refuses to begin may have made no state, which is no fault.
     if (refusal !== undefined && this.synced) this.synced.isDue = false;
     return refusal;
   }
 
-  /** Runs `call`, and returns the message of a `Refusal` it throws, even from an `async` method. `seat` is a `join`'s joining seat. */
-  private refusalOf(call: () => unknown, seat?: number): string | undefined {
+  /** Runs `call`, and returns the message of a `Refusal` it throws, even from an `async` method. `late` takes one from a later call. */
+  private refusalOf(call: () => unknown, late: (reason: string) => void): string | undefined {
     try {
       const result = call();
       if (result === undefined) engine.settle();
-      else this.settleAsync(result, seat);
+      else this.settleAsync(result, late);
       return undefined;
     } catch (error) {
       if (error instanceof Refusal) return error.message.toWellFormed();
@@ -312,17 +341,13 @@ export class Runner {
     }
   }
 
-  /**
-   * Runs the promise jobs of an `async` method that returned `result`. A `Refusal` that is thrown in a later call can no longer refuse, so
-   * it kicks the player in `seat`, or else ends the match.
-   */
-  private settleAsync(result: unknown, seat: number | undefined): void {
+  /** Runs the promise jobs of an `async` method that returned `result`. A `Refusal` that is thrown in a later call can no longer refuse. */
+  private settleAsync(result: unknown, late: (reason: string) => void): void {
     let isLate = false;
     if (result instanceof Promise) {
       result.catch((error: unknown) => {
         if (!(isLate && error instanceof Refusal)) throw error;
-        if (seat !== undefined) this.ctx.kick(seat, error.message);
-        else this.refuseLate(error.message);
+        late(error.message);
       });
     }
     engine.settle();
@@ -335,7 +360,12 @@ export class Runner {
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {
-    const invited = rows.map(([playerId, team, party, properties]) => ({ playerId, team, party, properties: JSON.parse(properties) }));
+    const invited = rows.map(([playerId, team, party, properties]) => ({
+      playerId,
+      team,
+      party,
+      properties: fromJson<Invitee["properties"]>(properties),
+    }));
     return { matchId, name, params: this.decodeForeign(params), invited, extra: Object.fromEntries(extra) };
   }
 

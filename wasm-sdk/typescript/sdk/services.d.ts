@@ -7,7 +7,7 @@ import type { Manifest, MatchClass, Random } from "./rookery.d.ts";
 export interface Script {
   default?: MatchClass<object>;
   /** The manifest of a script with no match class. Without it, the module is named after the file, or for `match.ts` its directory. */
-  manifest?: Pick<Manifest, "name" | "version" | "cpuMs">;
+  manifest?: Pick<Manifest, "name" | "version" | "cpuMs" | "readable">;
   functions?: Functions;
   jobs?: Jobs;
   hooks?: Hooks;
@@ -233,8 +233,11 @@ export interface Commit {
   webhook(endpoint: string, type: string, data?: unknown, options?: { path?: string }): this;
   /** Sends the signal `operator` to a match. */
   signal(match: string, data?: unknown): this;
-  /** Sets an idempotency key, such as the id of a receipt. In the whole namespace, only one commit with this key is applied. */
-  once(key: string): this;
+  /**
+   * Sets an idempotency key, such as the id of a receipt. In the whole namespace, only one commit with this key is ever applied. A repeat
+   * gets the first answer, and anything else under the key is refused. With `forMs`, up to 366 days, the key is free again after that time.
+   */
+  once(key: string, options?: { forMs?: number }): this;
 }
 
 /** A commit made by a match. If it is refused, awaiting it throws a `RequestError`. If nothing awaits it, the node logs the refusal. */

@@ -2,7 +2,7 @@
 // other numbers get their exact values back. Pages import this file too, and the client's `roundField` rounds the same way. In a match,
 // engine/rounding.c does most of the work.
 
-import { FLOAT_MAX, WORD_MAX } from "./fitting.ts";
+import { FLOAT_MAX } from "./fitting.ts";
 import { type Loss, lose, observed, stepped } from "./losses.ts";
 import type { Parts, Row, Type } from "./schema.ts";
 
@@ -179,15 +179,15 @@ function put(all: Row | unknown[] | Map<unknown, unknown>, key: unknown, value: 
 }
 
 /**
- * Returns the function that rounds values of this type, or undefined if they need no rounding. It leaves NaN, infinities and values of the
- * wrong type unchanged, so that the next sync reports them to the author.
+ * Returns the function that rounds values of this type, or undefined if they need no rounding. It leaves what the type cannot hold
+ * unchanged, so that the next sync reports them to the author.
  */
 export function roundOf({ kind, scale = 1, bits = 0, fields = [], item, isViewers }: Parts): Round | undefined {
   if (kind === "int" || kind === "fixed") {
     return (value: number) => {
       if (typeof value !== "number" || value - value !== 0) return value;
       const word = floor(value * scale + 0.5);
-      return ((word | 0) === word ? word : word > 0 ? WORD_MAX : ~WORD_MAX) / scale;
+      return (word | 0) === word ? word / scale : value;
     };
   }
   if (kind === "angle") {
@@ -197,7 +197,7 @@ export function roundOf({ kind, scale = 1, bits = 0, fields = [], item, isViewer
   if (kind === "float") {
     return (value: number) => {
       if (typeof value !== "number" || value - value !== 0) return value;
-      return fround(Math.max(Math.min(value, FLOAT_MAX), -FLOAT_MAX));
+      return Math.abs(value) > FLOAT_MAX ? value : fround(value);
     };
   }
   if (kind === "struct") return roundOfStruct(fields.filter(([, type]) => type.round));

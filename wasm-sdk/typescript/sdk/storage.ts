@@ -20,17 +20,20 @@ export interface Channel {
 }
 
 export function storageOf(channel: Channel, owner: string | undefined, collection: string): Storage {
-  const { host, codec } = channel;
+  const { host, codec, awaited } = channel;
   return {
-    read: (request, key) => host.read(request, owner, collection, key),
-    write: (request, key, value, ifVersion) => host.write(request, owner, collection, key, codec.encode(value), ifVersion),
+    read: (request, key) => awaited.numbered(() => host.read(request, owner, collection, key), false),
+    write(request, key, value, ifVersion) {
+      const data = encoded(codec, `write ${collection}/${key}`, value);
+      awaited.numbered(() => host.write(request, owner, collection, key, data, ifVersion), true);
+    },
     delete: ((first: number | string, second: unknown, ifVersion?: string) =>
       typeof first === "string"
         ? remove(channel, { owner, collection, key: first }, second)
-        : host.write(first, owner, collection, second as string, undefined, ifVersion)) as Storage["delete"],
+        : awaited.numbered(() => host.write(first, owner, collection, second as string, undefined, ifVersion), true)) as Storage["delete"],
     scan(request, prefix, limit, cursor) {
       if (cursor !== undefined && typeof cursor !== "string") throw new TypeError(`scan takes the cursor of an outcome, not ${cursor}`);
-      host.scan(request, owner, collection, startOf(prefix, cursor), limit);
+      awaited.numbered(() => host.scan(request, owner, collection, startOf(prefix, cursor), limit), false);
     },
     get: (key) => get(channel, { owner, collection, key }),
     list: (options) => list(channel, owner, collection, options),
@@ -65,6 +68,12 @@ function startOf(prefix: string, cursor: string | undefined): string {
   return cursor === undefined ? prefix : prefix + SCAN.after + cursor;
 }
 
+function encoded(codec: Codec, what: string, value: unknown): Payload {
+  if (value === undefined) throw new TypeError(`the value of ${what} must be JSON, not undefined (upgrade step "values")`);
+  // Bytes are copied, since the request may be held.
+  return codec.encode(value, `the value of ${what}`).slice();
+}
+
 function storedOf<V>(codec: Codec, row: EntryRow | undefined): Stored<V> | null {
   return row ? { value: decodeForeign(codec.decode, row[1]) as V, version: row[2] } : null;
 }
@@ -94,8 +103,7 @@ function list<V>({ host, codec, awaited }: Channel, owner: string | undefined, c
 function put(channel: Channel, place: Place, value: unknown, given: unknown): Promise<{ version: string }> {
   const what = nameOf("put", place);
   const { version } = optionsOf("put", given, VERSION);
-  // Bytes are copied, since the request may be held.
-  const data = channel.codec.encode(value).slice();
+  const data = encoded(channel.codec, what, value);
   return write(channel, place, { data, version }, (answer) => ({ version: entriesOf(what, answer)[0][2] }));
 }
 
@@ -114,5 +122,10 @@ function write<V>(
   { data, version }: { data?: Payload; version: string | undefined },
   read: (answer: Answer) => V,
 ): Promise<V> {
-  return awaited.ask((request) => host.write(request, owner, collection, key, data, version), read, new Error());
+  const { joining } = awaited;
+  const noted = (answer: Answer): V => {
+    if (typeof answer !== "string") joining?.wrote(`the value ${collection}/${key}`);
+    return read(answer);
+  };
+  return awaited.ask((request) => host.write(request, owner, collection, key, data, version), noted, new Error(), true);
 }

@@ -6,7 +6,7 @@ import type { Context } from "./rookery.d.ts";
 import type { Row } from "./schema.ts";
 import type { Tables } from "./tables.ts";
 import { report } from "./trouble.ts";
-import { explain, type Fault, planOf, touch } from "./walk.ts";
+import { explain, type Fault, planOf, rangeOf, touch } from "./walk.ts";
 
 /** A top-level map of the state that has `history()`, and so can be read with `ctx.asSeen`. */
 interface Remembered {
@@ -21,6 +21,8 @@ export class Synced {
   /** Whether the state is to be synced at the end of the current call. */
   isDue = false;
   private isSkipped = false;
+  /** Set from the match's `load` until its first sync. */
+  private isLoading = false;
   /** The match's object. Undefined until the match has started or loaded. engine/seen.c reads this field. */
   private game: { state?: unknown } | undefined;
   /** The value that the match's field `state` had at the last sync. */
@@ -66,8 +68,9 @@ export class Synced {
   }
 
   /** Begins syncing the state of `game`. Called when the match has started or loaded. */
-  begin(game: object): void {
+  begin(game: object, isLoading: boolean): void {
     this.game = game;
+    this.isLoading = isLoading;
     forgetLosses();
     this.isDue = true;
   }
@@ -90,11 +93,21 @@ export class Synced {
     this.state = state;
     const faults = engine.walk(this.plan, state, this.host.put);
     if (faults) this.tell(faults as Fault[]);
+    if (this.isLoading) this.isLoading = false;
   }
 
+  /**
+   * Reports invalid values, and throws for a number that clients would get as another. One row of a Map fails no tick, since a player
+   * could end the match with it. Nothing fails a `load`, and the next sync judges that state.
+   */
   private tell(faults: Fault[]): void {
     // All fields of a struct that is missing have the same fault.
-    const lines = new Set(faults.map((fault) => explain(this.tables, fault)));
+    const lines = new Set<string>();
+    for (const fault of faults) {
+      const [line, range] = [explain(this.tables, fault), rangeOf(this.tables, fault)];
+      if (range && !this.isLoading && (range === "sent" || !this.isTicking)) throw new RangeError(`${line} (upgrade step "values")`);
+      lines.add(range === "left out" ? `${line}: clients do not get that row` : line);
+    }
     if (this.state === undefined) lines.add("a match with `static schema = State` needs the field `state = State.create()`");
     for (const line of lines) report(this.host, "value_lost", fieldOf(line), line);
   }

@@ -61,6 +61,12 @@ export function touch(plan: Uint32Array, table: number): void {
   plan[1 + table * TABLE_WORDS] = 1;
 }
 
+/** Whether a fault is a number that its field cannot hold, and whether the walk has left out its row for that, as it does in a Map. */
+export function rangeOf({ tables }: Tables, [kind, , table]: Fault): "left out" | "sent" | undefined {
+  if (FAULTS[kind] !== "range") return undefined;
+  return KEYS.indexOf(tables[table].key) > KEYS.indexOf("index") ? "left out" : "sent";
+}
+
 /** Formats an invalid value in the synced state as a log line. */
 export function explain(schema: Tables, [kind, value, index, place, depth, ...keys]: Fault): string {
   const { tables } = schema;
@@ -84,7 +90,7 @@ export function explain(schema: Tables, [kind, value, index, place, depth, ...ke
   const words = {
     type: `is ${shown(value)}, not ${isStruct ? "an object" : isSet ? "a Set" : wanted(table, field, decides?.isLabel)}: ${instead}`,
     getter: `has a getter, which a sync does not run: ${instead}. Keep the value in a plain property`,
-    range: `is ${shown(value)}, which is too large for its t.${field?.type}: ${hidden ?? "clients get the limit"}`,
+    range: `is ${shown(value)}, which its t.${field?.type} cannot hold${Number.isFinite(value) ? ", unlike t.double" : ""}`,
     key: `has the key ${shown(value)}, not ${WANTED_KEYS[table.key]}: clients do not get that row`,
     "number key": `has the key ${shown(value)}, which clients get as a text. For numbers as keys write ${isSet ? "t.set(t.int())" : "t.map(t.int(), …)"}`,
     rows: `has too many rows: clients get the first ${shown(value)}, since ${limit}`,

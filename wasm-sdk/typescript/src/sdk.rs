@@ -40,6 +40,8 @@ pub static SDK: &[(&str, &str)] = files!(
     "inputs.ts",
     "inspect.ts",
     "invocation.ts",
+    "joining.ts",
+    "json.ts",
     "label.ts",
     "locale.ts",
     "losses.ts",

@@ -104,7 +104,7 @@ test("a default stands in neither for a hidden value nor for a wrong one", () =>
   const Trap = t.struct({ by: t.int().default(2) });
   const { host, rook, crow, change } = playing(t.struct({ heroes: t.bySeat(Hero), traps: t.map(Trap).owner("by") }));
   change(({ heroes, traps }) => {
-    heroes.set(rook, Hero.create({ hp: Number.NaN }));
+    heroes.set(rook, Hero.create({ hp: "full" as never }));
     traps.set("made", Trap.create()).set("wrong", { by: Number.NaN });
   });
   assertEqual(host.view(crow), { heroes: new Map([[rook, { bag: [], hp: 0 }]]), traps: new Map([["made", { by: crow }]]) });

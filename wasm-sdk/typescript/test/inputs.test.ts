@@ -178,8 +178,8 @@ test("whatever is sent, no call fails, `message` gets exactly what fits, and the
   assert(host.node.lines.length <= 15 && host.node.lines.every((line) => line.length < 300), host.node.lines.join("\n"));
 });
 
-test("`static inputs` of another kind checks nothing", () => {
-  for (const other of [undefined, null, 3, ["left", "right"], { play: t.struct({}) }, t.struct({ card: t.int() }), () => {}]) {
+test("`static inputs` that is no schema checks nothing", () => {
+  for (const other of [undefined, null, 3, ["left", "right"], { play: 1 }, () => {}]) {
     assertEqual(playing(other).send(null), [null]);
   }
 });

@@ -4,15 +4,15 @@ import { type Schema, t } from "rookery";
 import { assertEqual, MockHost, test } from "rookery/testing";
 
 /** Starts a match with seats 1 to 3. The returned `seen` syncs the state, and returns the selected part of each seat's view. */
-function playing<V, S>(schema: Schema<V, S>, first: Partial<V> = {}) {
+function playing<V, S>(schema: Schema<V, S>, first: Partial<V> = {}, tickHz = 0) {
   class Game {
-    static manifest = { name: "game" };
+    static manifest = { name: "game", tickHz };
     static schema = schema;
     state: V = { ...schema.create(), ...first };
   }
   const host = new MockHost<Game, S>(Game);
   const seats = ["Rook", "Crow", "Jay"].map((name) => host.join(name));
-  const sync = (): void => host.message(1, null);
+  const sync = (): void => (tickHz ? host.advance(1_000 / tickHz) : host.message(1, null));
   const seen = <P>(part: (view: S) => P): P[] => {
     sync();
     return seats.map((seat) => part(host.view(seat)));
@@ -148,7 +148,7 @@ test("a wrong position is near nobody, and gives its seat no eye", () => {
   const Coin = t.struct({ x: t.fixed(1), y: t.fixed(1), marks: t.list(t.int()).manual() });
   const coin = { x: 0, y: 0, marks: [5] };
   const State = t.struct({ cars: t.bySeat(Dot), coins: t.map(Coin).near("x", "y", { radius: 100 }) });
-  const { state, seen } = playing(State, { coins: new Map([["gold", coin]]) });
+  const { state, seen } = playing(State, { coins: new Map([["gold", coin]]) }, 10);
   const marks = () => seen((view) => view.coins.get("gold")?.marks.join() ?? "");
   state.cars.set(1, { x: 0.4, y: 0 }).set(3, { x: 2 ** 31 - 1, y: 0 });
   for (const x of [Number.NaN, "500", undefined, 1e30] as number[]) {

@@ -124,9 +124,7 @@ test("a wrong value is sent as the default, and its path is told once", () => {
   type Spoil = (car: Record<string, unknown>, state: Record<string, Map<unknown, unknown>>) => unknown;
   const fine = Car.create();
   const cases: [Spoil, string, unknown][] = [
-    [(car) => Object.assign(car, { x: Number.NaN }), "state.cars[7].x is NaN, not a finite number: clients get the default", fine],
-    [(car) => Object.assign(car, { x: "1" }), 'state.cars[7].x is "1", not a finite number', fine],
-    [(car) => Object.assign(car, { x: -1e9 }), "state.cars[7].x is -1000000000, which is too large", { ...fine, x: -(2 ** 27) }],
+    [(car) => Object.assign(car, { x: "1" }), 'state.cars[7].x is "1", not a finite number: clients get the default', fine],
     [(car) => Object.assign(car, { kind: "bus" }), 'state.cars[7].kind is "bus", not one of "kart", "truck"', fine],
     [(car) => Object.assign(car, { look: null }), "state.cars[7].look is null, not an object", fine],
     [(car) => Object.assign(car, { look: new Proxy({}, { get: () => assert(false) }) }), "state.cars[7].look is a Proxy", fine],

@@ -58,7 +58,6 @@ impl Match for Game {
     fn manifest() -> Manifest {
         Manifest::binary(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
-            .accepts(Accepts::Namespace)
             .remove_failing_players()
             .players(1..=16)
             .spectators(100)

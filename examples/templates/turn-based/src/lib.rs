@@ -59,7 +59,6 @@ impl Match for Game {
     fn manifest() -> Manifest {
         Manifest::json(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
-            .accepts(Accepts::Namespace)
             .players(2..=2)
             .spectators(20)
             .quick_play()

@@ -80,7 +80,6 @@ impl Match for Game {
     fn manifest() -> Manifest {
         Manifest::json(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
-            .accepts(Accepts::Namespace)
             .players(1..=100)
             .grace_ms(30_000)
             .durability(Durability::Stored)

@@ -149,7 +149,7 @@ async fn commit<O: Operations>(
     commit.ops = Op::read_all(&namespace, &ops).map_err(refusal_of)?;
     let keep_ms = context.config().backend.keys_for.as_millis() as u64;
     commit.keys.push(match &key {
-        Some(key) => CommitKey::once(key, keep_ms).map_err(refusal_of)?,
+        Some(key) => (CommitKey::once(key, keep_ms).and_then(|key| key.for_ops(&ops))).map_err(refusal_of)?,
         None => backend.draw_key(),
     });
     let operations = commit.ops.len();
@@ -166,7 +166,6 @@ async fn commit<O: Operations>(
         Committed::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => (Vec::new(), true),
         Committed::Refused(rejection) => return Err(refusal_of(rejection).into()),
         Committed::Stale(_) => unreachable!("the commit depends on no reads"),
-        Committed::Reused { .. } => unreachable!("the commit is no match's"),
     };
     tracing::info!(namespace, operations, repeat, "an operator has made a commit");
     Ok(Json(CommitView { results, repeat }))
@@ -174,13 +173,12 @@ async fn commit<O: Operations>(
 
 /// Resolves `name` to a namespace: that of the published module with this name, or a namespace that the configuration names.
 async fn namespace_of(backend: &Backend, name: &str) -> Result<String, Refusal> {
-    let config = backend.context().config();
-    let mut configured = config.modules.by_name.values();
-    if configured.any(|module| module.namespace.as_deref() == Some(name)) && config.namespace(name) == name {
+    let settings = backend.context().game_settings();
+    if settings.namespaces.values().any(|namespace| namespace == name) && settings.namespace(name) == name {
         return Ok(name.to_owned());
     }
     let module = backend.matches().modules().resolve(name).await?.row.name;
-    Ok(config.namespace(&module).to_owned())
+    Ok(settings.namespace(&module).to_owned())
 }
 
 /// Normalizes a counter's owner as an operator typed it. A player id gets its canonical spelling, the only one that modules use.

@@ -109,7 +109,7 @@ async fn read<O: Operations>(
         period: reading.period.unwrap_or(0),
         limit: Some(reading.limit.unwrap_or(PAGE_LEN_MAX).clamp(1, PAGE_LEN_MAX)),
     };
-    let page = node.backend()?.leaderboards.page(&namespace, &query, None).await;
+    let page = node.backend()?.leaderboards.page(&namespace, &query).await;
     Ok(Json(page.map_err(refusal)?))
 }
 

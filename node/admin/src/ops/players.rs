@@ -196,7 +196,7 @@ async fn places(store: &Store, player: PlayerId) -> Result<Vec<PlaceView>, Refus
 
 async fn export<O: Operations>(State(node): Node<O>, id: Id) -> Result<Response, Failure> {
     let (players, player) = named(&*node, id)?;
-    Ok(players.export(player).await?)
+    Ok(players.export(player, crate::players::export::Reader::Operator).await?)
 }
 
 async fn erase<O: Operations>(State(node): Node<O>, id: Id) -> Answer<Erased> {

@@ -7,7 +7,7 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequestParts, Path, State};
 use axum::http::request::Parts;
 use rookery_protocol::ErrorCode;
-use rookery_protocol::client::{BadPayload, has_reserved_key};
+use rookery_protocol::client::{BadPayload, has_infinite_number, has_reserved_key};
 use rookery_protocol::error::Refusal;
 use serde::de::DeserializeOwned;
 
@@ -38,6 +38,9 @@ pub(super) fn read<T: DeserializeOwned>(body: Result<Bytes, BytesRejection>) -> 
     let text: &[u8] = if body.is_empty() { b"{}" } else { &body };
     if has_reserved_key(text) {
         return Err(Refusal::new(ErrorCode::BadMessage, BadPayload::ReservedKey.to_string()).into());
+    }
+    if has_infinite_number(text) {
+        return Err(Refusal::new(ErrorCode::BadMessage, BadPayload::InfiniteNumber.to_string()).into());
     }
     let wrong = |error: serde_json::Error| Refusal::new(ErrorCode::BadMessage, error.to_string());
     Ok(serde_json::from_slice(text).map_err(wrong)?)

@@ -16,6 +16,7 @@ use rookery_store::personal::ErasureCause;
 use serde_json::json;
 
 use super::Players;
+use super::export::Reader;
 
 /// How long a player's own erase request works before it answers. Clients wait 8 s for the answer to an account call.
 const ERASE_FOR: Duration = Duration::from_secs(4);
@@ -36,7 +37,7 @@ async fn export(
     headers: HeaderMap,
 ) -> Result<Response, AuthError> {
     let player = players.accounts.bearer_of(ip(address), &headers).await?.player;
-    players.export(player).await.map_err(for_player)
+    players.export(player, Reader::Player).await.map_err(for_player)
 }
 
 async fn erase(

@@ -46,6 +46,11 @@ impl Applicant {
 
 /// A game's gates: the functions that can refuse a sign-in or a name.
 pub trait Gates: Send + Sync {
+    /// Whether the game has gates now. A deploy may change that.
+    fn are_on(&self) -> bool {
+        true
+    }
+
     /// Whether a player may sign in by this method: `guest`, `register`, `login` or `session`. `is_new` says that the account is about to
     /// be opened.
     fn sign_in(self: Arc<Self>, player: Player, method: &'static str, is_new: bool) -> Passed;
@@ -64,15 +69,19 @@ impl Accounts {
         let _ = self.gates.set(gates);
     }
 
+    fn gates(&self) -> Option<&Arc<dyn Gates>> {
+        self.gates.get().filter(|gates| gates.are_on())
+    }
+
     pub(super) async fn gate_sign_in(&self, player: &Player, method: &'static str) -> Result<(), AuthError> {
-        let Some(gates) = self.gates.get().cloned() else {
+        let Some(gates) = self.gates().cloned() else {
             return Ok(());
         };
         Ok(gates.sign_in(player.clone(), method, false).await?)
     }
 
     pub(super) async fn gate_name(&self, player: impl Into<Option<Player>>, name: &str) -> Result<(), AuthError> {
-        let Some(gates) = self.gates.get().cloned() else {
+        let Some(gates) = self.gates().cloned() else {
             return Ok(());
         };
         Ok(gates.name(player.into(), name.to_owned()).await?)
@@ -101,14 +110,14 @@ impl Accounts {
             .as_ref()
             .filter(|_| account.on_existing == OnExisting::Adopt);
         let holder = async {
-            match (self.gates.get(), kind) {
+            match (self.gates(), kind) {
                 (Some(_), Some(CredentialKind::Device)) => self.holder_of(&account).await,
                 _ => Ok(None),
             }
         };
         let (allowed, holder) = tokio::join!(self.unless_holder_banned(adopted), holder);
         allowed?;
-        let Some(gates) = self.gates.get() else {
+        let Some(gates) = self.gates() else {
             let name = offered.next().unwrap_or(account.name);
             return Ok(self.store.open_account(NewAccount { name, ..account }).await?);
         };

@@ -13,6 +13,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::trap::TrapKind;
 use rookery_rules::answers::{Asker, Ending, Failed, Origin};
 use rookery_rules::commit::ReceiptLimit;
+use rookery_rules::keys::Calling;
 use rookery_runtime::wasm::module::digest_of;
 use rookery_store::{Commit, CommitKey, Committed, Receipt, op};
 
@@ -47,8 +48,11 @@ pub(super) struct CallKey<'a> {
     backend: &'a Backend,
     call: &'a Call,
     module: &'a str,
+    /// The module's namespace when the call began.
+    pub(super) namespace: String,
     asker: Asker,
     key: CommitKey,
+    pub(super) calling: Calling,
     /// Whether the caller chose the idempotency key. Otherwise the node generated it, and the call has no other attempt.
     is_chosen: bool,
 }
@@ -77,7 +81,11 @@ impl<'a> CallKey<'a> {
         let is_name = |name: &str| op::check_text("a name", name, 0..=NAME_BYTES_MAX).is_ok();
         let chosen = call.key(module, context.config())?;
         let chosen = chosen.filter(|_| is_name(module) && is_name(&call.function));
+        let calling = call.calling(module);
+        let chosen = chosen.map(|key| asker.bind(key, calling));
         Ok(Self {
+            calling,
+            namespace: context.namespace(module),
             backend,
             call,
             module,
@@ -145,7 +153,7 @@ impl<'a> CallKey<'a> {
 
     /// The module's namespace and the idempotency key, which together identify the call's receipt.
     fn name(&self) -> (&str, &str) {
-        (self.backend.context.config().namespace(self.module), &self.key.key)
+        (&self.namespace, &self.key.key)
     }
 
     /// Converts an error into the final result to store for the call. `None` for an error that says nothing about other attempts, or that
@@ -188,8 +196,8 @@ impl<'a> CallKey<'a> {
         self.add_to(&mut commit);
         Ok(match self.commit(&commit, None).await? {
             Committed::Repeat(first) => Some(first).filter(|first| commit.receipt.as_ref() != Some(first)),
-            // It is refused only for an erased player, of whom nothing commits any more.
-            Committed::Applied(_) | Committed::Reused { .. } | Committed::Stale(_) | Committed::Refused(_) => None,
+            // It is refused only if no attempt of this call can commit: its player is erased, or its key stands for another call.
+            Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => None,
         })
     }
 
@@ -225,6 +233,7 @@ impl<'a> CallKey<'a> {
         }
         let (namespace, key) = self.name();
         let first = self.backend.context.store().read_receipt(namespace, key).await?;
+        let first = first.map(|first| (self.key.repeat(&first)).unwrap_or_else(|why| Receipt::Refused(why.message)));
         Ok(first.filter(|first| !self.asker.tries_again(first)))
     }
 }
@@ -237,10 +246,8 @@ impl Backend {
     /// # Errors
     /// As [`Backend::commit`].
     pub async fn commit_finally(&self, mut commit: Commit, request: &str) -> Result<Committed, CallError> {
-        let key = CommitKey {
-            key: format!("request/{}", digest_of(request.as_bytes())),
-            keep_ms: self.context.config().backend.keys_for.as_millis() as u64,
-        };
+        let keep_ms = self.context.config().backend.keys_for.as_millis() as u64;
+        let key = CommitKey::new(format!("request/{}", digest_of(request.as_bytes())), keep_ms);
         commit.keys.insert(0, key);
         let mut committed = self.commit(&commit).await?;
         if let Committed::Refused(why) = &committed {
@@ -248,7 +255,7 @@ impl Backend {
             commit.ops.clear();
             commit.receipt = Some(Receipt::Refused(serde_json::to_string(why).expect("plain values")));
             match self.commit(&commit).await? {
-                first @ (Committed::Repeat(_) | Committed::Reused { .. }) => committed = first,
+                first @ Committed::Repeat(_) => committed = first,
                 Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => return Ok(committed),
             }
         }

@@ -10,6 +10,7 @@ use rookery_protocol::PlayerId;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::trap::TrapKind;
+use rookery_rules::keys::Calling;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::wasm::Failure;
 use rookery_store::{CommitKey, Rejection, StoreError};
@@ -162,6 +163,13 @@ impl Call {
         };
         let invalid = |why: Rejection| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, why.message));
         CommitKey::chosen(scope, key, keep_ms).map(Some).map_err(invalid)
+    }
+
+    /// What makes another call a repeat of this one. A gate's data is the node's, and says nothing about that.
+    pub(super) fn calling(&self, module: &str) -> Calling {
+        let data = self.data.as_ref().filter(|_| self.gate().is_none());
+        let (function, player) = (format!("{module}.{}", self.function), self.caller.player());
+        Calling::new(&function, player.map(|it| it.id), data.map_or("null", JsonText::as_str))
     }
 
     /// The module's name, without a digest.

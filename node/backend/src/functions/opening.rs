@@ -105,7 +105,7 @@ impl Backend {
                     contended.extend(stale.iter().map(|index| name_of(commit, &commit.seen[*index])));
                 }
                 Committed::Refused(rejection) => return Err(failed(gate, CallError::of_commit(&rejection))),
-                Committed::Repeat(first) | Committed::Reused { first, .. } => {
+                Committed::Repeat(first) => {
                     let answer = answer_of(first);
                     return Err(Stopped { gate, answer });
                 }

@@ -115,8 +115,19 @@ impl<'a> Runs<'a> {
         })
     }
 
-    /// Runs the function once. Only the last run's lines stay in the log.
+    /// Runs the function, and again if shared content that its commit depends on has changed. Only the last run's lines stay in the log.
     pub(super) async fn run(&mut self, log: &mut Log) -> Result<Verdict, CallError> {
+        let content = &self.backend.content;
+        let version = |collection: &str, key: &str| Some(content(collection, key).ok()??.1.to_string());
+        loop {
+            match self.run_within_share(log).await? {
+                Verdict::Commit(commit) if commit.writes() && commit.has_stale_content(version) => {}
+                verdict => return Ok(verdict),
+            }
+        }
+    }
+
+    async fn run_within_share(&mut self, log: &mut Log) -> Result<Verdict, CallError> {
         if let Some(of) = self.of.clone() {
             let _places = self.backend.calls.of_mods.begin(&of).await?;
             return self.run_once(log, false).await;
@@ -263,11 +274,11 @@ impl<'a> Runs<'a> {
     fn verdict(&self, json: &str, at_ms: u64, seen: Vec<Seen>) -> Result<Commit, CallError> {
         let (config, module) = (self.backend.context.config(), &self.loaded.name);
         let source = format!("function:{module}.{}", self.call.function);
-        let mut commit = Commit::new(config.namespace(module), module, source, at_ms);
+        let mut commit = Commit::new(&self.key.namespace, module, source, at_ms);
         commit.player = self.call.caller.erased_with();
         commit.social = rookery_hosting::commits::social_limits(config);
         let keep_ms = config.backend.keys_for.as_millis() as u64;
-        let mut commit = commit.of_function(json, seen, keep_ms, &mut op::player);
+        let mut commit = commit.of_function(json, (self.key.calling, seen), keep_ms, &mut op::player);
         // A job's answer may name any player, and only a later call with its key of `once` would read it.
         if let (Caller::Job { .. }, Ok(commit)) = (&self.call.caller, &mut commit)
             && commit.keys.is_empty()

@@ -130,8 +130,8 @@ async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
 
 async fn signal(backend: &Backend, job: &JobRow, target: &str) -> Outcome {
     // To a mod, the matches of others do not exist.
-    let config = backend.context.config();
-    let is_kin = |row: &MatchRow| config.namespace(&row.module) == config.namespace(&job.module);
+    let settings = backend.context.game_settings();
+    let is_kin = |row: &MatchRow| settings.namespace(&row.module) == settings.namespace(&job.module);
     let exists = |row: &MatchRow| !is_mod(&job.module) || is_kin(row);
     let found = backend.context.store().get_match(target).await;
     let row = match found.map(|row| row.filter(exists)) {

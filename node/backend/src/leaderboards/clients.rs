@@ -28,7 +28,7 @@ impl Leaderboards {
             period: asked.period,
             limit: asked.limit,
         };
-        let page = self.page(self.context.config().namespace(&module), &query, None).await;
+        let page = self.page(&self.context.namespace(&module), &query).await;
         Ok(ServerMessage::Leaderboard(page.map_err(refusal)?))
     }
 }

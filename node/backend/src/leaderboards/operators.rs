@@ -75,7 +75,8 @@ impl Leaderboards {
         boards::check_owner(owner)?;
         boards::check_bucket(bucket.unwrap_or_default())?;
         let (store, board) = (self.context.store(), self.find(namespace, name).await?);
-        let period = period.map(|period| board.ranking("", period)).transpose()?;
+        let period = period.map(|period| board.ranking("", period)).transpose();
+        let period = period.map_err(rookery_store::Rejection::invalid)?;
         let removed = self.removing(|| store.remove_scores(&board, owner, period.as_ref(), bucket));
         let removed = removed.await?;
         tracing::info!(

@@ -37,9 +37,9 @@ impl Backend {
                 .is_some_and(|of| prefixed(of.modder().name(), module) == caller)
         };
         let module = asked.module.filter(|module| !is_own(module));
-        let (config, module) = (self.context.config(), module.unwrap_or_else(|| caller.to_owned()));
+        let module = module.unwrap_or_else(|| caller.to_owned());
         // The parameters of such a match may decide what it awards.
-        if module.contains('@') || config.namespace(&module) != config.namespace(caller) {
+        if module.contains('@') || self.context.namespace(&module) != self.context.namespace(caller) {
             let message = "a function creates matches of its own module, and of those that share its namespace (modules.NAME.namespace)";
             return Err(Rejection::new("forbidden", message));
         }

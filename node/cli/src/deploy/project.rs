@@ -30,15 +30,15 @@ pub(super) struct Project {
     /// Ship no page, even if the active release has one.
     #[arg(long, conflicts_with = "page")]
     pub(super) no_page: bool,
-    /// The file with the game's queues and worlds. Without it, the project's world.toml or rookery.toml.
+    /// The file with the game's settings, such as its queues and worlds. Without it, the project's world.toml or rookery.toml.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Ship the page's source maps. They hold your files as you wrote them.
     #[arg(long)]
     sources: bool,
-    /// Ship a module even if it fails the check, which plays it with made-up inputs.
+    /// Ship a module even if it fails the check, which plays it with made-up inputs, or if it leaves a namespace that has data.
     #[arg(long)]
-    force: bool,
+    pub(super) force: bool,
     #[command(flatten)]
     compile: CompileOption,
 }

@@ -10,6 +10,8 @@ datagrams = "off"
 [modules.gems]
 create = "server"
 namespace = "bank"
+[backend]
+gates = "gems"
 [queues]
 reserve = "5s"
 # The password is hunter2.
@@ -36,17 +38,17 @@ fn keys(faults: &Faults) -> Vec<&str> {
 #[test]
 fn only_the_keys_of_the_game_are_shipped_and_accepted() {
     let split = in_file(GAME, GameSettings::split).unwrap();
-    assert!(!split.text.contains("hunter2") && !split.text.contains("bank"));
+    assert!(!split.text.contains("hunter2") && split.text.contains("[endpoints.studio]"));
     assert_eq!(GameSettings::parse(&split.text).unwrap(), split.settings);
-    assert_eq!(split.settings.entries().len(), 5);
-    assert_eq!(split.settings.modules_used().len(), 4);
+    assert_eq!(split.settings.entries().len(), 7);
+    assert_eq!(split.settings.modules_used().len(), 6);
     assert_eq!(split.settings.page_fallback.as_deref(), Some("index.html"));
     assert_eq!(keys(&GameSettings::parse(GAME).unwrap_err()), split.not_shipped);
     let mut others = split.not_shipped.clone();
     others.sort();
     assert_eq!(
         others.join(" "),
-        "endpoints.studio.secret_file endpoints.studio.url listen.datagrams modules.gems.namespace node.page_dir queues.reserve"
+        "endpoints.studio.secret_file endpoints.studio.url listen.datagrams node.page_dir queues.reserve"
     );
     assert_eq!(GameSettings::parse("").unwrap(), GameSettings::default());
 
@@ -100,9 +102,40 @@ fn a_node_decides_who_creates_only_where_it_says_so() {
     let release = "[modules]\na.create = 'server'\nb.create = 'server'\nc.create = 'clients'";
     let release = GameSettings::parse(release).unwrap();
     let config = Config::of_text("[modules]\na.create = 'Clients'\nb.namespace = 'n'\nc.create = 'server'").unwrap();
-    assert_eq!(release.overridden_by(&config), ["modules.a.create"]);
-    assert_eq!(Vec::from_iter(release.under(&config).created_by_server), ["b", "c"]);
-    Config::of_text("releases.open_modules = ['a']").unwrap_err();
+    assert_eq!(release.overridden_by(&config), ["modules.a.create", "modules.c.create"]);
+    assert_eq!(Vec::from_iter(release.under(&config).created_by_server()), ["b", "c"]);
+}
+
+#[test]
+fn the_module_of_a_zone_is_the_servers_to_create_unless_the_game_opens_it() {
+    let release = GameSettings::parse("modules.inn.create = 'clients'\nworlds.w.zones = { a = 'mill', 'b*' = 'cave' }");
+    let config = Config::of_text("worlds.own.zones = { a = 'inn', b = 'well@00' }").unwrap();
+    let in_force = release.unwrap().under(&config);
+    assert_eq!(Vec::from_iter(in_force.created_by_server()), ["cave", "mill", "well"]);
+}
+
+#[test]
+fn a_release_knows_the_gates_that_are_called_and_the_names_that_it_needs() {
+    let game = format!("{GAME}[endpoints.log]\ndev_only = true\n[hooks.paid]\nsecret = 'hunter2'");
+    let release = GameSettings::parse(&in_file(game, GameSettings::split).unwrap().text).unwrap();
+    assert_eq!(
+        release.lacking_in(&Config::default()),
+        ["endpoints.studio", "hooks.paid"]
+    );
+    let config = Config::of_text("endpoints.studio.url = 'https://example.net'").unwrap();
+    assert_eq!(release.lacking_in(&config), ["hooks.paid"]);
+    let uncalled = |module| {
+        let gates = ["signIn", "name", "chat", "ticket", "enter", "join"];
+        Vec::from_iter(
+            gates
+                .into_iter()
+                .filter(|gate| release.why_uncalled(module, gate).is_some()),
+        )
+    };
+    assert_eq!(uncalled("gems"), ["enter"]);
+    assert_eq!(uncalled("mill"), ["signIn", "name", "chat", "ticket"]);
+    assert_eq!(Vec::from_iter(release.modules_in("bank")), ["bank", "gems"]);
+    assert_eq!(release.newer_key().as_deref(), Some("backend.gates"));
 }
 
 #[test]

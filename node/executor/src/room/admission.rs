@@ -25,7 +25,7 @@ use rookery_runtime::matches::part::{Admission, HostPart};
 use self::claims::{Claim, Holder};
 pub(super) use self::claims::{Reclaim, asked_ms, holds_seat, judge_reclaim};
 pub use self::coming_back::holds;
-pub(super) use self::coming_back::{awaited, newest_players, occupant};
+pub(super) use self::coming_back::{awaited, is_matched, newest_players, occupant};
 pub use self::starting::refusal_in;
 pub(super) use self::starting::{fail_with_start, failed_to_start, is_starting};
 use super::config::RoomConfig;
@@ -92,7 +92,7 @@ impl Admissions {
             JoinRole::Player => Role::Player,
             JoinRole::Spectator => Role::Spectator,
         };
-        let admission = coming_back::admit(game, request.player, role);
+        let admission = coming_back::admit(game, config, request.player, role);
         let is_answered = matches!(admission, Admission::Seated { seat } if stream.has_join(seat, request.req));
         if !is_answered && request.terms.is_aborted {
             return Err(aborted());
@@ -102,6 +102,11 @@ impl Admissions {
             _ if request.returning.is_some_and(|returning| returning.keeps_seat) => Err(not_here()),
             _ if is_starting(game) => self.await_start(stream, request).map(|()| None),
             Admission::Full => Err(Refusal::new(ErrorCode::MatchFull, "no seat is free")),
+            Admission::Closed if coming_back::is_stranger(part, config, request.player) => {
+                let message = "the match seats only the players that the matchmaker has sent, unless its queue has `open = true` \
+                               (upgrade step \"matched games\")";
+                Err(Refusal::new(ErrorCode::MatchClosed, message))
+            }
             Admission::Closed => Err(Refusal::new(ErrorCode::MatchClosed, "the match takes no more players")),
             Admission::Free { .. }
                 if role == Role::Spectator && part.spectator_count() >= config.spectators_max as usize =>

@@ -398,6 +398,12 @@ impl Room {
         );
         if self.life.end().is_none() || outlives_it {
             self.apply(now_ms, event, out);
+        } else if let Event::Answer {
+            outcome: Err(error), ..
+        } = event
+        {
+            let line = format!("a request was not made, and the match ended before it heard why: {error}");
+            self.log.report(now_ms, TroubleKind::RequestFailed, line, out);
         }
         true
     }

@@ -71,6 +71,8 @@ pub struct RoomConfig {
     /// The hash of the match's password.
     pub password: Option<Box<str>>,
     pub private: bool,
+    /// Whether the match seats anybody although the matchmaker has formed it.
+    pub is_of_open_queue: bool,
     /// The version of the module, which is saved with the state for the next owner.
     pub version: Arc<str>,
     /// Whether the match may send only while this node's lease holds.
@@ -114,6 +116,7 @@ impl RoomConfig {
             spectators_max: u32::MAX,
             password: None,
             private: false,
+            is_of_open_queue: false,
             version: "1.0.0".into(),
             leased: false,
             save_every_ms: None,

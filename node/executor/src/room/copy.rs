@@ -198,7 +198,7 @@ impl Rebuilt {
         for stream in self.streams.iter_mut() {
             applied.outputs.iter().for_each(|output| stream.pass(output));
         }
-        self.failed_inputs.note(&applied.record, self.game.part());
+        self.failed_inputs.note(applied, self.game.part());
     }
 
     pub(super) fn into_parts(self) -> (Match, Arc<RoomState>, Streams, FailedInputs) {

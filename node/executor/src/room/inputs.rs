@@ -19,7 +19,7 @@ use rookery_state::steps::StepRule;
 
 pub(super) use self::failed::FailedInputs;
 use self::failed::failure_of;
-pub use self::failed::{INPUT_DROPPED, INPUT_SLOWED};
+pub use self::failed::{INPUT_DROPPED, INPUT_MISFIT, INPUT_SLOWED};
 pub(super) use self::pacing::{Due, Input};
 use self::pacing::{Offered, Pacing};
 use super::admission::holds_seat;
@@ -216,7 +216,7 @@ impl Inputs {
 
     /// Updates the record of failed inputs after an event, and drops the input buffer of the seat that the event freed (`left`).
     pub(super) fn note(&mut self, part: &HostPart, applied: &Applied, left: Option<Seat>) {
-        self.failed.note(&applied.record, part);
+        self.failed.note(applied, part);
         if let Some((pacing, seat)) = self.pacing.as_mut().zip(left) {
             pacing.remove(seat);
         }
@@ -257,7 +257,7 @@ impl Reply {
     pub(super) fn after(self, applied: &Applied, streams: &mut Streams) -> Option<Self> {
         let Self { seat, n, id, .. } = self;
         let mut is_used_up = applied.record.outcome == Outcome::Applied;
-        if let Some((_, reason)) = failure_of(&applied.record).filter(|_| applied.given_up.is_none()) {
+        if let Some((_, reason)) = failure_of(applied).filter(|_| applied.given_up.is_none()) {
             // The number of a failed input is used up, and acknowledged like any other.
             is_used_up = n > 0;
             if let Some((index, _)) = self.place.filter(|_| n > 0 || id.is_some()) {

@@ -24,7 +24,7 @@ pub const NOT_PARKED: &str = "not_parked";
 /// The failure reason of a parked match that no node resumed within `matches.parked_for`.
 pub const PARKED_TOO_LONG: &str = "parked_too_long";
 
-/// The most answers and signals queued until a room opens. It allows for the answers to a full outbox, and as many content changes.
+/// How many events are queued until a room opens before signals are dropped. The outbox bounds the answers.
 const EARLY_EVENTS_MAX: usize = 512;
 
 /// The longest that players wait to be told of a match's end, in addition to three database round trips: for the last save, the players,
@@ -137,7 +137,9 @@ impl Lifecycle {
     pub(super) fn admit(&mut self, event: Event) -> Option<Event> {
         match self.phase {
             Phase::Running => return Some(event),
-            Phase::Closed if self.early_events.len() < EARLY_EVENTS_MAX => self.early_events.push(event),
+            Phase::Closed if self.early_events.len() < EARLY_EVENTS_MAX || matches!(event, Event::Answer { .. }) => {
+                self.early_events.push(event);
+            }
             Phase::Closed | Phase::Over { .. } => {}
         }
         None

@@ -20,15 +20,14 @@ impl Modules {
     }
 
     pub(crate) fn boards_in(&self, manifest: &Manifest) -> Definitions {
-        let namespace = self.inner.rules.namespaces.get(&manifest.name);
         Definitions {
-            namespace: namespace.unwrap_or(&manifest.name).clone(),
+            namespace: self.settings().namespace(&manifest.name).to_owned(),
             boards: Declared::of(manifest).boards(),
         }
     }
 
-    /// Defines the boards that are missing because the configuration has moved a module to another namespace. A node does this before
-    /// it runs any match, whose commit would be refused. The current version's definition is preferred, then the newest.
+    /// Defines the boards that are missing because the settings have moved a module to another namespace. A node does this before it
+    /// runs any match, whose commit would be refused, and after a deploy. The current version's definition is preferred, then the newest.
     ///
     /// # Errors
     /// The database's error.

@@ -45,7 +45,6 @@ impl World {
                 versions_max: 2,
             },
             ahead_bytes_max: 1 << 20,
-            namespaces: HashMap::new(),
         }
     }
 

@@ -156,6 +156,16 @@ impl Effect {
         self.backend_request().is_some_and(|request| request.op == "http")
     }
 
+    /// Whether this effect is a commit, or the write or deletion of a stored value.
+    pub(crate) fn is_write(&self) -> bool {
+        matches!(self, Self::StorageWrite { .. }) || self.backend_request().is_some_and(|it| it.op == "commit")
+    }
+
+    /// Whether this effect is of use although nobody gets its answer.
+    pub(crate) fn outlives_match(&self) -> bool {
+        matches!(self, Self::Tell { .. } | Self::Say { .. } | Self::Release { .. }) || self.is_write()
+    }
+
     /// Whether this effect writes a stored value, directly or as part of a commit.
     pub(crate) fn writes_value(&self) -> bool {
         let has_put = |request: BackendRequest| request.ops.iter().any(|op| op.op == "put");

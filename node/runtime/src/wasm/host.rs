@@ -192,18 +192,48 @@ impl HostState {
     fn request(&mut self, effect: Effect) -> wasmtime::Result<()> {
         // The budgets of a call bound these, and their player does not come back before they are answered.
         let is_of_leave = self.call.leaver.is_some() && self.part.is_consistent() && !effect.is_mail();
-        if is_of_leave || self.outbox_has_room(&effect) {
+        if is_of_leave || self.outbox_has_room(&effect) || self.may_exceed_outbox(&effect) {
             self.call.effects.push(effect);
             return Ok(());
         }
         match effect.request() {
-            Some(request) => self.refuse_request(request, "busy"),
+            Some(request) => {
+                if self.part.start.limits.takes_all_writes && effect.outlives_match() {
+                    self.call.put_off.push((self.call.follow_ups.len(), effect));
+                }
+                self.refuse_request(request, "busy")
+            }
             None => {
                 let line = "the outbox is full: a request without an answer was dropped";
                 self.call.count(TroubleKind::RequestFailed, line);
                 self.log_from_host(LogLevel::Warn, line.into());
                 Ok(())
             }
+        }
+    }
+
+    /// Whether a request is made although the outbox is full. A call's writes mostly belong together, and a match that ends could not hear
+    /// a refusal.
+    fn may_exceed_outbox(&self, effect: &Effect) -> bool {
+        let (limits, outbox) = (&self.part.start.limits, &self.part.outbox);
+        let had_room = || {
+            let held = || outbox.values().map(Effect::bytes).sum::<usize>() as u64;
+            outbox.len() < limits.outbox as usize && held() < limits.outbox_bytes
+        };
+        let is_ending = self.call.finished.is_some() || self.call.is_last || self.part.is_finishing();
+        limits.takes_all_writes
+            && if is_ending {
+                effect.outlives_match()
+            } else {
+                had_room() && effect.is_write()
+            }
+    }
+
+    /// Makes the requests that this call was refused, since it finishes the match.
+    fn make_put_off(&mut self) {
+        for (made, (answer, effect)) in self.call.put_off.drain(..).enumerate() {
+            self.call.follow_ups.remove(answer - made);
+            self.call.effects.push(effect);
         }
     }
 

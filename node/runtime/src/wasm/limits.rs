@@ -76,6 +76,10 @@ pub struct Limits {
     pub outbox: u32,
     /// The maximum total payload size of all pending effects.
     pub outbox_bytes: u64,
+    /// Whether writes may exceed `outbox` and `outbox_bytes`: all those of a call that began with room, and those of the match's last
+    /// calls. The budgets of a call bound them. The previous release replays a match without that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_all_writes: bool,
     /// The most timers that may be set at one time.
     pub timers: u32,
     /// The match fails once this many calls are aborted within `traps_window_ms`. Until then, an aborted call is only undone.
@@ -104,6 +108,7 @@ impl Default for Limits {
             published_bytes: 1 << 20,
             outbox: 256,
             outbox_bytes: 4 << 20,
+            takes_all_writes: true,
             timers: 1_024,
             traps_max: 50,
             traps_window_ms: 60_000,

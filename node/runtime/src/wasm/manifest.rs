@@ -66,6 +66,8 @@ const SHORT_GRACE_MS_MAX: u32 = 300_000;
 const LONG_GRACE_KEY: &str = "long-grace-ms";
 const SLEEP_KEY: &str = "sleep-after-ms";
 
+const READABLE_KEY: &str = "readable";
+
 const WATCH_DELAY_KEY: &str = "watch-delay-ms";
 const WATCH_DELAY_MS_MAX: u32 = 15 * 60 * 1_000;
 
@@ -134,6 +136,11 @@ impl Manifest {
     /// Whether the module's matches also accept mail and transfers from mods. This requires an explicit `accepts` of `any`.
     pub fn accepts_mods(&self) -> bool {
         self.value("accepts").is_some() && self.accepts_any()
+    }
+
+    /// The collections in which players may read the values that are kept for them. `None` if the module was built without the key.
+    pub fn readable(&self) -> Option<Vec<String>> {
+        Some(serde_json::from_str(self.value(READABLE_KEY)?).unwrap_or_default())
     }
 
     /// Whether a player whose inputs keep failing is removed, and not only slowed down.
@@ -323,6 +330,11 @@ impl Manifest {
         require(
             grace_ms <= self.sleep_after_ms().map_or(GRACE_MS_MAX.into(), |_| LONG_GRACE_MS_MAX),
             format!("grace-ms {grace_ms} must be 0 to {GRACE_MS_MAX} (a day), or up to a year with {SLEEP_KEY}"),
+        );
+        let readable = self.value(READABLE_KEY).unwrap_or("[]");
+        require(
+            serde_json::from_str::<Vec<String>>(readable).is_ok(),
+            format!("{READABLE_KEY} {readable:?} must be a JSON list of the names of collections"),
         );
         let delay = self.value(WATCH_DELAY_KEY).unwrap_or("0");
         require(

@@ -9,6 +9,7 @@ use rookery_protocol::client::has_reserved_key;
 use rookery_protocol::mods::is_mod;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
+use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};
 
 use super::Effects;
@@ -95,7 +96,7 @@ impl Effects {
         (id, effect): (EffectId, Effect),
     ) -> Result<Job, &'static str> {
         let served = |service| self.context.check_service(service).map_err(|_| "unavailable");
-        let namespace = self.context.config().namespace(module);
+        let namespace = &self.context.namespace(module);
         Ok(match effect {
             Effect::StorageRead {
                 owner, collection, key, ..
@@ -137,6 +138,8 @@ impl Effects {
                         ),
                         None => tracing::warn!(target = %match_id, module, %error, "what a match said was not written"),
                     }
+                    let line = format!("what the match said was not written: {error}");
+                    self.logs.line(match_id, LogLevel::Warn, line);
                     "refused"
                 })?;
                 Job::Write(Change::Line(Line {
@@ -148,7 +151,7 @@ impl Effects {
             Effect::Backend { json, at_ms, .. }
                 if rookery_rules::requests::Way::of(&json) == rookery_rules::requests::Way::Commit =>
             {
-                match commits::read(self.context.config(), (match_id, module), id, &json, at_ms) {
+                match commits::read(&self.context, (match_id, module), id, &json, at_ms) {
                     Ok(commit) => Job::Write(Change::Commit(Box::new(commit))),
                     Err(rejection) => {
                         self.note(match_id, &Committed::Refused(rejection.clone()));

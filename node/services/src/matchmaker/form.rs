@@ -6,10 +6,12 @@
 //! The oldest ticket is matched first, so no ticket waits forever: every match that includes an old ticket is tried before matches of
 //! younger ones. Players of one party stay together: all of them are in one team, or none is in the match. The skills in a match lie within
 //! the window of the player who has waited longest. Windows only grow with waiting, so two players who fit once always fit. All
-//! players of a match accept one region, and none blocks another. Running matches that ask for players are served first (`fill`).
+//! players of a match accept one region, and none blocks another. Running matches that ask for players are served first (`fill`). Teams
+//! are as even in skill as their parties allow (`balance`).
 
 #![deny(clippy::disallowed_methods)]
 
+mod balance;
 mod conditions;
 mod fill;
 
@@ -17,6 +19,7 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::{PartyId, TicketId};
 
+use self::balance::{Hand, balance};
 pub use self::conditions::{Blocks, Conditions};
 pub use self::fill::{Filled, Opening};
 use super::property::{Properties, Query};
@@ -237,9 +240,17 @@ impl<'a> Search<'a> {
     }
 
     fn formed(&self, chosen: &[(usize, u32)]) -> Formed {
-        let members = chosen.iter().flat_map(|(group, team)| {
+        let mut dealt = Vec::from_iter(chosen.iter().map(|(_, team)| *team as usize));
+        if self.rules.skill.is_some() {
+            let hand = |(place, _): &(usize, u32)| Hand {
+                size: self.size(*place),
+                skill: self.groups[*place].skill * self.size(*place) as f64,
+            };
+            balance(&Vec::from_iter(chosen.iter().map(hand)), self.rules.teams, &mut dealt);
+        }
+        let members = chosen.iter().zip(dealt).flat_map(|((group, _), team)| {
             let members = &self.groups[*group].members;
-            members.iter().map(|member| (*member, *team))
+            members.iter().map(move |member| (*member, team as u32))
         });
         Formed {
             members: members.collect(),

@@ -211,7 +211,7 @@ impl Matchmaker {
         let (Some(board), Some(skill)) = (&queue.board, &queue.rules.skill) else {
             return Ok(Some(stated.iter().map(|(_, text)| (*text).to_owned()).collect()));
         };
-        let namespace = self.context.config().namespace(&queue.module);
+        let namespace = &self.context.namespace(&queue.module);
         let owners: Vec<String> = stated.iter().map(|(player, _)| player.to_string()).collect();
         let found = self
             .context

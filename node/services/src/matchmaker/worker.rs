@@ -247,7 +247,7 @@ impl Matchmaker {
         Claim {
             game_match: self.matches.with_home(NewMatch {
                 owner: self.matches.place_in(&regions),
-                ..self.matches.formed_row(published, &invited)
+                ..self.matches.formed_row(published, &invited, queue.is_open)
             }),
             tickets,
             players,

@@ -1,6 +1,6 @@
 //! The refusals that a link sends.
 
-use rookery_executor::room::{INPUT_DROPPED, INPUT_SLOWED};
+use rookery_executor::room::{INPUT_DROPPED, INPUT_MISFIT, INPUT_SLOWED};
 use rookery_protocol::client::ServerMessage;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::MatchStatus;
@@ -51,6 +51,7 @@ pub fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
 pub(super) fn input_failed(reason: &str) -> Refusal {
     let message = match reason {
         INPUT_SLOWED => SLOWED,
+        INPUT_MISFIT => "the input does not fit what the match takes, and had no effect; the match's log says why",
         _ => "the match logic failed on the input, which had no effect",
     };
     Refusal::new(ErrorCode::MatchInputFailed, message).with("reason", reason)

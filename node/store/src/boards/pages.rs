@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_boxed::boxed;
 use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
 use rookery_rules::boards::around;
+use rookery_rules::lists::Ranked;
 use serde::{Deserialize, Serialize};
 
 use super::bans::bans;
 use super::counts::{RANK_EXACT_MAX, ahead, counting};
 use super::{Board, Ranking};
 use crate::sanctions::in_force;
-use crate::sql::{Arg, Row, Sql, args};
+use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError, is_storable};
 
 /// The maximum number of attempts to read a page. A page that contains scores of banned players is read again, after those scores have been
@@ -92,28 +93,33 @@ const AMONG: Sql = of_owners!(
 );
 const SCORES: Sql = of_owners!("select s.owner, s.score", "");
 
+const ROWS_OF_OWNERS: Sql = of_owners!("select s.*", "");
+const ROWS_BETWEEN: Sql = Sql::both(
+    "select * from board_scores where place >= (select $1) and place < (select $2) order by place limit (select $3)",
+);
+
+/// Returns the rows of a page that a function has read: those of its owners, or else at most `limit`.
+pub(crate) async fn listed(
+    transaction: &mut Transaction,
+    namespace: &str,
+    ranked: &Ranked,
+    limit: u32,
+) -> Result<Vec<Row>, StoreError> {
+    let (board, bucket) = (ranked.board.as_str(), ranked.bucket.as_str());
+    let (sql, args) = match &ranked.owners {
+        Some(owners) => (
+            &ROWS_OF_OWNERS,
+            args![namespace, board, list(owners), ranked.period, bucket],
+        ),
+        None => (&ROWS_BETWEEN, args![ranked.from.clone(), ranked.below.clone(), limit]),
+    };
+    transaction.rows(sql, args).await
+}
+
 #[boxed]
 impl Store {
-    /// Returns the first entries of a ranking.
-    pub async fn top_scores(&self, ranking: &Ranking<'_>, limit: u32) -> Result<LeaderboardPage, StoreError> {
-        self.scores_from(ranking, ranking.places().start, limit).await
-    }
-
-    /// Returns the page of entries that follows a cursor, in the cursor's period. `None` if the cursor is not valid for this board.
-    pub async fn next_scores(
-        &self,
-        board: &Board,
-        bucket: &str,
-        cursor: &str,
-        limit: u32,
-    ) -> Result<Option<LeaderboardPage>, StoreError> {
-        match board.after_cursor(bucket, cursor) {
-            Some((ranking, from)) => self.scores_from(&ranking, from, limit).await.map(Some),
-            None => Ok(None),
-        }
-    }
-
-    async fn scores_from(
+    /// Returns the entries of a ranking from a place on.
+    pub async fn scores_from(
         &self,
         ranking: &Ranking<'_>,
         from: Vec<u8>,

@@ -11,7 +11,7 @@ use crate::StoreError;
 use crate::boards::bans::{bans, placed};
 use crate::boards::{board_of, write_moves};
 use crate::sanctions::in_force;
-use crate::sql::{Arg, Sql, Transaction};
+use crate::sql::{Arg, Row, Sql, Transaction};
 use crate::tombstones::Excluded;
 
 /// Reads leaderboard definitions, with a shared lock that keeps them from changing. Each input row is `[namespace, board]`.
@@ -81,6 +81,15 @@ pub(super) struct Stored {
 }
 
 impl Stored {
+    /// Adds a score that a function has listed, unless it is locked.
+    pub(super) fn load(&mut self, row: &Row, scores: &mut Scores) -> Result<(), StoreError> {
+        if let Some((key, score)) = score_of(row)? {
+            scores.draft.load(key.clone(), Some(score.clone()));
+            self.scores.entry(key).or_insert(Some(score));
+        }
+        Ok(())
+    }
+
     /// Returns the score with its sort key (`place`) set outside the ranking if its owner is banned, and inside it otherwise.
     fn placed(&self, (namespace, board, owner, ..): &Key, score: &Score) -> Score {
         Score {
@@ -119,25 +128,28 @@ async fn lock_scores(
             if row.unsigned("bans")? > 0 {
                 stored.banned.insert(row.get("owner")?);
             }
-            let Some(place) = row.get("place")? else { continue };
-            let (namespace, board) = (row.get("namespace")?, row.get("board")?);
-            let key = (
-                namespace,
-                board,
-                row.get("owner")?,
-                row.get("period")?,
-                row.get("bucket")?,
-            );
-            let score = Score {
-                score: row.get("score")?,
-                at_ms: row.get("at")?,
-                data: row.get("data")?,
-                place,
-            };
-            stored.scores.insert(key, Some(score));
+            stored
+                .scores
+                .extend(score_of(&row)?.map(|(key, score)| (key, Some(score))));
         }
     }
     Ok(stored)
+}
+
+/// Decodes a row of `board_scores`. `None` for a placeholder.
+fn score_of(row: &Row) -> Result<Option<(Key, Score)>, StoreError> {
+    let Some(place) = row.get("place")? else {
+        return Ok(None);
+    };
+    let (namespace, board, owner) = (row.get("namespace")?, row.get("board")?, row.get("owner")?);
+    let key = (namespace, board, owner, row.get("period")?, row.get("bucket")?);
+    let score = Score {
+        score: row.get("score")?,
+        at_ms: row.get("at")?,
+        data: row.get("data")?,
+        place,
+    };
+    Ok(Some((key, score)))
 }
 
 /// Moves scores out of or back into their rankings, by whether their owners are banned. A commit does so for the scores it changes.

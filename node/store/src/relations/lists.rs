@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use rookery_boxed::boxed;
 use rookery_protocol::client::{Group, GroupPage, Relation, RelationKind, RelationPage};
 use rookery_protocol::{GroupId, PlayerId, SessionId};
+use rookery_rules::lists::Side;
 use rookery_rules::names::{fold, spellings};
-use rookery_rules::relations::GroupRow;
+use rookery_rules::relations::{GroupRow, Link, Target};
 use rookery_rules::requests::{Paging, Shown};
 
 use super::rows::{self, named};
 use super::sizes::sized;
 use crate::inboxes::Unsent;
-use crate::sql::{Arg, Row, Sql, args};
+use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
 /// A change of a relation that a player is to be sent.
@@ -168,6 +169,31 @@ impl Store {
             .map(|row| Ok((row.parse("player")?, row.unsigned("number")?)))
             .collect()
     }
+}
+
+/// Returns at most `limit` relations of a list that a function has read, from the id after `after` on.
+pub(crate) async fn listed(
+    transaction: &mut Transaction,
+    side: Side,
+    after: &str,
+    limit: u32,
+) -> Result<Vec<(PlayerId, Target, Link)>, StoreError> {
+    let (sql, args) = match side {
+        Side::Player(player, kind) => (&OF_PLAYER, args![player.to_string(), kind.as_str(), after, limit]),
+        // Invitations come with them. The limits on relations bound both.
+        Side::Friends(player) => (&OF_PLAYER, args![player.to_string(), "friend", after, u32::MAX]),
+        Side::Group(group) => (&OF_GROUP, args![group.to_string(), 1_u32, after, limit]),
+        Side::Member(group, player) => (&ONE_OF_GROUP, args![player.to_string(), group.to_string()]),
+    };
+    let read = |row: &Row| {
+        let link = Link {
+            state: rows::state(row)?,
+            role: rows::role(row)?,
+            ..Link::NONE
+        };
+        Ok((row.parse("subject")?, rows::target(row)?, link))
+    };
+    transaction.rows(sql, args).await?.iter().map(read).collect()
 }
 
 fn relation_page(mut rows: Vec<Row>, limit: u32) -> Result<RelationPage, StoreError> {

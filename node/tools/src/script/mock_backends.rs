@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_rules::boards::Definition;
 use rookery_rules::commit::{BadEnd, Seen};
-use rookery_rules::memory::Memory;
+use rookery_rules::memory::{Call, Memory};
 use rookery_rules::op::{self, Rejection};
 use rookery_rules::requests::{Way, answer_json, json_of};
 use rookery_rules::schedule::Schedule;
@@ -40,10 +40,10 @@ enum Order {
     ReadOnly(String),
     /// Applies a match's commit. Holds the match's id and the request as JSON.
     Commit(String, String),
-    Receipt(CallKey),
-    Fail(CallKey),
-    /// Ends a function's run. Holds the run's number, its final request as JSON, and the call's idempotency key.
-    End(u32, String, CallKey),
+    Receipt(Call),
+    Fail(Call),
+    /// Ends a function's run. Holds the run's number, and its final request as JSON.
+    End(u32, String, Call),
     Value(Place),
     Values(Place),
     /// Writes a stored value, or deletes it if the payload is `None`. The last field is the expected version.
@@ -52,9 +52,6 @@ enum Order {
     Jobs(()),
     Ledger(Option<String>),
 }
-
-/// Identifies a function call for idempotency: the caller, a scope, and the call's key within that scope.
-type CallKey = (String, String, Option<String>);
 
 /// Addresses stored values: an owner, a collection, and a key or key prefix.
 type Place = (Option<String>, String, String);
@@ -75,7 +72,6 @@ impl MockBackends {
     fn carry_out(&mut self, Envelope(backend, now_ms, module, order): Envelope) -> Result<String, Rejection> {
         let memory = self.memories.entry(backend).or_default();
         memory.queue.keep_up(now_ms);
-        let call_key = |(caller, scope, key): CallKey| Memory::call_key(&caller, &scope, key.as_deref());
         let mut key_of = |(owner, collection, key): Place| memory.value_key(owner.as_deref(), collection, key);
         Ok(match order {
             Order::Board(name, rules) => {
@@ -103,15 +99,19 @@ impl MockBackends {
             }
             Order::ReadOnly(_) => "null".into(),
             Order::Commit(match_id, json) => memory.commit(&module, &match_id, &json)?,
-            Order::Receipt(key) => json_of(&memory.receipt(call_key(key)?.as_ref())?),
-            Order::Fail(key) => {
-                memory.fail_call(call_key(key)?.as_ref());
+            Order::Receipt(call) => {
+                let key = memory.call_key(&call)?;
+                json_of(&memory.receipt(&key)?)
+            }
+            Order::Fail(call) => {
+                let key = memory.call_key(&call)?;
+                memory.fail_call(&key);
                 "null".into()
             }
-            Order::End(run, json, key) => {
-                let (key, seen) = (call_key(key)?, self.runs.remove(&run).unwrap_or_default());
-                let commit = memory.read_end(&module, &json, seen);
-                match commit.and_then(|commit| memory.end_call(key.as_ref(), commit)) {
+            Order::End(run, json, call) => {
+                let (key, seen) = (memory.call_key(&call)?, self.runs.remove(&run).unwrap_or_default());
+                let commit = memory.read_end(&module, &key, &json, seen);
+                match commit.and_then(|commit| memory.end_call(&key, commit)) {
                     Ok(receipt) => json_of(&receipt),
                     Err(BadEnd::Malformed(why)) => return Err(why),
                     Err(why @ (BadEnd::LongAnswer(_) | BadEnd::ManyReads)) => return Err(Rejection::invalid(why)),

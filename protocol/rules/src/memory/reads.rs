@@ -10,6 +10,7 @@ use serde_json::json;
 use super::{Memory, NAMESPACE};
 use crate::boards::{self, Board};
 use crate::commit::Seen;
+use crate::lists::{Part, Side, Span};
 use crate::op::Rejection;
 use crate::relations::{Link, Target};
 use crate::requests::{self, COUNTERS_MAX, Paging, Query, Read, Shown, View, json_of};
@@ -25,7 +26,10 @@ impl Memory {
                 let rows = self.values(&asked.prefix);
                 asked.answer(rows.filter(|row| Some(&row.key) > asked.cursor.as_ref()), seen)
             }
-            Read::Content { collection, key } => requests::content(self.content(collection, key)),
+            Read::Content { collection, key } => {
+                let item = self.content(collection.clone(), key.clone());
+                requests::content(item, collection, key, seen)
+            }
             Read::Counter { owner, name } => {
                 let counter = counters.get(&[NAMESPACE.to_owned(), owner.clone(), name.clone()]);
                 requests::counter(counter.value, owner, name, seen)
@@ -35,7 +39,7 @@ impl Memory {
                 let own: BTreeMap<_, _> = own.map(|([.., name], counter)| (name.clone(), counter.value)).collect();
                 requests::counters(&own, own.len() > COUNTERS_MAX as usize, &owner, seen)?
             }
-            Read::Leaderboard(query) => json_of(&self.board_page(&query)?),
+            Read::Leaderboard(query) => json_of(&self.board_page(&query, seen)?),
             Read::Scores(asked) => {
                 let board = self.board(&asked.board)?;
                 let ranking = asked.ranking(&board, self.queue.running_due_ms())?;
@@ -46,18 +50,25 @@ impl Memory {
                 asked.answer(&ranking, &Vec::from_iter(asked.owners.iter().map(score)), seen)
             }
             Read::Relations(player, kind, paging) => {
+                seen.push(self.seen_relations(Side::Player(player, kind)));
                 let links = graph.links();
                 let own = links.filter(|(of, target, _)| *of == player && target.kind() == kind);
                 self.relation_page(own, paging, |relation| relation.group.clone())
             }
             Read::Members(group, shown, paging) => {
                 graph.group(group).ok_or_else(requests::no_group)?;
+                seen.push(self.seen_relations(shown.side(group)));
                 let players = graph.players_of(group);
                 let players = players.filter(|(player, _)| !matches!(shown, Shown::One(one) if one != *player));
                 let links = players.map(|(player, link)| (player, Target::Group(group), link));
                 self.relation_page(links, paging, |_| None)
             }
         })
+    }
+
+    /// Returns the condition that a whole list of relations is unchanged. A page is no range of ids here, since it is sorted by names.
+    fn seen_relations(&self, side: Side) -> Seen {
+        Seen::List(self.subjects.list(NAMESPACE, Part::Relations(side, Span::default())))
     }
 
     fn board(&self, name: &str) -> Result<Board, Rejection> {
@@ -72,36 +83,33 @@ impl Memory {
         Ok(Board { now_ms, ..board })
     }
 
-    fn board_page(&self, query: &Query) -> Result<LeaderboardPage, Rejection> {
-        let ((limit, bucket), board) = (query.check()?, self.board(&query.board)?);
-        let period = board.period_for(query.period, self.queue.running_due_ms());
-        let mut ranking = board.ranking(bucket, period).map_err(Rejection::invalid)?;
-        let mut from = Vec::new();
-        if let View::Top { cursor: Some(cursor) } = &query.view {
-            (ranking, from) = board.after_cursor(bucket, cursor).ok_or_else(requests::bad_cursor)?;
-        }
+    fn board_page(&self, query: &Query, seen: &mut Vec<Seen>) -> Result<LeaderboardPage, Rejection> {
+        let ((limit, _), board) = (query.check()?, self.board(&query.board)?);
+        let (ranking, from) = query.start(&board, self.queue.running_due_ms())?;
         let (places, rows) = (ranking.places(), self.subjects.scores.draft.rows().iter());
         let mut rows = Vec::from_iter(rows.filter_map(|((_, _, owner, ..), score)| Some((owner, score.as_ref()?))));
         rows.retain(|(_, score)| places.contains(&score.place));
         rows.sort_by(|(_, one), (_, other)| one.place.cmp(&other.place));
         let mut first = rows.partition_point(|(_, score)| score.place < from);
+        let mut among = None;
         match &query.view {
             View::Top { .. } => {}
             View::Around(own) => {
                 let own = rows.iter().position(|(owner, _)| *owner == own);
                 first = own.map_or(rows.len(), |own| boards::around(own, rows.len(), limit).start);
             }
-            View::Among(owners) => rows.retain(|(owner, _)| owners.contains(owner)),
+            View::Among(owners) => among = Some(owners.clone()),
             View::Friends(player) => {
                 let links = self.subjects.social.graph.links();
                 let own = links.filter(|(_, target, link)| {
                     *target == Target::Friend(*player) && link.state == RelationState::Active
                 });
                 let friends = own.map(|(friend, ..)| friend).chain([*player]);
-                let names: Vec<&str> = friends.map(|friend| self.players.name(friend)).collect();
-                rows.retain(|(owner, _)| names.contains(&owner.as_str()));
+                among = Some(friends.map(|friend| self.players.name(friend).to_owned()).collect());
+                seen.push(self.seen_relations(Side::Friends(*player)));
             }
         }
+        rows.retain(|(owner, _)| among.as_ref().is_none_or(|owners| owners.contains(owner)));
         let entries = (1..).zip(&rows).skip(first).take(limit as usize);
         let entries = entries.map(|(rank, (owner, score))| LeaderboardEntry {
             owner: (*owner).clone(),
@@ -113,7 +121,9 @@ impl Memory {
             data: score.data.as_deref().and_then(JsonText::new),
         });
         let has_more = matches!(query.view, View::Top { .. }) && first + (limit as usize) < rows.len();
-        Ok(ranking.page(entries.collect(), has_more))
+        let page = ranking.page(entries.collect(), has_more);
+        seen.push(query.seen((ranking, from), among, &page)?);
+        Ok(page)
     }
 
     /// Returns a page of relations as JSON, sorted by `key`. Where `key` returns `None`, the player's name is the sort key.

@@ -108,6 +108,11 @@ impl Graph {
         self.links.insert((target, player), link);
     }
 
+    /// Adds a relation that a function has listed, unless it is held already. No change needs it, so it may lack its invitations.
+    pub fn load_listed(&mut self, player: PlayerId, target: Target, link: Link) {
+        self.links.entry((target, player)).or_insert(link);
+    }
+
     pub fn load_count(&mut self, player: PlayerId, kind: RelationKind, state: RelationState, count: u32) {
         self.counts.insert((player, kind, state), count);
     }

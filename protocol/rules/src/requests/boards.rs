@@ -1,12 +1,14 @@
 //! Parses and validates leaderboard reads: modules' `leaderboard` and `scores` requests, and the page query clients and operators share.
 
 use rookery_protocol::PlayerId;
+use rookery_protocol::client::{LeaderboardEntry, LeaderboardPage};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::json_of;
 use crate::boards::{self, Board, Ranking};
 use crate::commit::Seen;
+use crate::lists::{Part, Ranked, SeenList, score_item};
 use crate::op::{self, ReadPlayer, Rejection};
 
 /// The default and maximum number of entries in a page. The database's ranks are exact for up to 100 entries around a score's owner.
@@ -108,6 +110,50 @@ impl Query {
             View::Top { .. } | View::Friends(_) => {}
         }
         Ok((limit, bucket))
+    }
+
+    /// Returns the ranking that the query reads, and the place from which it does. In a job, past periods count back from `due_ms`.
+    pub fn start<'a>(&'a self, board: &'a Board, due_ms: Option<u64>) -> Result<(Ranking<'a>, Vec<u8>), Rejection> {
+        let bucket = self.bucket.as_deref().unwrap_or_default();
+        let ranking = board.ranking(bucket, board.period_for(self.period, due_ms));
+        let ranking = ranking.map_err(Rejection::invalid)?;
+        if let View::Top { cursor: Some(cursor) } = &self.view {
+            return board.after_cursor(bucket, cursor).ok_or_else(bad_cursor);
+        }
+        let from = ranking.places().start;
+        Ok((ranking, from))
+    }
+
+    /// Returns the condition that a page, read from [`Query::start`], still has its owners and scores. `owners` are those among whom it
+    /// ranks. The ranks around an owner are no part of it, since on a busy board they never rest.
+    pub fn seen(
+        &self,
+        (ranking, mut from): (Ranking<'_>, Vec<u8>),
+        mut owners: Option<Vec<String>>,
+        page: &LeaderboardPage,
+    ) -> Result<Seen, Rejection> {
+        let place = |entry: &LeaderboardEntry| ranking.place(entry.score, entry.at as i64, &entry.owner);
+        match (&self.view, page.entries.first()) {
+            (View::Around(owner), None) => owners = Some(vec![owner.clone()]),
+            (View::Around(_), Some(first)) if first.rank > 1 => from = place(first),
+            _ => {}
+        }
+        let goes_on = match self.view {
+            View::Top { .. } => page.cursor.is_some(),
+            View::Around(_) | View::Among(_) | View::Friends(_) => page.entries.len() == self.check()?.0 as usize,
+        };
+        let last = page.entries.last().filter(|_| goes_on);
+        owners.iter_mut().for_each(|owners| owners.sort());
+        let ranked = Ranked {
+            board: self.board.clone(),
+            period: ranking.period,
+            bucket: ranking.bucket.to_owned(),
+            owners,
+            from,
+            below: last.map_or(ranking.places().end, |last| [place(last), vec![0]].concat()),
+        };
+        let items = page.entries.iter().map(|entry| score_item(&entry.owner, entry.score));
+        Ok(Seen::List(SeenList::new(Part::Scores(ranked), &Vec::from_iter(items))))
     }
 }
 

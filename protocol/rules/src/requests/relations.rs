@@ -1,12 +1,13 @@
-//! Parses the request `relations`. Its results are not part of the read set of a function's commit, because the operation `relate` checks
-//! limits and blocks itself.
+//! Parses the request `relations`, and records what its answer has listed.
 
-use rookery_protocol::PlayerId;
-use rookery_protocol::client::RelationKind;
+use rookery_protocol::client::{RelationKind, RelationPage};
+use rookery_protocol::{GroupId, PlayerId};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::Read;
+use super::{Read, json_of};
+use crate::commit::Seen;
+use crate::lists::{Part, SeenList, Side, Span, relation_item};
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::relations::RelateRefusal;
 
@@ -42,6 +43,16 @@ pub enum Shown {
     One(PlayerId),
 }
 
+impl Shown {
+    /// The list that a module has asked for.
+    pub fn side(self, group: GroupId) -> Side {
+        match self {
+            Self::Members | Self::All => Side::Group(group),
+            Self::One(player) => Side::Member(group, player),
+        }
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Relations {
@@ -70,6 +81,25 @@ pub(super) fn read(json: &str, players: ReadPlayer) -> Result<Read, Rejection> {
             "relations takes `player`, or `group` with the kind `member`",
         )),
     }
+}
+
+/// Builds the JSON answer to `relations` from the page that follows `cursor`, and records the page in `seen`.
+pub fn relations(page: &RelationPage, side: Side, cursor: Option<String>, seen: &mut Vec<Seen>) -> String {
+    let items = page.relations.iter().map(|relation| {
+        let group = relation.group.clone().filter(|_| matches!(side, Side::Player(..)));
+        let other = group.unwrap_or_else(|| relation.player.to_string());
+        relation_item(&other, relation.state, relation.role)
+    });
+    let span = Span {
+        after: cursor.filter(|_| !matches!(side, Side::Member(..))).unwrap_or_default(),
+        through: page.cursor.clone(),
+    };
+    // The database may sort a text that is no id elsewhere than we do. No page has given such a cursor.
+    if span.after.is_empty() || (span.after.parse()).is_ok_and(|id: PlayerId| id.to_string() == span.after) {
+        let items = Vec::from_iter(items);
+        seen.push(Seen::List(SeenList::new(Part::Relations(side, span), &items)));
+    }
+    json_of(page)
 }
 
 /// Returns the refusal of a request that names a group which does not exist.

@@ -9,8 +9,9 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::{Read, json_of};
-use crate::commit::Seen;
+use crate::commit::{Seen, SeenContent};
 use crate::counters::{SeenCounter, check_counter};
+use crate::lists::{Part, SeenList, Span};
 use crate::op::{self, ReadPlayer, Rejection};
 use crate::values::{ValueKey, ValueRow};
 
@@ -131,6 +132,15 @@ impl ScanQuery {
             let key = ValueKey { key, ..prefix };
             seen.push(Seen::Value { key, version });
         }
+        let span = Span {
+            after: self.cursor.clone().unwrap_or_default(),
+            through: cursor.clone(),
+        };
+        let keys = Vec::from_iter(entries.iter().filter_map(|entry| entry.key.as_ref()));
+        seen.push(Seen::List(SeenList::new(
+            Part::Values(self.prefix.clone(), span),
+            &keys,
+        )));
         json_of(&Page { entries, cursor })
     }
 }
@@ -140,8 +150,14 @@ pub(super) fn read_content(json: &str) -> Result<Read, Rejection> {
     Ok(Read::Content { collection, key })
 }
 
-/// Builds the JSON answer to a `content` request from the item's value and version.
-pub fn content(item: Option<(Bytes, String)>) -> String {
+/// Builds the JSON answer to a `content` request from the item's value and version, and records that version in `seen`.
+pub fn content(item: Option<(Bytes, String)>, collection: String, key: String, seen: &mut Vec<Seen>) -> String {
+    let version = item.as_ref().map(|(_, version)| version.clone());
+    seen.push(Seen::Content(SeenContent {
+        collection,
+        key,
+        version,
+    }));
     json_of(&item.map(|(value, version)| Entry::new(None, &value, version)))
 }
 
@@ -179,5 +195,7 @@ pub fn counters(
         let (owner, name, value) = (owner.to_owned(), name.clone(), *value);
         Seen::Counter(SeenCounter { owner, name, value })
     }));
+    let names = Vec::from_iter(counters.keys());
+    seen.push(Seen::List(SeenList::new(Part::Counters(owner.to_owned()), &names)));
     Ok(json_of(counters))
 }

@@ -834,6 +834,18 @@ fn payloads_become_the_bytes_that_the_module_expects() {
     for bytes in [&b""[..], b"[1", b"[1] 2", b"\"\xff\"", b"{a:1}", b"NaN"] {
         check(raw(bytes), PayloadCodec::Json, Err(BadPayload::NotJson));
     }
+    let long = "9".repeat(309);
+    for text in ["1e999", r#"{"x":[0,-1.8E+308]}"#, r#"["\\",2e308]"#, &long] {
+        check(text_of(text), PayloadCodec::Json, Err(BadPayload::InfiniteNumber));
+        check(
+            raw(text.as_bytes()),
+            PayloadCodec::Json,
+            Err(BadPayload::InfiniteNumber),
+        );
+    }
+    for text in ["1.7e308", "[1e-999,true]", r#"{"1e999":"\"1e999"}"#, &long[1..]] {
+        assert_eq!(text_of(text).into_bytes(PayloadCodec::Json).unwrap(), text);
+    }
     check(raw(b"\xff\x00"), PayloadCodec::Binary, Ok(b"\xff\x00"));
 }
 

@@ -76,7 +76,8 @@ struct Order {
 
 impl Match for Courier {
     fn manifest() -> Manifest {
-        Manifest::json("courier").players(1..=60).spectators(5).grace_ms(20_000)
+        let manifest = Manifest::json("courier").players(1..=60).spectators(5);
+        manifest.grace_ms(20_000).readable(&[COLLECTION])
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

@@ -135,7 +135,7 @@ async fn bans_and_scores_of_an_earlier_version_are_settled(place: &Place) {
     applied(&store, 2, &[submit("laps", CHEAT, 0)]).await;
     run(&store, "update sanctions set kind = 'ban'").await;
     assert_eq!(counted(&store, &laps).await, (3, 3));
-    let first = store.top_scores(&laps.ranking("", 0).unwrap(), 1).await.unwrap();
+    let first = first_page(&store, &laps.ranking("", 0).unwrap(), 1).await;
     assert_eq!((scores(&first), first.entries[0].rank), (vec![("ana", 60_000)], 1));
     assert_eq!(counted(&store, &laps).await, (2, 2));
 

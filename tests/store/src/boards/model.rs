@@ -180,11 +180,11 @@ async fn compare(store: &Store, board: &Board, model: &Model, random: &mut StdRn
     let (ranking, limit) = (board.ranking(bucket, back).unwrap(), random.random_range(2..7));
     let all = model.ranked(period, bucket, &OWNERS);
 
-    let mut page = store.top_scores(&ranking, limit).await.unwrap();
+    let mut page = first_page(store, &ranking, limit).await;
     let mut pages = Vec::new();
     while let Some(cursor) = page.cursor.take() {
         pages.push(lines(page));
-        page = store.next_scores(board, bucket, &cursor, limit).await.unwrap().unwrap();
+        page = next_page(store, board, bucket, &cursor, limit).await.unwrap();
     }
     pages.extend((!all.is_empty()).then(|| lines(page)));
     assert_eq!(pages, all.chunks(limit as usize).collect::<Vec<_>>());

@@ -8,11 +8,6 @@ use super::*;
 
 /// A game script that tells each joining player how many have joined, and asks the queue for one more player after every input.
 const SCRIPT: &str = r#"
-export const gates = {
-  ticket(ctx, { properties }) {
-    if (properties?.cheat) throw new Refusal("no cheats");
-  },
-};
 export const functions = { one: () => 1, two: () => 2 };
 export default class {
   static manifest = { name: "game", maxPlayers: 8 };
@@ -20,6 +15,14 @@ export default class {
   join(ctx, { seat }) { ctx.send(seat, { came: ++this.came }); }
   message(ctx) { ctx.openBackfill(1); }
 }"#;
+
+/// A deploy needs a queue for this.
+const GATE: &str = r#"
+export const gates = {
+  ticket(ctx, { properties }) {
+    if (properties?.cheat) throw new Refusal("no cheats");
+  },
+};"#;
 
 /// Runs the binary in the cluster's folder, against its first node, and returns all that it prints.
 async fn try_command(cluster: &TestCluster, line: &str) -> Result<String, String> {
@@ -45,12 +48,16 @@ async fn deploy(cluster: &TestCluster, settings: &str) -> String {
 }
 
 async fn try_deploy(cluster: &TestCluster, settings: &str) -> Result<String, String> {
-    if !cluster.dir().join("game.wasm").exists() {
-        std::fs::write(cluster.dir().join("match.js"), SCRIPT).unwrap();
-        command(cluster, "build match.js --no-compile --out game.wasm").await;
+    let (file, gate) = match settings.contains("[queues.") {
+        true => ("gated.wasm", GATE),
+        false => ("game.wasm", ""),
+    };
+    if !cluster.dir().join(file).exists() {
+        std::fs::write(cluster.dir().join("match.js"), [SCRIPT, gate].concat()).unwrap();
+        command(cluster, &format!("build match.js --no-compile --out {file}")).await;
     }
     std::fs::write(cluster.dir().join("world.toml"), settings).unwrap();
-    try_command(cluster, "deploy game.wasm --config world.toml --no-page").await
+    try_command(cluster, &format!("deploy {file} --config world.toml --no-page")).await
 }
 
 /// Connects `N` new guests, round-robin over the nodes.
@@ -251,7 +258,7 @@ async fn worlds_reads_and_the_right_to_create_follow_the_release_and_no_zone_end
     };
     let ana = cluster.node(1).guest(Encoding::Json).await;
     let first = "worlds.isle.zones.bay = 'game'\nreads.best = { module = 'game', function = 'one', cache = '1h' }\n";
-    deploy(&cluster, &format!("{first}modules.game.create = 'server'")).await;
+    deploy(&cluster, first).await;
     assert_eq!((enter("bay").await, read().await), (json!(1), (200, json!(1))));
     assert_eq!(
         refused(&ana, "match.create", json!({"module": "game"})).await,
@@ -261,7 +268,7 @@ async fn worlds_reads_and_the_right_to_create_follow_the_release_and_no_zone_end
 
     deploy(
         &cluster,
-        &(first.replace("'one'", "'two'") + "worlds.isle.zones.cave = 'game'"),
+        &(first.replace("'one'", "'two'") + "worlds.isle.zones.cave = 'game'\nmodules.game.create = 'clients'"),
     )
     .await;
     assert_eq!((enter("cave").await, read().await), (json!(1), (200, json!(2))));

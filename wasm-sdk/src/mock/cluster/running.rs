@@ -76,6 +76,7 @@ impl<'a> Runs<'a> {
             refusal_reason: None,
             sender_module: None,
             is_sync_due: false,
+            held: None,
         };
         let lines = Rc::new(RefCell::new(Vec::new()));
         let written = lines.clone();

@@ -47,7 +47,6 @@ export default class Arena implements Match<Types> {
     comeBack: true,
     joinsAwait: "start",
     durability: "replicated",
-    accepts: "namespace",
     failingPlayers: "remove",
     extra: { "for-modders": FOR_MODDERS },
   };

@@ -42,7 +42,6 @@ export default class Eights implements Match<Types> {
     // A phone that was locked for a moment keeps its seat.
     graceMs: 60_000,
     durability: "stored",
-    accepts: "namespace",
   };
   static schema = State;
   static inputs = Inputs;

@@ -45,7 +45,6 @@ export default class Football implements Match<Types> {
     maxPlayers: 8,
     joinsAwait: "start",
     durability: "replicated",
-    accepts: "namespace",
     failingPlayers: "remove",
   };
   static schema = State;

@@ -22,7 +22,6 @@ export default class Race implements Match<Types> {
     comeBack: true,
     joinsAwait: "start",
     durability: "replicated",
-    accepts: "namespace",
     failingPlayers: "remove",
   };
   static schema = State;

@@ -19,7 +19,6 @@ export default class Boxes implements Match<Types> {
     sleepAfterMs: 30_000,
     joinsAwait: "start",
     durability: "stored",
-    accepts: "namespace",
   };
   static schema = State;
   static inputs = Inputs;

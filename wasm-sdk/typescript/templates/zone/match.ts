@@ -38,9 +38,7 @@ export default class Zone implements Match<Types> {
   static manifest: Manifest = {
     name: "template-game",
     maxPlayers: 100,
-    quickPlay: false,
     durability: "stored",
-    accepts: "namespace",
     sleepAfterMs: 30_000,
   };
   static schema = State;

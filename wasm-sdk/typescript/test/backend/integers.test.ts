@@ -11,21 +11,21 @@ const exact = (json: string): unknown =>
 const firstWords = (lines: readonly string[]): string[] => lines.map((line) => line.split(",")[0]);
 
 const script = {
-  hooks: { rounded: (_, data) => data, exact: (ctx) => [ctx.body, exact(ctx.body)], plain: (ctx, data) => [ctx.body, data] },
+  hooks: { data: (_, data) => data, exact: (ctx) => [ctx.body, exact(ctx.body)], plain: (ctx, data) => [ctx.body, data] },
   functions: { ask: async (ctx) => JSON.parse((await ctx.http("store")).body) },
 } satisfies Script;
 
-test("a hook is warned of a rounded integer, unless it reads the body", () => {
+test("a hook gets the digits of an integer that a number would round", () => {
   const backend = new MockBackend(script);
   assertEqual(backend.call("exact", undefined, { body: ORDER }), [ORDER, { order: "9007199254740993" }]);
   assertEqual(backend.call("plain", undefined, { body: "a=1" }), ["a=1", "a=1"]);
   assertEqual(backend.call("plain", { a: 1 }), ['{"a":1}', { a: 1 }]);
+  const body = "[9007199254740993, -18446744073709551615, 9007199254740992, 1e300, 7]";
+  assertEqual(backend.call("data", undefined, { body }), ["9007199254740993", "-18446744073709551615", 2 ** 53, 1e300, 7]);
   assertEqual(backend.lines, []);
-  assertEqual(backend.call("rounded", undefined, { body: ORDER }), { order: 2 ** 53 });
-  assertEqual(firstWords(backend.lines), [WARNING]);
 });
 
-test("a script's own JSON.parse warns too", () => {
+test("a script's own JSON.parse warns", () => {
   const backend = new MockBackend(script);
   backend.endpoint("store", () => ({ body: ORDER }));
   backend.call("ask");

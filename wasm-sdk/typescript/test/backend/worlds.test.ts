@@ -62,14 +62,11 @@ test("each commit without a key counts, but a key that is undefined is a mistake
   assertThrows(() => run((ctx) => ctx.commit(undefined as never)), "the key of a commit must be a string");
 });
 
-test("a known key with other operations is logged, or refused if the commit is strict", () => {
+test("a known key with other operations is refused", () => {
   const { host, run } = playing();
-  for (const gold of [10, 10]) run((ctx, zone) => zone.pay(ctx.commit("buy", { strict: true }), gold));
-  assertEqual(host.node.lines, []);
-  run((ctx, zone) => zone.pay(ctx.commit("buy"), 20));
-  assert(host.node.lines[0]?.includes('"buy" was not applied'));
-  run((ctx, zone) => zone.pay(ctx.commit("buy", { strict: true }), 20));
-  assertEqual([host.game.events, host.backend.counter("ana", "gold")], [[NEW, REPEAT, REPEAT, "key_reused"], 10]);
+  for (const gold of [10, 10, 20]) run((ctx, zone) => zone.pay(ctx.commit("buy"), gold));
+  assert(host.node.lines[0]?.includes('the key "buy" was used before with other operations'));
+  assertEqual([host.game.events, host.backend.counter("ana", "gold")], [[NEW, REPEAT, "key_reused"], 10]);
 });
 
 test("lossy mail has its plain target and a mark", () => {

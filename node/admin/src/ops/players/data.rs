@@ -230,8 +230,8 @@ async fn write_and_warn(
 
 /// Stores or deletes a player's value, and returns its new version. An absent value has the empty version.
 async fn write(players: &Players, player: PlayerId, name: ValueName, value: Option<Bytes>) -> Result<String, Refusal> {
-    let (store, config) = (players.store(), players.context().config());
-    let module = Some(config.namespace(&name.module).to_owned()).filter(|module| !module.is_empty());
+    let store = players.store();
+    let module = Some(players.context().namespace(&name.module)).filter(|module| !module.is_empty());
     match &module {
         None => keys::check(&name.collection, &name.key)?,
         Some(module) => {

@@ -13,14 +13,28 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{Admission, HostPart, Lapsed};
 use rookery_runtime::wasm::Manifest;
 
+use crate::room::config::RoomConfig;
+
 /// How many of the most recently seated players are reported to the backup with each change.
 const NEWEST_MAX: usize = 32;
 
 /// Whether a player may take a seat.
-pub(super) fn admit(game: &Match, player: PlayerId, role: Role) -> Admission {
+pub(super) fn admit(game: &Match, config: &RoomConfig, player: PlayerId, role: Role) -> Admission {
     let part = game.part();
     let belongs = || game.module().manifest().comes_back() && lapse_of(part, player).is_some();
-    part.admit_as_if(part.is_joinable() || belongs(), player, role)
+    let is_joinable = part.is_joinable() && !is_stranger(part, config, player);
+    part.admit_as_if(is_joinable || belongs(), player, role)
+}
+
+/// Whether the match seats only the players that the matchmaker has sent, or that another match has.
+pub(in crate::room) fn is_matched(part: &HostPart, config: &RoomConfig) -> bool {
+    !part.start().invited.is_empty() && !config.is_of_open_queue
+}
+
+/// Whether the match is [matched](is_matched), and has neither been sent this player nor kept a seat for them.
+pub(super) fn is_stranger(part: &HostPart, config: &RoomConfig, player: PlayerId) -> bool {
+    let mut sent = part.start().invited.iter().chain(part.backfilled());
+    is_matched(part, config) && !sent.any(|invitee| invitee.player == player) && lapse_of(part, player).is_none()
 }
 
 /// Builds the occupant record for a join that takes a new seat. The player's team comes from their reservation, else from their last seat,

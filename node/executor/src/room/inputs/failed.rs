@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rookery_protocol::Seat;
 use rookery_protocol::peer::Item;
-use rookery_runtime::matches::event::{Event, Outcome, Record};
+use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::machine::Applied;
 use rookery_runtime::matches::part::HostPart;
 
 /// The reason in an [`Item::Failed`] for an input that the match logic did not get, because its player is slowed down.
@@ -17,6 +18,9 @@ pub const INPUT_SLOWED: &str = "slowed";
 
 /// The failure reason for a paced, unnumbered input that was dropped before its turn.
 pub const INPUT_DROPPED: &str = "dropped";
+
+/// The failure reason for an input that did not fit the module's schema.
+pub const INPUT_MISFIT: &str = "misfit";
 
 /// How many failed inputs are remembered per seat: as many as Rookery's clients have in flight. A gateway that is further behind is told
 /// that its input was applied.
@@ -26,8 +30,8 @@ const PER_SEAT_MAX: usize = 128;
 pub(in crate::room) struct FailedInputs(BTreeMap<Seat, VecDeque<(u64, &'static str)>>);
 
 impl FailedInputs {
-    pub(in crate::room) fn note(&mut self, record: &Record, part: &HostPart) {
-        let Some(((seat, n @ 1..), reason)) = failure_of(record) else {
+    pub(in crate::room) fn note(&mut self, applied: &Applied, part: &HostPart) {
+        let Some(((seat, n @ 1..), reason)) = failure_of(applied) else {
             return;
         };
         if !self.0.contains_key(&seat) {
@@ -61,10 +65,11 @@ impl FailedInputs {
 }
 
 /// If an event consumed an input without effect, returns the input's seat and number, and the reason.
-pub(super) fn failure_of(record: &Record) -> Option<((Seat, u64), &'static str)> {
-    match (&record.event, record.outcome) {
+pub(super) fn failure_of(applied: &Applied) -> Option<((Seat, u64), &'static str)> {
+    match (&applied.record.event, applied.record.outcome) {
         (event, Outcome::Trapped(kind)) => Some((event.input()?, kind.as_str())),
         (Event::Amend(amendment), Outcome::Applied) => Some((amendment.skipped_input?, INPUT_SLOWED)),
+        (event, Outcome::Applied) if applied.is_misfit => Some((event.input()?, INPUT_MISFIT)),
         _ => None,
     }
 }

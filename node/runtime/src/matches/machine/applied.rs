@@ -53,6 +53,8 @@ pub struct Applied {
     pub log: Vec<(LogLevel, String)>,
     /// The errors and warnings of this event, apart from a failed call.
     pub trouble: Vec<Occurrence>,
+    /// Whether the guest has dropped an input, because that did not fit its schema.
+    pub is_misfit: bool,
 }
 
 impl Applied {
@@ -71,6 +73,7 @@ impl Applied {
         self.saved = None;
         self.log.clear();
         self.trouble.clear();
+        self.is_misfit = false;
     }
 
     /// The checksum of all results of the event, as the journal stores it.

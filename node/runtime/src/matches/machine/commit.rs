@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rookery_protocol::output::{Audience, Body, Output};
+use rookery_protocol::trouble::TroubleKind;
 
 use super::events::CallResult;
 use super::{Applied, Ending, GivenUp, Match, State};
@@ -74,6 +75,7 @@ impl Match {
         applied.follow_ups.append(&mut host.call.follow_ups);
         applied.log.append(&mut host.call.log);
         applied.trouble.append(&mut host.call.trouble);
+        applied.is_misfit = applied.trouble.iter().any(|it| it.kind == TroubleKind::InputMisfit);
         if let Some(outcome) = host.call.finished.take() {
             host.part.finishing.get_or_insert(Finishing::Finished { outcome });
         }

@@ -41,9 +41,11 @@ impl Match {
         if self.state == State::Running {
             self.state = State::Failed;
         }
+        self.host().call.is_last = true;
         let called = self.call_signal(topic);
         let host = self.host();
         let call = &mut host.call;
+        call.is_last = false;
         let asked = call.effects.len();
         call.effects.retain(|effect| !matches!(effect, Effect::Transfer { .. }));
         let refused = call.follow_ups.drain(..);

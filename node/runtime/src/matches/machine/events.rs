@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rookery_protocol::Seat;
 use rookery_protocol::output::{Attachment, Body, Output};
+use rookery_protocol::trouble::TroubleKind;
 
 use super::{CallMode, Match, State};
 use crate::matches::effect::{Effect, EffectId};
@@ -11,7 +12,7 @@ use crate::matches::event::{EndReason, Entry, Event, Topic};
 use crate::matches::part::StartRecord;
 use crate::matches::refusal;
 use crate::wasm::Failure;
-use crate::wasm::host::bindings;
+use crate::wasm::host::{HostState, bindings};
 
 /// The longest text of a refusal that is passed on to a player.
 const REASON_BYTES_MAX: usize = 1_024;
@@ -172,7 +173,7 @@ impl Match {
         {
             return self.call_last(topic);
         }
-        let part = &mut self.host().part;
+        let HostState { part, call, .. } = self.host();
         let done = match event {
             Event::Addressed { effect, to } => part.post(*effect, *to),
             Event::Settled { effect } => {
@@ -180,8 +181,19 @@ impl Match {
                 part.settle(*effect).is_some()
             }
             Event::Answer {
-                effect: Some(effect), ..
-            } => part.settle(*effect).is_some(),
+                effect: Some(effect),
+                outcome,
+                ..
+            } => {
+                let settled = part.settle(*effect);
+                if let (Some(effect), Err(error)) = (&settled, outcome)
+                    && effect.outlives_match()
+                {
+                    let line = format!("a write or a mail failed after the match's end: {error}");
+                    call.warn(TroubleKind::RequestFailed, line);
+                }
+                settled.is_some()
+            }
             _ => false,
         };
         if done { CallResult::Done } else { CallResult::Stale }

@@ -60,6 +60,11 @@ pub(crate) struct Call {
     pub(crate) returning: Option<(Seat, Vec<Bytes>)>,
     /// The payload size of the outbox, with the effects of this call. Calculated on first use.
     pub(super) outbox_bytes: Option<usize>,
+    /// The requests of this call that found the outbox full and are made after all if it finishes the match, each with the index of its
+    /// answer in `follow_ups`.
+    pub(super) put_off: Vec<(usize, Effect)>,
+    /// Whether this is the call `match.ending`.
+    pub(crate) is_last: bool,
     /// For tests: aborts the next guest call at the host call with this number.
     #[cfg(test)]
     pub(crate) abort_at: Option<u32>,
@@ -108,6 +113,8 @@ impl Call {
             is_written: None,
             returning: None,
             outbox_bytes: None,
+            put_off: Vec::new(),
+            is_last: false,
             #[cfg(test)]
             abort_at: None,
             host_works_first: true,
@@ -129,6 +136,7 @@ impl Call {
         self.cpu_from = (!self.host_works_first).then(|| thread_cpu_time_at_most(now));
         self.logged_at = 0;
         self.outbox_bytes = None;
+        self.put_off.clear();
         self.host_calls = 0;
         self.bytes = 0;
         self.log_lines = 0;

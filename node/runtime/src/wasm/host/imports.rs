@@ -160,6 +160,7 @@ impl bindings::rookery::game::room::Host for HostState {
         self.charge(outcome.len())?;
         self.check_payload("the outcome", &outcome)?;
         self.call.finished.get_or_insert_with(|| outcome.into());
+        self.make_put_off();
         Ok(())
     }
 }

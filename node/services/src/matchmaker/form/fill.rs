@@ -102,6 +102,8 @@ struct Roster<'a> {
     /// The lowest and highest skill among the match's players.
     skills: Option<(f64, f64)>,
     teams: Vec<usize>,
+    /// The sum of the skills in each team.
+    sums: Vec<f64>,
     team_max: usize,
     players: Vec<PlayerId>,
     tickets: Vec<(Properties, Query)>,
@@ -125,9 +127,13 @@ impl<'a> Roster<'a> {
             own.map(Option::unwrap_or_default)
         });
         let mut teams = vec![0; rules.teams.max(1)];
-        for team in vacancy.members.iter().filter_map(|member| member.team) {
-            if let Some(size) = teams.get_mut(team as usize) {
-                *size += 1;
+        let mut sums = vec![0.0; teams.len()];
+        for member in &vacancy.members {
+            if let Some(team) = member.team.map(|team| team as usize).filter(|team| *team < sums.len()) {
+                let rated = rules.skill.as_ref().zip(member.ticket.as_ref());
+                let skill = rated.and_then(|(skill, (own, _))| Properties::read_stored(own).number(&skill.property));
+                teams[team] += 1;
+                sums[team] += skill.unwrap_or_default();
             }
         }
         let (seats, first) = (vacancy.seats as usize, vacancy.first.as_ref());
@@ -144,6 +150,7 @@ impl<'a> Roster<'a> {
                 .party_max()
                 .max((teams.iter().sum::<usize>() + seats).div_ceil(teams.len())),
             teams,
+            sums,
             players: vacancy.players().collect(),
             tickets,
             sent: Vec::new(),
@@ -151,13 +158,17 @@ impl<'a> Roster<'a> {
     }
 
     /// Returns the smallest team if the group passes the cheap checks: free seats, skill and `match_on` values. It does not compare the
-    /// group with each player.
+    /// group with each player. Of equally small teams a strong group gets the weakest, and a weak one the strongest.
     fn team_for(&self, group: &Group) -> Option<u32> {
         let size = group.members.len();
         if size > self.seats || !self.has_skill_of(group) || !self.has_key_of(group) {
             return None;
         }
-        let (team, has) = self.teams.iter().enumerate().min_by_key(|(_, has)| **has)?;
+        let lead = group.skill - self.sums.iter().sum::<f64>() / self.teams.iter().sum::<usize>().max(1) as f64;
+        let teams = self.teams.iter().enumerate();
+        let (team, has) = teams.min_by(|(a, of_a), (b, of_b)| {
+            (of_a.cmp(of_b)).then((self.sums[*a] * lead).total_cmp(&(self.sums[*b] * lead)))
+        })?;
         (has + size <= self.team_max).then_some(team as u32)
     }
 
@@ -196,6 +207,7 @@ impl<'a> Roster<'a> {
     fn add(&mut self, group: &Group, team: u32) {
         self.seats -= group.members.len();
         self.teams[team as usize] += group.members.len();
+        self.sums[team as usize] += group.skill * group.members.len() as f64;
         self.key.get_or_insert_with(|| group.key.clone());
         self.skills = Some(widened(self.skills, group.skill));
         self.players.extend(self.conditions.players_of(&group.members));

@@ -58,6 +58,25 @@ fn places(formed: &[Formed]) -> Vec<Vec<usize>> {
 }
 
 #[test]
+fn teams_are_even_in_skill_and_keep_their_parties() {
+    let rules = Rules {
+        skill: by_skill(1_000.0, 0.0).skill,
+        ..rules(4, 4, 2)
+    };
+    let teams = |pool: &[Waiting]| {
+        let mut members = form(&rules, pool).remove(0).members;
+        members.sort_unstable();
+        Vec::from_iter(members.iter().map(|(_, team)| *team))
+    };
+    let mut pool = [(1, 1_600), (2, 1_400), (3, 1_810), (4, 1_290)].map(|(no, skill)| skilled(no, 0, skill));
+    assert_eq!(teams(&pool), [0, 0, 1, 1]);
+    for member in [0, 2] {
+        pool[member] = with_party(7, 2, pool[member].clone());
+    }
+    assert_eq!(teams(&pool), [0, 1, 0, 1]);
+}
+
+#[test]
 fn the_oldest_two_meet_first() {
     let pool = [
         waiting(3, 10, "{}", "{}"),
