@@ -21,7 +21,7 @@ const [project, checks] = [join(work, "project"), join(import.meta.dirname, "che
 /** One player's simulated browser, which launches probes (the client programs that the shared test cases drive). */
 class Browser {
   keepsLoneSurrogates = false;
-  /** @type {"" | "blocked" | "full"} What is wrong with the storage of the next tab. */
+  /** @type {"" | "blocked" | "full" | "portal"} What is wrong with the storage of the next tab. */
   fault = "";
   /** @type {string | undefined} The files of the tab that has written to IndexedDB last. */
   files;
@@ -109,6 +109,16 @@ const cases = {
     await Promise.race(signIns).finally(() => release(undefined));
     await Promise.all(signIns);
     assert.equal(await both[0].online(), await both[1].online());
+  },
+
+  async "a portal's storage gets only the guest"(scene, browser) {
+    browser.fault = "portal";
+    const { probe, player } = await scene.guest();
+    await probe.do("register", scene.login);
+    assert.notEqual(await probe.online(), player);
+    const next = await scene.probe();
+    assert.equal(await next.do("resume"), true);
+    assert.equal(await next.online(), player);
   },
 
   async "a blocked storage leaves the account in the file"(scene, browser) {

@@ -366,52 +366,55 @@ mod faults {
         marks: Vec<bool>,
     }
 
-    game!(0, |state, _ctx, input| if input == "rows" {
+    game!(10, |state, _ctx, input| if input == "rows" {
         state.marks = vec![true; 70_000];
     } else {
-        let look = Look {
-            name: "x".repeat(2 << 20),
-            angle: f64::NAN,
+        let (x, angle) = if input == "fine" { (1.0, 0.0) } else { (1e30, f64::NAN) };
+        let car = |x, name: &str, angle| {
+            let name = name.into();
+            let look = Look { name, angle };
+            Car { x, look }
         };
-        state.cars = [1, 2, u64::MAX]
-            .map(|key| {
-                (
-                    key,
-                    Car {
-                        x: 1e30,
-                        look: look.clone(),
-                    },
-                )
-            })
-            .into();
-        (state.count, state.id) = (u32::MAX, u64::MAX);
+        let long = "x".repeat(2 << 20);
+        state.cars = [
+            (1, car(x, "", angle)),
+            (2, car(2.0, &long, 0.0)),
+            (u64::MAX, car(0.0, "", 0.0)),
+        ]
+        .into();
+        (state.count, state.id) = if input == "fine" { (7, 8) } else { (u32::MAX, u64::MAX) };
     });
 
     #[test]
-    fn a_value_that_does_not_fit_is_replaced_and_its_path_logged_once() {
+    fn a_value_that_does_not_fit_reaches_no_client_and_its_path_is_logged_once() {
         let mut host = mock::Host::<Game>::start(json!(null)).unwrap();
         let ana = host.join("ana").unwrap();
-        (0..3).for_each(|_| host.message(ana, json!("values")));
-        let car = json!({ "x": f64::from(i32::MAX) / 16.0, "look": { "name": "", "angle": 0.0 } });
-        let state =
-            json!({ "cars": { "1": car, "2": car }, "count": i32::MAX, "id": 2f64.powi(53) - 1.0, "marks": [] });
-        assert_eq!(host.view(ana), state);
-        let paths: Vec<_> = host
-            .log()
-            .iter()
-            .map(|(_, line)| line.split(' ').next().unwrap())
-            .collect();
+        for input in ["fine", "wrong", "wrong"] {
+            host.message(ana, json!(input));
+            host.tick();
+        }
+        let car = json!({ "x": 2.0, "look": { "name": "", "angle": 0.0 } });
         assert_eq!(
-            paths,
-            [
-                "state.cars.x",
-                "state.cars.look.name",
-                "state.cars.look.angle",
-                "state.cars",
-                "state.count",
-                "state.id"
-            ]
+            host.view(ana),
+            json!({ "cars": { "2": car }, "count": 7, "id": 8.0, "marks": [] })
         );
+        let paths = Vec::from_iter(host.log().iter().map(|(_, line)| line.split(' ').next().unwrap()));
+        assert_eq!(
+            paths.join(" "),
+            "state.cars.look.name state.cars state.cars.x state.cars.look.angle state.count state.id"
+        );
+    }
+
+    mod without_ticks {
+        use super::*;
+
+        game!(0, |state, _ctx, _input| state.count = 3_000_000_000);
+
+        #[test]
+        #[should_panic = "state.count does not fit a signed integer of 32 bits"]
+        fn a_number_that_does_not_fit_fails_the_call() {
+            with::<Game>(json!(State::default())).message(Seat(1), json!(null));
+        }
     }
 
     #[test]
@@ -419,6 +422,7 @@ mod faults {
         let mut host = mock::Host::<Game>::start(json!(null)).unwrap();
         let ana = host.join("ana").unwrap();
         host.message(ana, json!("rows"));
+        host.tick();
         assert!(
             matches!(host.log(), [(Level::Warn, line)] if line.starts_with("state.marks")),
             "{:?}",
@@ -432,7 +436,7 @@ mod faults {
         car.step(|car| (car.x, car.look.angle) = (-1.03, -1.5));
         assert_eq!((car.x, car.look.angle), (-1.0, 1.5 * std::f64::consts::PI));
         car.step(|car| car.x = f32::NAN);
-        assert_eq!(car.x, 0.0);
+        assert!(car.x.is_nan(), "it stays for the next sync to report");
     }
 }
 
@@ -553,7 +557,8 @@ mod wrong_sight {
         viewers: Viewers,
     }
 
-    game!(0, |state, ctx, input| {
+    game!(10, |state, ctx, input| {
+        ctx.sync();
         let value: f32 = input[1].as_str().unwrap().parse().unwrap();
         match input[0].as_str().unwrap() {
             "car" => state.cars.get_mut(&Seat(1)).unwrap().x = value,
@@ -566,12 +571,14 @@ mod wrong_sight {
     fn playing() -> mock::Host<Game> {
         let max = i32::MAX;
         let car = |team: u32| json!({ "orders": [7], "team": team, "x": 0, "y": 0 });
-        with(json!({
+        let mut host = with(json!({
             "plans": { "a": { "steps": ["hush"], "team": u32::MAX }, "b": { "steps": ["go"], "note": 0.5, "team": max } },
-            "cars": { "1": car(u32::MAX), "2": car(max as u32) },
+            "cars": { "1": car(0), "2": car(max as u32), "3": car(u32::MAX) },
             "coins": { "1": { "x": 0, "y": 0, "marks": [5] } },
             "viewers": { "1": { "groups": [max.to_string()], "y": 0 } },
-        }))
+        }));
+        host.tick();
+        host
     }
 
     #[test]
@@ -583,8 +590,8 @@ mod wrong_sight {
             json!({ "b": { "steps": ["go"], "note": 0.5, "team": i32::MAX } })
         );
         assert_eq!(
-            [&view["cars"]["1"]["orders"], &view["cars"]["2"]["orders"]],
-            [&json!([]), &json!([7])]
+            [&view["cars"]["3"], &view["cars"]["2"]["orders"]],
+            [&json!(null), &json!([7])]
         );
         let line = &host.log()[0].1;
         assert!(

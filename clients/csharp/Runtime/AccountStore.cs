@@ -20,6 +20,8 @@ namespace Rookery
         // What the store does not have.
         private (Identity? Account, Identity? Guest)? held;
         private bool wasRead;
+        // What the store had when it was last read or written.
+        private string? lastText;
         // Why the store could not be read at first. It may hold a guest, so this client never writes to it.
         private Exception? unreadable;
 
@@ -91,7 +93,7 @@ namespace Rookery
             }
             catch (Exception)
             {
-                // A store that is damaged or cannot be read has no account.
+                // A store that is damaged has no account.
                 return (null, null);
             }
         }
@@ -99,21 +101,21 @@ namespace Rookery
         private string? LoadText()
         {
             if (unreadable != null) return null;
-            string? text = null;
             try
             {
-                text = store?.Load(key);
+                lastText = store?.Load(key);
             }
             catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException or KeyNotFoundException)
             {
                 // Nothing has been stored yet.
+                lastText = null;
             }
-            catch (Exception error) when (!wasRead)
+            catch (Exception error)
             {
-                unreadable = error;
+                if (!wasRead) unreadable = error;
             }
             wasRead = true;
-            return text;
+            return lastText;
         }
 
         private Exception? Save(Identity? account, Identity? guest)
@@ -121,7 +123,9 @@ namespace Rookery
             try
             {
                 var item = (account ?? guest)?.ToJson();
-                store?.Save(key, (account is null || guest is null ? item : item!.With("aside", guest.ToJson()))?.ToString());
+                var text = (account is null || guest is null ? item : item!.With("aside", guest.ToJson()))?.ToString();
+                store?.Save(key, text);
+                lastText = text;
                 return null;
             }
             catch (Exception error)

@@ -15,11 +15,13 @@ namespace Rookery.Unity
     public sealed class PlayerPrefsTokenStore : ITokenStore
     {
 #if UNITY_WEBGL && !UNITY_EDITOR
-        /// <inheritdoc/>
-        public string? Load(string key) => BrowserTokens.Load(key);
+        private readonly BrowserTokens browser = new BrowserTokens();
 
         /// <inheritdoc/>
-        public void Save(string key, string? value) => BrowserTokens.Save(key, value);
+        public string? Load(string key) => browser.Load(key);
+
+        /// <inheritdoc/>
+        public void Save(string key, string? value) => browser.Save(key, value);
 #else
         /// <inheritdoc/>
         public string? Load(string key) => PlayerPrefs.HasKey(key) ? PlayerPrefs.GetString(key) : null;

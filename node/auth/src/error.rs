@@ -49,7 +49,7 @@ pub enum AuthError {
     NoIssuerKeys,
     /// The external issuer's token is not for this game, a sign-in provider has refused or cannot be asked, or a link conflicts.
     #[error(transparent)]
-    Linking(Refusal),
+    Refused(Refusal),
     /// A gate of the game has refused or did not answer, the player's quota is used up, or the password hashing queue is full.
     #[error(transparent)]
     Gate(#[from] Refusal),
@@ -63,7 +63,7 @@ impl AuthError {
             Self::TooLarge { .. } => ErrorCode::TooLarge,
             Self::Token(_) | Self::WrongCredentials => ErrorCode::Unauthenticated,
             Self::Forbidden(_) => ErrorCode::Forbidden,
-            Self::Gate(refusal) | Self::Banned(refusal) | Self::Linking(refusal) => return refusal.clone(),
+            Self::Gate(refusal) | Self::Banned(refusal) | Self::Refused(refusal) => return refusal.clone(),
             Self::NameTaken => ErrorCode::NameTaken,
             Self::NoIssuerKeys => ErrorCode::Unavailable,
             Self::RateLimited { retry } => {

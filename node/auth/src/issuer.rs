@@ -138,7 +138,7 @@ impl Issuer {
             if so_far.is_power_of_two() {
                 tracing::warn!(problem = message, so_far, "a token of the issuer is refused");
             }
-            AuthError::Linking(Refusal::new(ErrorCode::Unauthenticated, message).with("reason", reason))
+            AuthError::Refused(Refusal::new(ErrorCode::Unauthenticated, message).with("reason", reason))
         })
     }
 

@@ -149,7 +149,7 @@ impl Providers {
             }
         };
         self.metrics.provider_check(provider.service.kind, outcome);
-        verified.map_err(|failure| AuthError::Linking(failure.refusal().with("provider", name)))
+        verified.map_err(|failure| AuthError::Refused(failure.refusal().with("provider", name)))
     }
 
     fn find(&self, name: &str) -> Result<&Arc<Provider>, AuthError> {
@@ -203,7 +203,7 @@ impl Provider {
 /// Builds the error for an unknown provider. `names` are the configured ones, which the error lists.
 pub(crate) fn unknown(names: Vec<String>) -> AuthError {
     let refusal = Refusal::new(ErrorCode::ProviderUnknown, "this server has no such sign-in provider");
-    AuthError::Linking(refusal.with("providers", names))
+    AuthError::Refused(refusal.with("providers", names))
 }
 
 #[cfg(test)]

@@ -36,6 +36,7 @@ impl<'a> Line<'a> {
         let (value, rest) = text[1..].split_once(mark)?;
         let comment = match rest.trim_start() {
             "" => Comment::None,
+            _ if rest.starts_with('#') => return None,
             rest if rest.starts_with('#') && !rest.contains('\n') => Comment::Clear,
             _ => return None,
         };
@@ -108,6 +109,10 @@ pub(super) fn value_of<'a>(key: &str, text: &'a str) -> Result<&'a str, String> 
              to the plain path, or name it by --data-dir {STEP}"
             ))
         }
+        // Some headers need them, as in `Clear-Site-Data: "cache"`.
+        (["node", "page_headers", ..], _) if line.is_quoted && trimmed(text).starts_with('"') => Err(format!(
+            "has quotation marks, which may or may not belong to the header: remove them, or set {key} in the configuration file {STEP}"
+        )),
         // Parameters are JSON, in which `"12"` is not `12`.
         _ if line.is_quoted && words.contains(&"params") && trimmed(text).starts_with('"') => {
             Ok(&trimmed(text)[..line.value.len() + 2])
@@ -125,7 +130,8 @@ pub(super) fn is_secret(key: &str) -> bool {
 
 /// Whether a key lies in a table whose keys and values the game defines freely.
 pub(super) fn is_free_form(key: &str) -> bool {
-    key.split('.').any(|word| matches!(word, "params" | "headers"))
+    key.split('.')
+        .any(|word| matches!(word, "params" | "headers" | "page_headers"))
 }
 
 fn is_folder(text: &str) -> bool {
@@ -146,6 +152,7 @@ mod tests {
             ("node.region", "  # not yet", ""),
             ("node.region", "# not yet", ""),
             ("node.zone", "rack#1", "rack#1"),
+            ("node.zone", "\"a\"#b", "\"a\"#b"),
             ("node.zone", "\"rack #1\"", "rack #1"),
             ("node.data_dir", "\"/no/such game\" # data", "/no/such game"),
             ("cluster.name", "prod # live", "prod"),
@@ -171,6 +178,11 @@ mod tests {
         std::fs::create_dir(&kept).unwrap();
         for (key, text, cause) in [
             ("node.zone", "hunter #1", "put the value in quotation marks"),
+            (
+                "node.page_headers.clear_site_data",
+                "\"hunter\"",
+                "belong to the header",
+            ),
             ("cluster.seeds", "hunter:1 # one\nb:1", "may begin a comment"),
             ("ops.token", "hunter # 2", "put the value in quotation marks"),
             ("hooks.paid.secret", " # hunter", "may begin a comment"),

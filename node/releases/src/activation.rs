@@ -151,8 +151,11 @@ impl Deployer {
                 self.check_needs(&candidate.settings)?;
                 self.complete(candidate).await?
             }
-            // A retained release keeps its chunks.
-            Order::RollBack { .. } => BTreeSet::new(),
+            Order::RollBack { .. } => {
+                outcome.warnings = self.left_behind(&release.settings).await?;
+                // A retained release keeps its chunks.
+                BTreeSet::new()
+            }
         };
         let mut signatures = signatures_of(&row).map(|all| all.modules).unwrap_or_default();
         let (mut modules, mut seats) = (Vec::new(), BTreeMap::new());

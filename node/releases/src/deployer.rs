@@ -125,7 +125,7 @@ impl Deployer {
     }
 
     /// A sentence for each published module that these settings would move out of a namespace that has data.
-    async fn left_behind(&self, settings: &GameSettings) -> Result<Vec<String>, Refusal> {
+    pub(crate) async fn left_behind(&self, settings: &GameSettings) -> Result<Vec<String>, Refusal> {
         let (old, new) = (
             self.context.game_settings(),
             settings.clone().under(self.context.config()),

@@ -137,10 +137,17 @@ impl Releases {
                 apply(&GameSettings::default());
                 gauge.set(0);
             }
-            // The node keeps the settings that it has. The release's modules may still run here, so they stay guarded.
+            // The node keeps the settings that it has. The release's modules may still run here, so they stay guarded, and a node that has
+            // just started must know where their data is, and that there are gates.
             Some(Err(refusal)) => {
                 tracing::error!(why = ?refusal.message, "the active release is refused");
-                apply(&context.game_settings());
+                let mut settings = GameSettings::clone(&context.game_settings());
+                let manifest = catalog.active().and_then(|entry| entry.manifest.as_ref());
+                if let Some(Ok(mut refused)) = manifest.map(|manifest| GameSettings::parse(&manifest.settings)) {
+                    refused.namespaces.append(&mut settings.namespaces);
+                    (settings.namespaces, settings.gates) = (refused.namespaces, settings.gates.or(refused.gates));
+                }
+                apply(&settings);
                 gauge.set(-1);
             }
             Some(Ok(release)) => {

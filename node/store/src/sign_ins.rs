@@ -74,6 +74,11 @@ const READ: Sql = Sql {
     ),
 };
 
+const OF_GUEST: Sql = Sql::both(concat!(
+    "select t.family from refresh_tokens t where t.family = $1 and ",
+    is_of_guest!("t")
+));
+
 const REPLACE: Sql = Sql::both(
     "update refresh_tokens set previous = $3, hash = $4, rotated_at = (select now_ms from clock) - $5,
          expires_at = case when expires_at > (select now_ms from clock) + $6 then expires_at else (select now_ms from clock) + $6 end
@@ -88,6 +93,11 @@ impl Store {
         let families = Arg::list(families.iter().filter(|family| is_storable(family)));
         let rows = self.read("read_player", &READ, vec![families]).await?;
         rows.iter().map(sign_in_row).collect()
+    }
+
+    /// Whether this is the sign-in with which a guest was made, and their client's only way to the account.
+    pub async fn is_sign_in_of_guest(&self, family: &str) -> Result<bool, StoreError> {
+        Ok(!self.read("read_player", &OF_GUEST, args![family]).await?.is_empty())
     }
 
     /// Replaces a refresh token. False if the sign-in has another one by now, or is over.

@@ -170,7 +170,10 @@ impl CommitKey {
         // A store's hook and the buyer's own call may bring the same receipt, which shows by their operations.
         let is_own = first.player == self.caller;
         if !is_own && self.caller.is_some() && (first.player.is_some() || same_ops.is_none()) {
-            return reused(format_args!("the key of once was used by another player"));
+            let who = first.player.map_or("the server", |_| "another player");
+            return reused(format_args!(
+                "the key of once was used by {who}: it counts for all players together, unless it contains the player's id"
+            ));
         }
         if same_ops == Some(false) && same_call != Some(true) {
             return reused(format_args!("the key of once was used before with other operations"));

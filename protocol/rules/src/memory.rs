@@ -1,7 +1,7 @@
 //! An in-memory backend of one namespace, for the mock hosts. It answers requests and applies commits like a node with the default
 //! configuration, and holds the jobs and schedules. It runs no module, and its clock advances only when the caller advances it.
 //!
-//! Unlike a node, it accepts any name as a player, and keeps for ever all answers, periods, notifications, and keys without a lifetime.
+//! Unlike a node, it accepts any name as a player, and keeps for ever all periods, notifications, and keys without a lifetime.
 
 mod players;
 mod queue;
@@ -29,6 +29,9 @@ const NAMESPACE: &str = "mock";
 
 const FOR_EVER: u64 = u64::MAX;
 
+/// How long a lasting key of `once` keeps its answer: the default of `backend.keys_for`.
+const ANSWER_MS: u64 = 90 * 86_400_000;
+
 /// The in-memory backend of one namespace, used by the mock hosts.
 #[derive(Debug, Default)]
 pub struct Memory {
@@ -39,8 +42,8 @@ pub struct Memory {
     subjects: Subjects,
     /// Shared content with its version, by collection and key.
     content: BTreeMap<(String, String), (Bytes, String)>,
-    /// When each key of `once` that names a lifetime is free again.
-    free_at_ms: BTreeMap<(String, String), u64>,
+    /// When each key of `once` expires, and whether it is then free again. Otherwise it loses only its answer.
+    expiries: BTreeMap<(String, String), (u64, bool)>,
     players: Players,
     serial: u64,
     /// The number of commits that matches have requested so far.
@@ -274,8 +277,11 @@ impl Memory {
 
     fn apply(&mut self, commit: &Commit) -> Committed {
         let now_ms = self.queue.now_ms();
-        for (name, _) in self.free_at_ms.extract_if(.., |_, at_ms| *at_ms <= now_ms) {
-            self.subjects.used.remove(&name);
+        for (name, (_, is_brief)) in self.expiries.extract_if(.., |_, (at_ms, _)| *at_ms <= now_ms) {
+            if let Some(used) = self.subjects.used.remove(&name).filter(|_| !is_brief) {
+                let receipt = Receipt::Data("null".into());
+                self.subjects.used.insert(name, Used { receipt, ..used });
+            }
         }
         self.subjects.social.graph.now_ms = now_ms;
         for board in self.subjects.scores.boards.values_mut() {
@@ -286,8 +292,10 @@ impl Memory {
         if !matches!(committed, Committed::Applied(_)) {
             return committed;
         }
-        let brief = commit.key_names().zip(&commit.keys).filter(|(_, key)| key.is_brief);
-        (self.free_at_ms).extend(brief.map(|(name, key)| (name, now_ms + key.keep_ms)));
+        for (name, key) in commit.key_names().zip(&commit.keys).filter(|(_, key)| key.is_once()) {
+            let for_ms = if key.is_brief { key.keep_ms } else { ANSWER_MS };
+            self.expiries.insert(name, (now_ms + for_ms, key.is_brief));
+        }
         for op in &commit.ops {
             let Op::Enqueue(job) = op else { continue };
             match &job.target {

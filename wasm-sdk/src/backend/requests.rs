@@ -195,7 +195,7 @@ impl Http {
     /// Sets a value as the body, with the content type of JSON.
     ///
     /// # Panics
-    /// As [`Context::finish_json`](crate::Context::send_json).
+    /// As [`Context::finish_json`](crate::Context::finish_json).
     pub fn json<T: Serialize + ?Sized>(mut self, value: &T) -> Self {
         self.request.set("json", value);
         self
@@ -220,7 +220,7 @@ impl NewMatch {
     /// Sets the parameters, which the match gets as JSON.
     ///
     /// # Panics
-    /// As [`Context::finish_json`](crate::Context::send_json).
+    /// As [`Context::finish_json`](crate::Context::finish_json).
     pub fn params<T: Serialize + ?Sized>(self, params: &T) -> Self {
         Self(self.0.with("params", params))
     }

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use rookery_rules::boards::Definition;
 use rookery_rules::commit::{BadEnd, Receipt};
 use rookery_rules::jobs::{Enqueue, JobTarget};
-use rookery_rules::memory::{self, Failure, Memory};
+use rookery_rules::memory::{self, Failure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -50,6 +50,18 @@ impl Layout {
         })
     }
 
+    /// Gives a number in the root's row the value that it had in the packing before, or else 0.
+    pub(super) fn keep_last(&self, packer: &mut Packer, field: usize) {
+        let root = &self.tables[0];
+        let place = |bytes: &[u8]| root.columns_end(bytes, 4, field)..root.columns_end(bytes, 4, field + 1);
+        let (last, bytes) = (&packer.last_root, &mut packer.tables[0].buffer);
+        let to = place(bytes);
+        match last.count {
+            0 => bytes[to].fill(0),
+            _ => bytes[to].copy_from_slice(&last.buffer[place(&last.buffer)]),
+        }
+    }
+
     /// Removes the hidden rows from the tables that were packed.
     #[cold]
     pub(super) fn hide(&self, packer: &mut Packer) {
@@ -63,7 +75,7 @@ impl Layout {
             let (bytes, mut from) = (&mut rows.buffer, 4);
             (rows.len, rows.count) = (4, 0);
             for (hides, position) in &mut own {
-                let end = table.row_end(bytes, from);
+                let end = table.columns_end(bytes, from, table.columns.len());
                 match table.parent {
                     None => {}
                     Some(0) => *hides |= fates[0][0].0,
@@ -103,7 +115,8 @@ impl Table {
         self.parent == Some(0) && self.key == "seat" && !self.is_viewers
     }
 
-    fn row_end(&self, bytes: &[u8], start: usize) -> usize {
+    /// Where the first `count` columns end in the row that begins at `start`.
+    fn columns_end(&self, bytes: &[u8], start: usize, count: usize) -> usize {
         let after = |at: usize, kind: &str| match kind {
             "none" => at,
             "text" | "bytes" => at + 4 + word(bytes, at),
@@ -111,7 +124,7 @@ impl Table {
             _ => at + 4,
         };
         let key = start + 4 * usize::from(self.parent > Some(0));
-        (self.columns.iter()).fold(after(key, self.key), |at, column| {
+        (self.columns[..count].iter()).fold(after(key, self.key), |at, column| {
             after(at + 4 * usize::from(column.is_optional), column.kind())
         })
     }

@@ -99,6 +99,8 @@ pub struct Packer {
     /// The rows of the table that is being written. They are swapped out of `tables` meanwhile.
     open: Rows,
     pub(super) tables: Vec<Rows>,
+    /// The root's row of the packing before.
+    pub(super) last_root: Rows,
     /// A bit set of the tables to pack in this sync.
     wanted: u64,
     /// The invalid values found so far, once for each field, in order of discovery.
@@ -130,6 +132,7 @@ impl Packer {
     /// Clears the buffers and packs the tables in the bit set `wanted`. `root` writes the root row.
     pub(super) fn fill(&mut self, tables: usize, wanted: u64, root: impl FnOnce(&mut Packer)) {
         self.tables.resize_with(tables, Rows::default);
+        mem::swap(&mut self.last_root, &mut self.tables[0]);
         for rows in &mut self.tables {
             (rows.len, rows.count) = (0, 0);
             rows.put([0; 4]);
@@ -244,7 +247,11 @@ impl Packer {
     /// Records a number that its field cannot hold. What is written in its place reaches no client.
     #[cold]
     pub(super) fn lose(&mut self, at: At, what: &'static str) {
-        let (table, field, why) = (at.table, Some(at.field), (what, "; clients do not get that row"));
+        let (table, field) = (at.table, Some(at.field));
+        let why = match table {
+            0 => (what, "; clients keep its last value"),
+            _ => (what, "; clients do not get that row"),
+        };
         self.lost.push((Fault { table, field, why }, self.open.count - 1));
         self.fault(at, why);
     }

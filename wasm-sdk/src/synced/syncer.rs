@@ -119,25 +119,25 @@ impl Syncer {
         joined(&joined("state", &[&table.name]), path)
     }
 
-    /// Hides the rows that have a number which clients would get as another.
+    /// Keeps the numbers from clients that they would get as others: hides their rows, or gives a field of the root its last value.
     ///
     /// # Panics
-    /// Unless each is a map's row in a match with ticks. That fails no tick, since a player could end the match with it.
+    /// In a match without ticks. A tick that failed for a number would fail again and again, so a player could end the match with one.
     #[cold]
     fn leave_out_lost(&mut self) {
         for (fault, row) in std::mem::take(&mut self.packer.lost) {
-            let (number, table) = (fault.table, &self.layout.tables[fault.table]);
-            if table.is_viewers {
+            if self.layout.tables[fault.table].is_viewers {
                 continue;
             }
-            assert!(
-                self.is_ticking && !matches!(table.key, "none" | "index"),
-                "{} {} (upgrade step \"values\")",
-                self.path_of(&fault),
-                fault.why.0
-            );
-            let (table, hides) = (number, self.layout.with_those_below(number));
-            self.packer.spoilt.push(Spoilt { table, row, hides });
+            let (what, step) = (fault.why.0, "(upgrade step \"values\")");
+            assert!(self.is_ticking, "{} {what} {step}", self.path_of(&fault));
+            match (fault.table, fault.field) {
+                (0, Some(field)) => self.layout.keep_last(&mut self.packer, field),
+                (table, _) => {
+                    let hides = self.layout.with_those_below(table);
+                    self.packer.spoilt.push(Spoilt { table, row, hides });
+                }
+            }
         }
     }
 

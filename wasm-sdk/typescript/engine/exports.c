@@ -287,7 +287,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "stringify", JS_NewCFunction(js, stringify, "stringify", 1));
     JS_SetPropertyStr(js, engine, "setClock", JS_NewCFunction(js, set_clock, "setClock", 1));
     JS_SetPropertyStr(js, engine, "isProxy", JS_NewCFunction(js, is_proxy, "isProxy", 1));
-    JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));
+    JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 4));
     JS_SetPropertyStr(js, engine, "atom", JS_NewCFunction(js, state_atom, "atom", 1));
     JS_SetPropertyStr(js, engine, "isNew", JS_NewCFunction(js, state_is_new, "isNew", 2));
     JS_SetPropertyStr(js, engine, "install", JS_NewCFunction(js, rows_install, "install", 3));

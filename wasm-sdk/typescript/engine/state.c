@@ -6,7 +6,7 @@
  *
  * Invariants: no value makes it fail, and it runs no JavaScript while it reads. So it needs no references, and shapes stay as they are.
  * No default and no limit decides who sees a row: where such a field is wrong, the rows that depend on it are left out. No number stands
- * for one that its field cannot hold: a Map's row with one is left out, and for any other row the SDK fails the call. */
+ * for one that its field cannot hold: its row is left out, and a field of the root keeps its last value. */
 
 #define STATE_ROWS_MAX 65536u
 #define STATE_BYTES_MAX (1u << 20)
@@ -25,11 +25,13 @@ enum { FAULT_TYPE, FAULT_GETTER, FAULT_RANGE, FAULT_KEY, FAULT_NUMBER_KEY, FAULT
 /* A property, and where the last object had it. */
 typedef struct { JSAtom atom; JSShape *shape; uint32_t place; } StateStep;
 
-/* `hides` has a bit for each table that loses rows by a wrong value. A label names a seat or a group, so it is never rounded. */
+/* `hides` has a bit for each table that loses rows by a wrong value. A label names a seat or a group, so it is never rounded. `last` is
+ * the last number that a field of the root has held. */
 typedef struct __attribute__((packed, aligned(4))) {
     uint32_t type, is_optional, path, path_len, values, values_len, mask, told, is_label;
     double scale;
     uint64_t hides;
+    double last;
 } StateField;
 
 /* `rows`, `bytes` and what its fields `hid` are those of the last put. `told` has a bit for each kind of fault. */
@@ -69,6 +71,8 @@ static struct {
     StateTable *table;
     uint32_t end, rows_max, rows;
     bool is_cut, is_patch;
+    /* Whether the call fails for a number that its field cannot hold, which is then a fault each time. */
+    bool is_strict;
     StateRow row;
     JSValue faults;
     uint32_t faults_len;
@@ -91,7 +95,7 @@ static no_inline void state_fault(JSContext *ctx, StateField *field, uint32_t de
     if (walk.is_patch) return;
     if (JS_IsUninitialized(value)) kind = FAULT_GETTER, value = JS_UNDEFINED;
     if (field) walk.row.hides |= field->hides, walk.table->hid |= field->hides;
-    bool fails_call = kind == FAULT_RANGE && walk.table->key <= KEY_INDEX;
+    bool fails_call = kind == FAULT_RANGE && walk.is_strict;
     if ((!fails_call && (field ? field->told : walk.table->told) >> kind & 1) || walk.faults_len == STATE_FAULTS_MAX) return;
     if (field) field->told |= 1 << kind;
     else walk.table->told |= 1 << kind;
@@ -111,12 +115,14 @@ static uint64_t state_below(void) {
     return below;
 }
 
-/* Notes a value that `state_value` has refused, or that the field's path does not reach. */
-static no_inline void state_misfit(JSContext *ctx, StateField *field, uint32_t depth, JSValueConst value) {
+/* Notes a value that `state_value` has refused, or that the field's path does not reach. Returns whether the field keeps its last value. */
+static no_inline bool state_misfit(JSContext *ctx, StateField *field, uint32_t depth, JSValueConst value) {
     bool takes_numbers = field->type == STATE_INT || (field->type >= STATE_FIXED && field->type <= STATE_DOUBLE);
     bool is_range = depth == field->path_len && takes_numbers && !field->is_label && JS_IsNumber(value) && !(walk.table->flags & IS_VIEWERS);
     state_fault(ctx, field, depth, is_range ? FAULT_RANGE : FAULT_TYPE, value);
-    if (is_range && walk.table->key > KEY_INDEX) walk.row.hides |= state_below(), walk.table->hid |= state_below();
+    if (!is_range || walk.table == walk.plan->tables) return is_range;
+    walk.row.hides |= state_below(), walk.table->hid |= state_below();
+    return false;
 }
 
 /* ---- Reading ---- */
@@ -287,6 +293,8 @@ static no_inline void state_blind(uint8_t *columns) {
 /* Writes a row, leaves it out, or cuts the table before it. `position` is that of its parent among the parent table's rows. */
 static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32_t position) {
     StateTable *table = walk.table;
+    bool is_root = table == walk.plan->tables;
+    double number;
     uint32_t before = walk.len, room = walk.end - before - table->row_bytes;
     if (unlikely(walk.rows == walk.rows_max || before + table->row_bytes > walk.end)) {
         walk.is_cut = true;
@@ -304,8 +312,12 @@ static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32
         uint32_t depth = state_follow(&value, STATE_AT(StateStep, field->path), field->path_len), columns = walk.len;
         bool is_reached = depth == field->path_len;
         if (field->is_optional) state_word(1);
-        if (likely(is_reached && state_value(ctx, field, value, &room))) continue;
-        if (!(is_reached && field->is_optional && state_is_absent(value))) state_misfit(ctx, field, depth, value);
+        if (likely(is_reached && state_value(ctx, field, value, &room))) {
+            if (unlikely(is_root) && state_finite(value, &number)) field->last = number;
+            continue;
+        }
+        bool is_absent = is_reached && field->is_optional && state_is_absent(value);
+        if (!is_absent && state_misfit(ctx, field, depth, value) && state_value(ctx, field, js_float64(field->last), &room)) continue;
         walk.len = columns;
         for (int words = 1 + field->is_optional + (field->type == STATE_DOUBLE); words--;) state_word(0);
     }
@@ -356,7 +368,7 @@ static void state_list(JSContext *ctx, JSObject *array, uint32_t position) {
     double number;
     for (uint32_t at = 0, first = walk.rows; at < len && at <= STATE_ROWS_MAX && !walk.is_cut; at++) {
         JSValue item = state_item(array, at);
-        uint32_t index = walk.rows - first;
+        uint32_t index = is_groups ? walk.rows - first : at;
         if (is_groups && state_is_absent(item)) continue;
         if (is_groups && index == STATE_GROUPS_MAX) return state_fault(ctx, NULL, walk.table->path_len, FAULT_GROUPS, JS_UNDEFINED);
         /* As an empty text it would be a group that all such viewers share. */
@@ -489,13 +501,14 @@ static uint64_t state_due(uint64_t due) {
     return due;
 }
 
-/* walk(plan, state, put): puts the tables that are due, to the node if `put` is undefined. Returns the new faults, if there are any. */
+/* walk(plan, state, put, isStrict): puts the tables that are due, to the node if `put` is undefined. Returns the new faults, if there are any. */
 JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     if (!state_is(argv[0], JS_CLASS_UINT32_ARRAY)) return JS_ThrowTypeError(ctx, "not a plan");
     StatePlan *plan = walk.plan = JS_VALUE_GET_OBJ(argv[0])->u.array.u.ptr;
     if (!walk.kept) walk.kept = state_grown(NULL, (walk.kept_capacity = 8) * sizeof(StateRow));
     walk.kept[0] = (StateRow){JS_UNDEFINED, argv[1]};
     walk.faults = JS_UNDEFINED, walk.faults_len = 0, walk.renewed = walk.faulty = 0;
+    walk.is_strict = JS_ToBool(ctx, argv[3]);
     walk.patching = JS_IsUndefined(argv[2]) ? PATCHING_UNASKED : PATCHING_REFUSED;
     uint64_t due = 1;
     for (uint32_t at = 1; at < plan->len; at++) due |= (uint64_t)plan->tables[at].is_touched << at, plan->tables[at].is_touched = false;

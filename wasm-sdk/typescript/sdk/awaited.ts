@@ -34,6 +34,10 @@ export class Awaited {
   #held: Held[] | undefined;
   /** The `join` whose code runs: in its own call, or in that which answers one of its requests. */
   joining: Joining | undefined;
+  /** The runs of `join` that have not ended, by player. */
+  readonly joins = new Map<string, Joining>();
+  /** The key of each commit that was reversed because its `join` refused, once for each time. It is saved with the match's fields. */
+  reversed: string[] = [];
   /** How many request numbers were issued. It is saved with the match's fields, and undefined after loading the author's own `save`. */
   count: number | undefined = 0;
 

@@ -3,6 +3,7 @@
 import { any, flag, natural, oneOf, optionsOf, ownerOf, text, whole } from "./arguments.ts";
 import { type Answer, JOIN_REFUSED, UNAWAITED } from "./awaited.ts";
 import { type Host, LEVELS } from "./host.ts";
+import type { Joining } from "./joining.ts";
 import { toJson } from "./json.ts";
 import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
 import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
@@ -131,15 +132,20 @@ export class CommitOfMatch extends Operations implements MatchCommit {
   readonly #name: string;
   readonly #outcome: Promise<Committed>;
   #isAwaited = false;
+  /** The `join` that this commit belongs to. */
+  #joining: Joining | undefined;
+  readonly #joins: Map<string, Joining>;
 
   /** `given` are the arguments of `ctx.commit`. An explicit `undefined` key is refused, as the author relies on it for idempotency. */
   constructor(requests: Requests, host: Host, given: unknown[]) {
     super(requests);
     const chosen = given.length > 0 ? text("the key of a commit", given[0]).toWellFormed() : undefined;
-    const key = chosen !== undefined && stringify(requests.reversed?.has(chosen) ? `${chosen} (${requests.reversed.get(chosen)})` : chosen);
-    const head = `"op":"commit"${key ? `,"key":${key}` : ""}`;
     const { awaited } = requests;
-    const { joining } = awaited;
+    const reversals = awaited.reversed.filter((one) => one === chosen).length;
+    const key = chosen !== undefined && stringify(reversals > 0 ? `${chosen} (${reversals})` : chosen);
+    const head = `"op":"commit"${key ? `,"key":${key}` : ""}`;
+    this.#joining = awaited.joining;
+    this.#joins = awaited.joins;
     this.#name = key ? `the commit ${key}` : "the commit";
     const send = (request: number): void => {
       const fields = this.#close("its call ended");
@@ -152,7 +158,8 @@ export class CommitOfMatch extends Operations implements MatchCommit {
       if (answer === JOIN_REFUSED) this.#isAwaited = true;
       else if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
       const committed = resultOf<Committed>(this.#name, answer);
-      if (!committed.repeat) joining?.wrote(this.#name, () => this.#reverse(requests, host, chosen, joining.player));
+      const joining = this.#joining;
+      if (!committed.repeat) joining?.wrote(this.#name, () => this.#reverse(requests, host, chosen, joining));
       return committed;
     };
     awaited.hold();
@@ -163,23 +170,31 @@ export class CommitOfMatch extends Operations implements MatchCommit {
     });
   }
 
+  override add(owner: unknown, name: unknown, amount: unknown, options?: unknown): this {
+    // After a `join` has awaited a timer or another call's promise, only the player shows that a fee is its own.
+    if ((amount as number) < 0) this.#joining ??= this.#joins.get(owner as string);
+    return super.add(owner, name, amount, options);
+  }
+
   /**
-   * Reverses the changes of counters, if this commit has charged the player, and frees its key for their next try. Returns whether nothing
-   * of it stays. A key of `once` cannot be freed, so what it has paid for stays paid.
+   * Reverses this commit if it is a fee, which takes from the player and changes only counters, and frees its key for their next try. Any
+   * other commit stays whole, so that nobody gets both the goods and the price. Returns whether nothing of it stays.
    */
-  #reverse(requests: Requests, host: Host, key: string | undefined, player: string): boolean {
+  #reverse(requests: Requests, host: Host, key: string | undefined, { player, freesKeys }: Joining): boolean {
     const { once, ops = [] }: { once?: string; ops?: { op: string; owner: string | null; name: string; amount: number }[] } = JSON.parse(
       `{${this.#close("it was answered").slice(1)}}`,
     );
     const adds = ops.filter(({ op }) => op === "add");
-    if (once !== undefined || !adds.some(({ owner, amount }) => owner === player && amount < 0)) return ops.length === 0;
+    const isFee =
+      adds.some(({ owner, amount }) => owner === player && amount < 0) && ops.every(({ op }) => op === "add" || op === "notify");
+    if (!isFee || once !== undefined || (key !== undefined && !freesKeys)) return ops.length === 0;
     requests.awaited.joining = undefined;
     const refund = new CommitOfMatch(requests, host, []);
     const options = { floor: Number.MIN_SAFE_INTEGER, reason: "the join was refused" };
     for (const { owner, name, amount } of adds) refund.add(owner, name, -amount, options);
-    requests.reversed ??= new Map();
-    if (key !== undefined) requests.reversed.set(key, (requests.reversed.get(key) ?? 0) + 1);
-    return adds.length === ops.length;
+    refund.#joining = undefined;
+    if (key !== undefined) requests.awaited.reversed.push(key);
+    return true;
   }
 
   // biome-ignore lint/suspicious/noThenProperty: a commit can be awaited.

@@ -38,6 +38,7 @@ interface SavedFields {
   fields: unknown;
   /** How many requests were awaited; null if that is unknown. */
   awaited?: number | null;
+  reversed?: string[];
   names?: Name[];
   constants?: Constant[];
   classes?: SavedClass[];
@@ -176,6 +177,7 @@ export class GameObject {
     }
     owner.timeouts.count = timeouts;
     owner.awaited.count = saved.awaited === null ? undefined : (saved.awaited ?? 0);
+    owner.awaited.reversed = saved.reversed ?? [];
     const [missing, links]: [string[], (() => void)[]] = [[], []];
     const timed = Array.isArray(fields) && fields[0] === "timed" ? fields[1] : undefined;
     const surroundings = { names, constants, classes, made: object.#made, missing, links };
@@ -278,6 +280,7 @@ export class GameObject {
     const counters = names.changedCounters();
     if (names.names.length > 0) Object.assign(saved, { names: names.names, constants, counters });
     if (this.owner.awaited.count !== 0) saved.awaited = this.owner.awaited.count ?? null;
+    if (this.owner.awaited.reversed.length > 0) saved.reversed = this.owner.awaited.reversed;
     if (deleted.length > 0) saved.deleted = deleted;
     if (drawn.length > 0) Object.assign(saved, { drawn, draws: this.#draws });
     return FIELDS + JSON.stringify(saved).slice(1);

@@ -99,7 +99,7 @@ interface Engine extends Natives {
   setClock(unixMs: number): void;
   isProxy(value: unknown): boolean;
   /** Walks the synced state according to `plan`, and encodes its objects as table rows. See engine/state.c. */
-  walk(plan: Uint32Array, state: unknown, put: Host["put"]): unknown[] | undefined;
+  walk(plan: Uint32Array, state: unknown, put: Host["put"], isStrict: boolean): unknown[] | undefined;
   atom(text: string): number;
   isNew(map: unknown, key: unknown): boolean;
   /** Returns a native fast path for `ctx.asSeen`, which leaves the other cases to the given `asSeen`. See engine/seen.c. */

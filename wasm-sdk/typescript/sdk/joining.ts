@@ -1,5 +1,5 @@
 // Sees to it that a `join` which refuses keeps nothing that it has charged. Writes that have not left are dropped (`Awaited`). If the
-// `join` has awaited a commit before it refuses, that commit's changes of counters are reversed.
+// `join` has awaited a fee before it refuses, a second commit reverses it.
 
 import type { Host } from "./host.ts";
 import { report } from "./trouble.ts";
@@ -13,6 +13,8 @@ export class Joining {
   constructor(
     private readonly host: Pick<Host, "log">,
     readonly player: string,
+    /** Whether the match remembers through a `save` that a key was freed, which its own `save` cannot. */
+    readonly freesKeys: boolean,
   ) {}
 
   /** Notes a write of this `join` that was made. `undo` reverses it as far as it can, and returns whether that was all. */

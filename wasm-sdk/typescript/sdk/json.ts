@@ -53,7 +53,8 @@ function examined(what: string, value: unknown, { dropsCode, isDeep, mendsText }
     const place = depth === 0 ? what : `\`${path}\` in ${what}`;
     if (isPlain) throw new TypeError(`${place} ${isTooDeep ? `is nested deeper than ${DEPTH_MAX} levels` : "contains itself"}`);
     const error = wrong(place, "JSON", item);
-    error.message += ' (upgrade step "values")';
+    const remedy = item instanceof Map ? ". Write Object.fromEntries(map) or [...map]" : item instanceof Set ? ". Write [...set]" : "";
+    error.message += `${remedy} (upgrade step "values")`;
     throw error;
   });
 }

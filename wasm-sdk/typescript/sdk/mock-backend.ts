@@ -241,7 +241,7 @@ export class MockBackend<S extends Script = Script> {
     }
     store.signal();
     if (receipt.refused !== undefined) throw new Refusal(receipt.refused);
-    return receipt.data === undefined ? undefined : JSON.parse(receipt.data)[0];
+    return receipt.data === undefined ? undefined : (JSON.parse(receipt.data) ?? [null])[0];
   }
 
   /**

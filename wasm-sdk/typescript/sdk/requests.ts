@@ -21,8 +21,6 @@ export class Requests {
   readonly board: Check<string>;
   /** Validates that a job's name is one that the script declares. */
   readonly job: Check<string>;
-  /** How often the commit with each key was reversed, because its `join` refused. The next one with that key must count again. */
-  reversed: Map<string, number> | undefined;
 
   constructor(
     readonly host: Pick<Host, "ask">,

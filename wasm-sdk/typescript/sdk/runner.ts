@@ -123,11 +123,17 @@ export class Runner {
     };
     if (extra["previous-seat"]) player.previousSeat = Number(extra["previous-seat"]);
     // What a match writes for a traveller who has come back is no charge.
-    const joining = extra.from === this.matchId ? undefined : new Joining(this.host, id);
+    const joining = extra.from === this.matchId ? undefined : new Joining(this.host, id, !this.game.save);
     const refuse = (): void => joining && this.awaited.refuse(joining);
     this.awaited.joining = joining;
     const refusal = this.refusalOf(
-      () => this.game.join?.(this.ctx, player, this.decodeForeign(data)),
+      () => {
+        const result: unknown = this.game.join?.(this.ctx, player, this.decodeForeign(data));
+        if (!joining || !(result instanceof Promise)) return result;
+        const { joins } = this.awaited;
+        joins.set(id, joining);
+        return result.finally(() => joins.get(id) === joining && joins.delete(id));
+      },
       (reason) => {
         refuse();
         this.ctx.kick(seat, reason);

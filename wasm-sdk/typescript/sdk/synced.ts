@@ -6,7 +6,7 @@ import type { Context } from "./rookery.d.ts";
 import type { Row } from "./schema.ts";
 import type { Tables } from "./tables.ts";
 import { report } from "./trouble.ts";
-import { explain, type Fault, planOf, rangeOf, touch } from "./walk.ts";
+import { explain, type Fault, insteadOfNumber, planOf, touch } from "./walk.ts";
 
 /** A top-level map of the state that has `history()`, and so can be read with `ctx.asSeen`. */
 interface Remembered {
@@ -91,22 +91,21 @@ export class Synced {
     const state = this.game?.state;
     if (state !== this.state) for (let table = 0; table < this.tables.tables.length; table++) touch(this.plan, table);
     this.state = state;
-    const faults = engine.walk(this.plan, state, this.host.put);
-    if (faults) this.tell(faults as Fault[]);
+    // A tick that failed for a number would fail again and again, so a player could end the match with one.
+    const isStrict = !this.isTicking && !this.isLoading;
+    const faults = engine.walk(this.plan, state, this.host.put, isStrict);
+    if (faults) this.tell(faults as Fault[], isStrict);
     if (this.isLoading) this.isLoading = false;
   }
 
-  /**
-   * Reports invalid values, and throws for a number that clients would get as another. One row of a Map fails no tick, since a player
-   * could end the match with it. Nothing fails a `load`, and the next sync judges that state.
-   */
-  private tell(faults: Fault[]): void {
+  /** Reports invalid values. With `isStrict` it throws for a number that its field cannot hold. */
+  private tell(faults: Fault[], isStrict: boolean): void {
     // All fields of a struct that is missing have the same fault.
     const lines = new Set<string>();
     for (const fault of faults) {
-      const [line, range] = [explain(this.tables, fault), rangeOf(this.tables, fault)];
-      if (range && !this.isLoading && (range === "sent" || !this.isTicking)) throw new RangeError(`${line} (upgrade step "values")`);
-      lines.add(range === "left out" ? `${line}: clients do not get that row` : line);
+      const [line, instead] = [explain(this.tables, fault), insteadOfNumber(fault)];
+      if (instead && isStrict) throw new RangeError(`${line} (upgrade step "values")`);
+      lines.add(instead ? `${line}: ${instead}` : line);
     }
     if (this.state === undefined) lines.add("a match with `static schema = State` needs the field `state = State.create()`");
     for (const line of lines) report(this.host, "value_lost", fieldOf(line), line);

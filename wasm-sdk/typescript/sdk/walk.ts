@@ -37,7 +37,7 @@ export function planOf(schema: Tables): Uint32Array {
     const atoms = append(values.map((value) => engine.atom(value)));
     const halves = new Uint32Array(Float64Array.of(scale).buffer);
     const words = [TYPES.indexOf(type), optional ? 1 : 0, ...pathOf(path), atoms, values.length, 2 ** bits - 1, 0];
-    return [...words, decides.isLabel ? 1 : 0, ...halves, ...bitsOf(schema, decides.tables)];
+    return [...words, decides.isLabel ? 1 : 0, ...halves, ...bitsOf(schema, decides.tables), 0, 0];
   };
   const heads = tables.flatMap(({ parent = 0, key, path, fields, viewers }, index) => {
     const { kind, isOptional, isManual } = types[index].parts;
@@ -61,10 +61,9 @@ export function touch(plan: Uint32Array, table: number): void {
   plan[1 + table * TABLE_WORDS] = 1;
 }
 
-/** Whether a fault is a number that its field cannot hold, and whether the walk has left out its row for that, as it does in a Map. */
-export function rangeOf({ tables }: Tables, [kind, , table]: Fault): "left out" | "sent" | undefined {
-  if (FAULTS[kind] !== "range") return undefined;
-  return KEYS.indexOf(tables[table].key) > KEYS.indexOf("index") ? "left out" : "sent";
+/** For a number that its field cannot hold, what clients get in its place. Undefined for any other fault. */
+export function insteadOfNumber([kind, , table]: Fault): string | undefined {
+  if (FAULTS[kind] === "range") return table === 0 ? "clients keep its last value" : "clients do not get that row";
 }
 
 /** Formats an invalid value in the synced state as a log line. */

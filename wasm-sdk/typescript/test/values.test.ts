@@ -90,13 +90,20 @@ test("no client gets a number in place of one that its field cannot hold", () =>
     const sync = (): void => (tickHz ? host.advance(100) : host.resync(seat));
     return { host, seat, sync, state: host.game.state, ship: host.game.state.ships.get("a") as { x: number } };
   };
-  for (const tickHz of [0, 10]) {
-    const [one, other] = [start(tickHz), start(tickHz)];
-    one.state.pot = 3_000_000_000;
-    assertThrows(one.sync, "state.pot is 3000000000");
-    other.state.laps.push(Number.NaN);
-    assertThrows(other.sync, "state.laps[0] is NaN");
+  const [one, other, ticking] = [start(0), start(0), start(10)];
+  one.state.pot = 3_000_000_000;
+  assertThrows(one.sync, "state.pot is 3000000000");
+  other.state.laps.push(Number.NaN);
+  assertThrows(other.sync, "state.laps[0] is NaN");
+  for (const [pot, lap] of [
+    [7, 1],
+    [3_000_000_000, Number.NaN],
+  ]) {
+    Object.assign(ticking.state, { pot, laps: [lap, 2] });
+    ticking.sync();
   }
+  const { pot, laps } = ticking.host.view(ticking.seat);
+  assertEqual([pot, laps[0], laps[1], ticking.host.trouble.length], [7, undefined, 2, 2]);
   const [turns, race] = [start(0), start(10)];
   turns.ship.x = race.ship.x = Number.NaN;
   assertThrows(turns.sync, 'state.ships["a"].x is NaN');

@@ -13,6 +13,7 @@ namespace Rookery.Tests.WebGL
         public Dictionary<string, Dictionary<string, string>> IndexedDb { get; } = new Dictionary<string, Dictionary<string, string>>();
         public Dictionary<string, string> LocalStorage { get; } = new Dictionary<string, string>();
         public bool IsFull { get; set; }
+        public bool IsInPortal { get; set; }
 
         public Tab Open(string folder = "game") => new Tab(this, folder);
     }
@@ -49,6 +50,8 @@ namespace Rookery.Unity
 {
     internal static class LocalStorage
     {
+        public static bool IsInPortal => Tab.Running.Browser.IsInPortal;
+
         public static string? Read(string item) => Tab.Running.Browser.LocalStorage.GetValueOrDefault(item);
 
         public static bool TryWrite(string item, string text)

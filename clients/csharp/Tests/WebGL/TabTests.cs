@@ -72,6 +72,16 @@ namespace Rookery.Tests.WebGL
             Check.Equal(("r2", "r3"), (Renew(Resumed(browser.Open()), 3), Renew(Resumed(browser.Open()), 4)));
         }
 
+        [Test]
+        public static void APortalStoresOnlyTheGuest()
+        {
+            var browser = new Browser { IsInPortal = true };
+            var tab = browser.Open();
+            Guest(tab, "p1");
+            tab.Save(Key, Rig.Tokens("p2", 1).With("aside", Json.Parse(tab.Load(Key)!)).ToString());
+            Check.Equal(("p2", "p1"), (PlayerOf(tab), PlayerOf(browser.Open())));
+        }
+
         private static Browser Released(string folder, string player, Browser? browser = null)
         {
             browser ??= new Browser();

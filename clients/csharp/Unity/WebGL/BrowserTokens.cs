@@ -9,21 +9,29 @@
 #nullable enable
 #if UNITY_WEBGL && !UNITY_EDITOR
 
+using System.Collections.Generic;
 using UnityEngine;
 
 namespace Rookery.Unity
 {
-    internal static class BrowserTokens
+    internal sealed class BrowserTokens
     {
-        public static string? Load(string key)
+        // A portal may serve other games from the same origin, which can read the storage. So there it gets only the guest.
+        private readonly Dictionary<string, string> hidden = new Dictionary<string, string>();
+
+        public string? Load(string key)
         {
+            if (hidden.TryGetValue(key, out var held)) return held;
             var text = LocalStorage.Read(ItemOf(key)) ?? PlayerPrefs.GetString(key);
             return text.Length > 0 ? text : null;
         }
 
         // An empty text stands for no account. Without it, another tab's PlayerPrefs would bring back one that has signed out.
-        public static void Save(string key, string? value)
+        public void Save(string key, string? value)
         {
+            hidden.Remove(key);
+            if (value != null && LocalStorage.IsInPortal && Json.Parse(value) is var item && !item["guest"].HasValue)
+                (hidden[key], value) = (value, item["aside"].HasValue ? item["aside"].ToString() : null);
             var isStored = LocalStorage.TryWrite(ItemOf(key), value ?? "");
             if (isStored && !PlayerPrefs.HasKey(key)) return;
             PlayerPrefs.SetString(key, value ?? "");

@@ -10,6 +10,9 @@ namespace Rookery.Unity
 {
     internal static class LocalStorage
     {
+        /// <summary>Whether the page is in a frame of another origin.</summary>
+        public static bool IsInPortal => RookeryIsInPortal() != 0;
+
         /// <summary>Returns an item, or <c>null</c> if there is none or the browser blocks the storage.</summary>
         public static string? Read(string item)
         {
@@ -23,6 +26,7 @@ namespace Rookery.Unity
         /// <summary>Writes an item to <c>localStorage</c>. If that is full or blocked, removes the item and returns false.</summary>
         public static bool TryWrite(string item, string text) => RookerySave(item, text) != 0;
 
+        [DllImport("__Internal")] private static extern int RookeryIsInPortal();
         [DllImport("__Internal")] private static extern int RookeryLoad(string item, byte[] buffer, int size);
         [DllImport("__Internal")] private static extern int RookerySave(string item, string text);
     }

@@ -115,6 +115,15 @@ var RookeryLibrary = {
     if (handle.request) handle.request.abort();
   },
 
+  // A frame may not read the address of a top window of another origin.
+  RookeryIsInPortal: function () {
+    try {
+      return typeof top === "undefined" || top.location.href ? 0 : 1;
+    } catch (error) {
+      return 1;
+    }
+  },
+
   // Returns the length of an item's bytes, and copies them if they fit. Returns -1 if there is none, or the browser blocks the storage.
   RookeryLoad: function (item, buffer, size) {
     try {

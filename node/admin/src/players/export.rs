@@ -3,11 +3,14 @@
 //!
 //! A player's own export has only those of the server's values that they may read. An operator's has all.
 
+use std::collections::BTreeMap;
+
 use axum::body::Body;
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use rookery_base::share::Payer;
+use rookery_hosting::modules::readable::Readable;
 use rookery_hosting::modules::{Modules, unavailable};
 use rookery_protocol::PlayerId;
 use rookery_protocol::error::Refusal;
@@ -35,6 +38,8 @@ struct Lists {
     has_rows: bool,
     /// The modules that say which values to leave out. `None` to leave out nothing.
     modules: Option<Modules>,
+    /// What they have said so far, by namespace.
+    readable: BTreeMap<String, Readable>,
 }
 
 impl Players {
@@ -57,6 +62,7 @@ impl Players {
             cursor: None,
             has_rows: false,
             modules: matches!(reader, Reader::Player).then(|| self.modules.clone()),
+            readable: BTreeMap::new(),
         };
         let text = |text: String| stream::iter([Ok(text)]);
         // The body is read after the handler has returned.
@@ -108,7 +114,7 @@ impl Lists {
         Ok(Some((text, self)))
     }
 
-    async fn shows_value(&self, row: &str) -> Result<bool, Refusal> {
+    async fn shows_value(&mut self, row: &str) -> Result<bool, Refusal> {
         #[derive(Deserialize)]
         struct Place {
             module: String,
@@ -117,6 +123,13 @@ impl Lists {
         let Some(modules) = &self.modules else { return Ok(true) };
         let Place { module, collection } = serde_json::from_str(row).expect("the store has written the row");
         // What the player has stored has no namespace.
-        Ok(module.is_empty() || modules.readable_in(&module).await?.has(&collection))
+        if module.is_empty() {
+            return Ok(true);
+        }
+        if !self.readable.contains_key(&module) {
+            self.readable
+                .insert(module.clone(), modules.readable_in(&module).await?);
+        }
+        Ok(self.readable[&module].has(&collection))
     }
 }

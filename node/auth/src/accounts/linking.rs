@@ -211,5 +211,5 @@ pub(super) fn last_credential() -> AuthError {
 }
 
 fn conflict(reason: &'static str, message: &'static str) -> AuthError {
-    AuthError::Linking(Refusal::new(ErrorCode::AccountConflict, message).with("reason", reason))
+    AuthError::Refused(Refusal::new(ErrorCode::AccountConflict, message).with("reason", reason))
 }

@@ -3,7 +3,7 @@
 //! A token is valid if it is the one in its sign-in's database row, or descends from that one. The previous token may be presented again
 //! for a short while. Any other token means that somebody has a copy, and the whole sign-in is revoked.
 //!
-//! That would cost a guest without a credential the account. So their earlier tokens stay valid and yield the current one, and no refresh
+//! That would cost a guest whose client has nothing else the account. So their earlier tokens stay valid and yield the current one, and no refresh
 //! revokes their sign-in.
 
 use std::time::{Duration, Instant};
@@ -49,7 +49,7 @@ impl Accounts {
                 if !is_previous && self.store.await_lost_sign_ins().await {
                     continue;
                 }
-                if !self.store.held_credentials(row.player.id).await?.is_empty() {
+                if !self.store.is_sign_in_of_guest(&row.family).await? {
                     let issued = chain.find_successor(&shown, &row.hash).unwrap_or(successor);
                     let within = self.repeats.lock().length(Instant::now());
                     return self.repeat_or_revoke(&shown, &issued, within).await;

@@ -834,8 +834,8 @@ fn payloads_become_the_bytes_that_the_module_expects() {
     for bytes in [&b""[..], b"[1", b"[1] 2", b"\"\xff\"", b"{a:1}", b"NaN"] {
         check(raw(bytes), PayloadCodec::Json, Err(BadPayload::NotJson));
     }
-    let long = "9".repeat(309);
-    for text in ["1e999", r#"{"x":[0,-1.8E+308]}"#, r#"["\\",2e308]"#, &long] {
+    let long: &str = "9".repeat(309).leak();
+    for text in ["1e999", r#"{"x":[0,-1.8E+308]}"#, r#"["\\",2e308]"#, long] {
         check(text_of(text), PayloadCodec::Json, Err(BadPayload::InfiniteNumber));
         check(
             raw(text.as_bytes()),

@@ -23,7 +23,7 @@ test("a receipt is one player's, for ever, and a gift with a lifetime comes agai
   const backend = new MockBackend(script);
   for (const waitMs of [0, DAY_MS - 1, 400 * DAY_MS]) {
     backend.advance(waitMs);
-    assertEqual(backend.call("redeem", "r1", { player: "ana" }), "the voucher of ana");
+    assertEqual(backend.call("redeem", "r1", { player: "ana" }), waitMs < DAY_MS ? "the voucher of ana" : null);
     assertThrows(() => backend.call("redeem", "r1", { player: "ben" }), "used by another player");
     backend.call("gift");
   }
@@ -47,7 +47,9 @@ class Table {
   static manifest = { name: "table", backend: true };
 
   async join(ctx: Context, { id }: Player, how: unknown): Promise<void> {
+    if (how === "after a timer") await new Promise((done) => setTimeout(done, 10));
     const fee = ctx.commit(`fee of ${id}`).add(id, "gold", -10).add(null, "pot", 10);
+    if (how === "with goods") fee.put(id, "tickets", "vip", true);
     if (how === "at once") {
       ctx.storageOf(id, "visits").put("last", 1);
       ctx.storageOf(id, "visits").write(1, "first", 1);
@@ -65,6 +67,18 @@ test("a refused join keeps no fee, whether or not it has awaited it", () => {
   assertEqual([purses(), backend.ledger("ana").length, host.takeRequests()], [[10, 0, 0], 1, []]);
   host.join("ana", { data: "later" });
   assertEqual(purses(), [10, 0, 0]);
+  host.join("ana", { data: "after a timer" });
+  host.advance(10);
+  assertEqual([purses(), backend.ledger("ana").length], [[10, 0, 0], 5]);
+  host.upgrade(Table);
   host.join("ana", { data: "seated" });
   assertEqual([purses(), host.trouble], [[0, 10, 1], []]);
+});
+
+test("a refused join never gives back the price of goods that stay", () => {
+  const backend = new MockBackend({});
+  backend.commit((commit) => commit.add("ana", "gold", 10));
+  const host = new MockHost(Table, { backend });
+  host.join("ana", { data: "with goods" });
+  assertEqual([backend.counter("ana", "gold"), backend.value("ana", "tickets", "vip"), host.trouble.length], [0, true, 1]);
 });

@@ -19,6 +19,12 @@ var _path := ""
 var _browser: _BrowserStorage
 ## The in-memory copy of what is stored, used while it is not saved in a file.
 var _held := {}
+## A portal may serve other games from the same origin, which can read the storage. So there an account with a password
+## or a provider stays in [member _hidden].
+var _hides_account := false
+var _hidden := {}
+## Whether the file is there and could not be opened. It may hold a guest, so it is not replaced.
+var _is_unreadable := false
 
 
 func _init(place: String, profile: String, is_on_disk: bool) -> void:
@@ -26,6 +32,7 @@ func _init(place: String, profile: String, is_on_disk: bool) -> void:
 		var readable := ("%s %s" % [place.get_slice("://", 1), profile]).strip_edges().validate_filename().left(80)
 		_path = "%s/%s %s.json" % [_FOLDER, readable, ("%s %s" % [place, profile]).sha256_text().left(12)]
 		_browser = _BrowserStorage.new(_path.get_file())
+		_hides_account = _BrowserStorage.is_in_portal()
 
 
 ## Returns the account with a password or a provider, or else the guest, or else an empty dictionary.
@@ -80,15 +87,18 @@ func _all() -> Array:
 	var account := _read().duplicate()
 	var aside: Variant = account.get("aside")
 	account.erase("aside")
-	return ([account] if account else []) + ([aside.duplicate()] if aside is Dictionary else [])
+	var stored := ([account] if account else []) + ([aside.duplicate()] if aside is Dictionary else [])
+	return [_hidden.duplicate()] + stored.filter(_is_guest) if _hidden else stored
 
 
 func _read() -> Dictionary:
 	if _held or not _path:
 		return _held
 	var text := _browser.read()
+	_is_unreadable = false
 	if not text and FileAccess.file_exists(_path):
 		text = FileAccess.get_file_as_string(_path)
+		_is_unreadable = FileAccess.get_open_error() != OK
 	var account: Variant = _Json.parse(text)
 	if account is Dictionary and account.get("access_token") is String and account.get("player") is String:
 		return account
@@ -96,11 +106,14 @@ func _read() -> Dictionary:
 
 
 func _write(all: Array) -> void:
+	if _hides_account:
+		_hidden = all[0] if all and not _is_guest(all[0]) else {}
+		all = all.filter(_is_guest)
 	var item: Dictionary = all[0].duplicate() if all else {}
 	if all.size() > 1:
 		item["aside"] = all[1]
 	_held = {}
-	if _path and item and _save(item):
+	if _path and item and not _is_unreadable and _save(item):
 		return
 	# Older tokens must not stay behind, since the server takes their reuse for theft. A guest's device outlasts that,
 	# and is worth more than an account's sign-in.

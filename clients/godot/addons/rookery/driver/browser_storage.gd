@@ -15,6 +15,11 @@ func _init(name: String) -> void:
 	_key = _Json.write("rookery:%s/%s" % [OS.get_user_data_dir().get_file(), name])
 
 
+## Whether the page is in a frame of another origin, whose address it may not read.
+static func is_in_portal() -> bool:
+	return OS.has_feature("web") and not _evaluate("globalThis.top?.location.href; true")
+
+
 ## Returns the text, or an empty one.
 func read() -> String:
 	var text: Variant = _evaluate("localStorage.getItem(%s)" % _key)

@@ -172,6 +172,13 @@ async fn no_refresh_ends_the_only_sign_in_of_a_guest() {
     let a = &cluster.nodes[0];
     let (first, other) = (guest(a).await, guest(a).await);
     let mut latest = first.clone();
+    run(
+        a,
+        &Sql::both("update refresh_tokens set created_at = created_at - 1000"),
+    )
+    .await;
+    let holder = a.account_holder(&first.access_token).await.unwrap();
+    a.link_device(&holder, "tablet").await.unwrap();
     for _ in 0..5 {
         latest = next(a, &latest).await.unwrap();
     }

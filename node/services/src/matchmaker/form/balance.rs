@@ -121,7 +121,7 @@ mod tests {
         #[test]
         fn no_other_deal_of_two_teams_is_more_even(
             skills in prop::collection::vec(-500..3_000, 10),
-            sizes in prop::sample::select(&[&[1; 10][..], &[2, 1, 1, 1, 3, 2], &[1, 4, 2, 1, 1, 1], &[5, 1, 1, 1, 1, 1]][..]),
+            sizes in prop::sample::select(vec![&[1; 10][..], &[2, 1, 1, 1, 3, 2], &[1, 4, 2, 1, 1, 1], &[5, 1, 1, 1, 1, 1]]),
         ) {
             let hands = Vec::from_iter(sizes.iter().zip(&skills).map(|(&size, &skill)| Hand { size, skill: f64::from(skill) }));
             let fits = |dealt: &Vec<usize>| hands.iter().zip(dealt).map(|(hand, team)| hand.size * team).sum::<usize>() == 5;
