@@ -356,7 +356,7 @@ fn a_commit_counts_with_the_end_of_its_match_and_not_in_a_call_that_fails() {
     );
     assert_eq!(say(&mut host, "fine first finish"), json!([]));
     assert_eq!(cluster.counter("ana", "gold"), 110);
-    assert!(host.log()[0].1.contains("refused: floor"), "{:?}", host.log());
+    assert!(host.log()[1].1.contains("refused: floor"), "{:?}", host.log());
 
     let mut alone = Host::<Desk>::start(json!(null)).unwrap();
     let ana = alone.join("ana").unwrap();
@@ -546,9 +546,10 @@ fn a_schedule_fires_in_its_time_zone_until_the_test_fires_or_holds_it() {
 #[test]
 fn a_hook_counts_once_for_its_receipt_and_gates_refuse_or_replace() {
     let cluster = Cluster::new(backend());
-    for gold in [5, 6] {
-        assert_eq!(cluster.hook("paid", json!(gold), &[("receipt", "r1")]), Ok(json!(5)));
-    }
+    let paid = |gold| cluster.hook("paid", json!(gold), &[("receipt", "r1")]);
+    assert_eq!([paid(5), paid(5)], [Ok(json!(5)), Ok(json!(5))]);
+    assert!(matches!(paid(6), Err(CallError::Refused(why)) if why.contains("other operations")));
+    assert_eq!(cluster.counter("ana", "gold"), 5);
     let gate = |name, data| cluster.gate("ana", name, data);
     assert_eq!(gate("signIn", json!({ "method": "guest" })), refused("closed"));
     assert_eq!(

@@ -58,7 +58,8 @@ export function copyPayload(value: unknown, passesNaN = false): unknown {
       throw new TypeError(`the ${kindOf(given)} at "${key}" cannot be sent: a payload is JSON, or one ArrayBuffer or view`);
     }
     const isLost = typeof field === "number" ? !passesNaN && !Number.isFinite(field) : /^(Weak)?(Map|Set)$/.test(kindOf(field));
-    if (isLost) throw new TypeError(`the ${kindOf(field) || field} at "${key}" cannot be sent: JSON cannot hold it (upgrade step "values")`);
+    if (isLost)
+      throw new TypeError(`the ${kindOf(field) || field} at "${key}" cannot be sent: JSON cannot hold it (upgrade step "values")`);
     return field;
   }
   return JSON.parse(JSON.stringify(value, refuse) ?? "null");

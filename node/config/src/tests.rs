@@ -65,7 +65,6 @@ fn with_nothing_set_a_node_runs_alone_on_loopback_with_the_documented_defaults()
         ("matches.empty_after", "\"1m\""),
         ("matches.store_every", "\"1s\""),
         ("matches.records_for", "\"7d\""),
-        ("modules.<name>.create", "\"clients\""),
         ("queues.reserve", "\"30s\""),
         ("drain.deadline", "\"25s\""),
     ];

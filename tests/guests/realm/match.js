@@ -43,7 +43,10 @@ export default class {
     if (what === "wave") return ctx.mail.tell(0, `w/${target}`, "wave", { lossy: true });
     if (what === "count") setInterval(() => ctx.mail.tell(0, `w/${target}`, [++this.written, hero.gold]), 50);
     if (what === "draw") return ctx.send(seat, { drawn: crypto.randomUUID() });
-    if (what === "key") return ctx.send(seat, await ctx.commit("key").add(hero.id, "swords", target));
+    if (what === "key") {
+      const commit = ctx.commit("key").add(hero.id, "swords", target);
+      return ctx.send(seat, await commit.catch((error) => ({ refused: error.code })));
+    }
     if (what === "buy") {
       await ctx.commit().add(hero.id, "swords", 1);
       hero.gold -= 10;

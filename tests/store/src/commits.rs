@@ -362,12 +362,13 @@ async fn the_receipts_of_a_player_are_bounded_and_no_key_counts_twice(place: &Pl
         _ => Receipt::Refused("b".repeat(1_000)),
     };
     let call = async |player, no: usize| {
-        let commit = Commit {
+        let mut commit = Commit {
             player: Some(player),
             receipt: Some(receipt(no)),
             receipt_limit: Some(ReceiptLimit { bytes, keep_ms }),
             ..commit(&[&format!("{player}/{no:0>150}")], &[])
         };
+        commit.keys[0].caller = Some(player);
         store.commit(commit).await.unwrap()
     };
     let mut made = 0;

@@ -197,7 +197,7 @@ async fn a_restored_zone_draws_other_values_and_a_reused_key_is_counted() {
     assert_eq!(enter(&ana).await, town);
     assert_ne!(draw(&ana).await, before);
     ana.send_unnumbered(&town, json!(["key", 2])).await;
-    assert_eq!(told(&ana, "repeat").await["repeat"], true);
+    assert_eq!(told(&ana, "refused").await["refused"], "key_reused");
     metric_becomes(&cluster, 0, "rookery_commits_total{outcome=\"reused\"}", 1.0).await;
 }
 

@@ -95,7 +95,7 @@ async fn duties_move_to_the_database_and_matches_stay_near_their_players() {
     ] {
         builder = builder.set(key, "mirror");
     }
-    let cluster = builder.start().await;
+    let cluster = builder.set("modules.mirror.create", "clients").start().await;
     let eu = cluster.ops(1);
     eu.publish(mirror()).await;
     eu.publish(bundled("arena")).await;

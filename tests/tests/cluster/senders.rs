@@ -22,6 +22,7 @@ async fn entered(cluster: &TestCluster, zone: &str) -> (Client, String) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_zone_takes_its_own_world_and_a_stranger_gets_its_player_back() {
     let cluster = TestCluster::builder(2)
+        .set("modules.courier.create", "clients")
         .set("worlds.isle.zones.keep", "keep")
         .set("worlds.isle.zones.inn", "courier")
         .set("worlds.moor.zones.inn", "courier");

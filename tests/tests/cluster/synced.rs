@@ -264,7 +264,7 @@ async fn nonsense_ends_no_match() {
     let state = ana
         .play(json!({"set": {"moves": "many", "card": 7}, "rows": 70_000}))
         .await;
-    assert_eq!(state["hands"]["1"]["moves"], 0);
+    assert_eq!(state["hands"], json!({}), "the row has a NaN");
     assert!((65_000..65_536).contains(&state["many"].as_object().unwrap().len()));
     let log = until("the log has all three", async || {
         let log = command(&cluster, 0, &format!("match logs {id}")).await;

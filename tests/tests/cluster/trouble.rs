@@ -144,7 +144,7 @@ async fn the_terminal_of_dev_names_each_mistake_and_follows_the_configuration() 
     }
 
     let mut messages = vec!["match.quick module=troubled"];
-    messages.extend([r#"match.send match=$match data={"type":"jupm"}"#; 10]);
+    messages.extend([r#"match.send id=null match=$match data={"type":"jupm"}"#; 10]);
     messages.push(r#"match.send match=$match data={"type":1}"#);
     call(&messages).await;
     dev.says("10 × input_misfit at input.type").await;

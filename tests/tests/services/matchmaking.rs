@@ -353,7 +353,8 @@ async fn what_became_of_a_ticket_is_told_on_the_next_connection_until_it_is_used
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_seat_is_kept_for_a_while_and_then_free_for_others() {
-    let cluster = duels(2).set("queues.reserve", "2s").start().await;
+    let cluster = duels(2).set("queues.duel.open", true);
+    let cluster = cluster.set("queues.reserve", "2s").start().await;
     cluster.publish("duel").await;
     // On a busy machine, compiling takes longer than this reservation lasts.
     let compiled = async || cluster.ops(1).metric("rookery_modules_compiled").await == Some(1.0);

@@ -17,6 +17,7 @@ async fn both(released: &Released, builder: Builder, modules: &[&str]) -> TestCl
     let builder = builder
         .program_on(THEN, &released.program())
         .set("queues.duel.module", "duel")
+        .set("modules.counter.create", "clients")
         .set("worlds.town.zones.mill", "counter")
         .set("worlds.town.zones.well", "counter");
     let cluster = builder.start().await;

@@ -47,6 +47,7 @@ async fn node(name: &str, released: &Released, is_released: bool, dir: &std::pat
         ("queues.duel.skill.window", "100"),
         ("queues.brief.module", "duel"),
         ("queues.brief.expires", "100ms"),
+        ("modules.counter.create", "clients"),
         ("worlds.town.entry", "square"),
         ("worlds.town.zones.square", "counter"),
         ("worlds.town.zones.mill", "counter"),

@@ -107,7 +107,7 @@ mod tests {
                 mib(PUBLISHED_BYTES_MAX)
             ),
             format!(
-                "| requests not answered yet | {REQUESTS_MAX}, {} in all; further ones are answered `busy` |",
+                "| requests not answered yet | {REQUESTS_MAX}, {} in all; further ones are answered `busy`, except",
                 mib(REQUEST_BYTES_MAX)
             ),
             format!("| timers set | {} |", thousands(TIMERS_MAX)),

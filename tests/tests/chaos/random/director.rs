@@ -66,7 +66,8 @@ impl Director {
                 .set("matches.empty_after", "1h")
                 .set("limits.match_cpu", "20s");
             for (zone, module) in ZONES {
-                spec.set(&format!("worlds.{zone}.zones.{zone}"), module);
+                spec.set(&format!("worlds.{zone}.zones.{zone}"), module)
+                    .set(&format!("modules.{module}.create"), "clients");
             }
             nodes.push(Node::new(index, spec, dir.path(), &logs));
             lines.push(line);

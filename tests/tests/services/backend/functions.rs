@@ -43,10 +43,9 @@ async fn a_call_commits_with_its_answer_and_a_key_counts_once_on_any_node() {
     );
 
     let first = call(&here, "redeem", json!({"data": "receipt 7"})).await.unwrap();
-    assert_eq!(
-        call(&other, "redeem", json!({"data": "receipt 7"})).await.unwrap(),
-        first
-    );
+    let again = async |client| call(client, "redeem", json!({"data": "receipt 7"})).await;
+    assert_eq!(again(&there).await.unwrap(), first);
+    assert_eq!(again(&other).await.unwrap_err().code, "function.refused");
     let listed = there.ask("counter.list", json!({"module": "bank"})).await.unwrap();
     assert_eq!(listed["counters"], json!({"gold": 105}));
     assert_eq!(counters(&cluster, other.player()).await, json!({}));

@@ -121,6 +121,7 @@ async fn the_gate_stands_before_every_new_seat_and_before_no_other() {
     let builder = TestCluster::builder(2)
         .set("limits.control", "1000/s burst 1000")
         .set("worlds.town.zones.square", "club")
+        .set("modules.club.create", "clients")
         .set("queues.reserve", "1h")
         .set("queues.duo.module", "club")
         .set("queues.duo.min_players", 2);

@@ -153,6 +153,7 @@ impl Stage {
             .set("node.demo_page", true)
             .set("backend.gates", "game")
             .set("worlds.town.zones.square", "game")
+            .set("modules.game.create", "clients")
             .set("queues.duel.module", "game")
             .set("queues.duel.match_on", "scene")
             .set("queues.duel.expires", "1h")

@@ -68,7 +68,7 @@ async fn who_is_told_that_they_wait_already_is_matched_with_that_ticket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_leaves_the_queue_when_matched_already_leaves_a_free_seat() {
-    let cluster = duels(2).start().await;
+    let cluster = duels(2).set("queues.duel.open", true).start().await;
     cluster.publish("duel").await;
     let [ana, ben, cleo] = [0, 1, 1].map(|node| cluster.node(node).guest(Encoding::Json));
     let (ana, ben, cleo) = (ana.await, ben.await, cleo.await);

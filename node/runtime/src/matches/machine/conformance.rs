@@ -70,12 +70,13 @@ fn read(path: &Path) -> Vec<u8> {
 
 fn candidate(component: Vec<u8>) -> Candidate {
     let module = engine().compile(&component).unwrap();
-    // The SDKs add that they know the cursor of a scan, the reason of a refusal, the module of a sender, and the timer of `start`.
+    // The SDKs add that they know the cursor of a scan, the reason of a refusal, the module of a sender, and the timer of `start`,
+    // and what players may read.
     let extra: Vec<_> = module
         .manifest()
         .extra
         .iter()
-        .filter(|(name, _)| !["scan", "refusals", "sender", "start-timer"].contains(&name.as_str()))
+        .filter(|(name, _)| !["scan", "refusals", "sender", "start-timer", "readable"].contains(&name.as_str()))
         .collect();
     let [(name, language)] = extra.as_slice() else {
         panic!("extra: {:?}", module.manifest().extra)

@@ -170,7 +170,7 @@ const IMPORTS: &[(&str, &str, &str, Expected)] = &[
         "storage.write",
         "(call $storage_write (i32.const 1) (i32.const 0) @'' @'c' @'k' (i32.const 1) @out (i32.const 0) @'')",
         "(call $storage_write (i32.const 1) (i32.const 0) @'' @'c' @'k' (i32.const 1) @'1' (i32.const 0) @'')",
-        REFUSED_REQUESTS,
+        HOST_CALLS,
     ),
     (
         "storage.scan",

@@ -70,8 +70,8 @@ const CASES: &[(&str, &str)] = &[
     ),
     // The interpreter makes the object of a literal, and compiled code goes on with it.
     (
-        "const text = ['a'][0]; return { a: text - 1, b: [text].length, c: 3 };",
-        r#"{"a":null,"b":1,"c":3}"#,
+        "const text = ['a'][0]; return JSON.stringify({ a: text - 1, b: [text].length, c: 3 });",
+        r#""{\"a\":null,\"b\":1,\"c\":3}""#,
     ),
     // Numbers that were taken for small and whole.
     (

@@ -81,7 +81,7 @@ fn the_node_reads_what_a_script_puts_through_a_failed_call_and_a_new_schema() {
     let told = stage.synced("this.state.cars.get(1).x = NaN");
     assert_eq!(
         told,
-        ["state.cars[1].x is NaN, not a finite number: clients get the default"]
+        ["state.cars[1].x is NaN, which its t.fixed cannot hold: clients do not get that row"]
     );
     assert_eq!(stage.synced(""), [""; 0]);
     let told =
