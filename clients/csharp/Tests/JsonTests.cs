@@ -27,7 +27,7 @@ namespace Rookery.Tests
             var numbers = Enumerable.Range(0, 2000).Select(_ => (random.NextDouble() - 0.5) * Math.Pow(10, random.Next(-20, 30)));
             foreach (var number in numbers) Check.Equal(number, Json.Parse(((Json)number).ToString()).AsDouble());
             Check.Equal("[5,1000000000000000,null]", Json.Array(5.0, 1e15, double.NaN).ToString());
-            Check.Throws<System.ArgumentException>(() => Machine.Frames.CopyPayload(new Json { ["at"] = Json.Array(1.5, double.NaN) }));
+            Check.Throws<System.ArgumentException>(() => global::Rookery.Machine.Frames.CopyPayload(new Json { ["at"] = Json.Array(1.5, double.NaN) }));
         }
 
         [Test]
