@@ -25,6 +25,7 @@ const SETTINGS = {
   "limits.match_failures": "2",
   "limits.inputs": "10000/s burst 10000",
   "modules.table.record": "all",
+  "modules.table.create": "clients",
   "matches.empty_after": "10m",
   "queues.duel.module": "table",
   "worlds.casino.zones.hall": "table",

@@ -175,7 +175,7 @@ async fn two_of_eight(builder: Builder) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deploy_brings_gates_and_namespaces_or_fails() {
-    let cluster = with_game(TestCluster::builder(1), "modules.fair.namespace = 'bank'").await;
+    let mut cluster = with_game(TestCluster::builder(1), "modules.fair.namespace = 'bank'").await;
     let accounts = Ops::new(cluster.node(0).client_address());
     assert_eq!(accounts.post("/v1/auth/guest", json!({"name": "admin"})).await.0, 403);
     let [ana] = guests(&cluster).await;
@@ -204,6 +204,17 @@ async fn a_deploy_brings_gates_and_namespaces_or_fails() {
         .await
         .unwrap();
     deploy(&cluster, GATES, &["--force"]).await.unwrap();
+    call(&ana, "redeem", json!("again")).await.unwrap();
+    let (_, back) = (cluster.ops(0).post("/v1/releases/rollback", json!({"id": "12345678"}))).await;
+    assert!(back["warnings"].to_string().contains("no longer see"), "{back}");
+
+    // The release is not signed, so the node refuses it. Its gate cannot run, and admits nobody.
+    cluster.node_mut(0).kill();
+    let key = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
+    cluster.node_mut(0).next_life().set("modules.keys", key);
+    cluster.restart(0).await;
+    let accounts = Ops::new(cluster.node(0).client_address());
+    assert_ne!(accounts.post("/v1/auth/guest", json!({"name": "admin"})).await.0, 200);
 }
 
 #[tokio::test(flavor = "multi_thread")]

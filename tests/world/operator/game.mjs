@@ -9,7 +9,10 @@ import { command } from "../rig/games.mjs";
 export const NAME = "land";
 export const ZONES = ["north", "south", "east"].map((zone) => `${NAME}/${zone}`);
 
-const WORLD = `[worlds.${NAME}]
+const WORLD = `[modules.${NAME}]
+create = "clients"
+
+[worlds.${NAME}]
 entry = "north"
 
 [worlds.${NAME}.zones]

@@ -77,6 +77,20 @@ namespace Rookery.Tests.Client
         }
 
         [Test]
+        public static void ALoginKeepsTheGuestWhileTheStoreCannotBeRead()
+        {
+            var rig = Rig.Online();
+            rig.Store.Throws = true;
+            rig.Client.LoginAsync("Ana", "correct horse");
+            rig.Respond(Rig.Tokens("p2", 7));
+            rig.Open();
+            rig.Store.Throws = false;
+            rig.ExpireToken();
+            rig.Respond(Rig.Tokens("p2", 8));
+            Check.Equal("r1", Json.Parse(rig.Store.Text!)["aside"]["refresh_token"].AsString());
+        }
+
+        [Test]
         public static void RenewalUsesTheStoredTokenAndStoresTheNext()
         {
             var rig = Rig.Online();
