@@ -162,7 +162,8 @@ async function commands({ stage: { check }, author }) {
     await check(`${game} passes its tests and the type checker, and builds`, async () => {
       const said = await author.run(`cd ${game} && npm test && ${TSC} && npx rookery build --server https://play.example.net`);
       const files = readdirSync(path.join(author.home, game, "dist"));
-      const isBuilt = files.some((file) => /^main-[0-9a-f]{16}\.immutable\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
+      const isBuilt =
+        files.some((file) => /^main-[0-9a-f]{16}\.immutable\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
       expect(said.includes(`${{ racers: 3, boxes: 4, gems: 8 }[game]} passed`) && isBuilt, `${said} ${files}`);
     });
   }

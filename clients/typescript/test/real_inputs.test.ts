@@ -67,9 +67,9 @@ test("inputs that do not fit are acknowledged, fail no call, and are logged once
     { type: "play", card: 1, said: Array(1_025).fill("") },
     { type: "play", card: 1, said: ["x".repeat(4_097)] },
   ];
-  // More than the fifty failures that would end the match. `send` rejects for a call that fails.
+  // More than the fifty failures that would end the match.
   for (let round = 0; round < 7; round++) {
-    for (const input of misfits(round)) await match.send(input);
+    for (const input of misfits(round)) await assert.rejects(match.send(input), { details: { reason: "misfit" } });
     await match.send({ type: "play", card: round, newer: true });
   }
   await eventually("the inputs that fit have their effect", () => world.state.cards.size === 7);

@@ -238,6 +238,7 @@ async fn heard(client: &Client, fits: impl Fn(&Value) -> bool) -> Option<Value> 
 async fn start(released: &Released) -> (TestCluster, String) {
     let mut builder = TestCluster::builder(NODES)
         .set("drain.deadline", "15s")
+        .set("modules.farm.create", "clients")
         .set("worlds.vale.consistent", true);
     for world in WORLDS {
         builder = builder.set(&format!("worlds.{world}.entry"), ZONES[0]);

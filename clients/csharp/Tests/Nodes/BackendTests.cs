@@ -76,7 +76,7 @@ match_on = ['mode']
                 var first = cluster.Wait(storage.ListAsync("settings", limit: 1));
                 Check.Equal(keys, first.Items.Single().Value);
                 Check.Equal("sound", cluster.Wait(storage.ListAsync("settings", cursor: first.Cursor)).Items.Single().Key);
-                Check.Equal(0, cluster.Wait(storage.ListAsync("settings", module: "shop")).Items.Count);
+                Check.Equal("forbidden", cluster.Refusal(storage.ListAsync("settings", module: "shop")).Code);
                 cluster.Wait(storage.DeleteAsync("settings", "keys", version));
                 Check.Equal(0, cluster.Wait(storage.ListAsync("settings", "k")).Items.Count);
             }

@@ -51,7 +51,9 @@ pub fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
 pub(super) fn input_failed(reason: &str) -> Refusal {
     let message = match reason {
         INPUT_SLOWED => SLOWED,
-        INPUT_MISFIT => "the input does not fit what the match takes, and had no effect; the match's log says why",
+        INPUT_MISFIT => {
+            "the input does not fit what the match takes, and had no effect; the match's log says why (upgrade step \"misfits\")"
+        }
         _ => "the match logic failed on the input, which had no effect",
     };
     Refusal::new(ErrorCode::MatchInputFailed, message).with("reason", reason)
