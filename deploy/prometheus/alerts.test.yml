@@ -409,7 +409,15 @@ tests:
     interval: 10s
     input_series:
       - {series: 'rookery_matches_unwakeable{job="rookery",instance="a"}', values: "0 2x19"}
+      - {series: 'rookery_matches_overslept{job="rookery",instance="a"}', values: "0 5x19"}
     alert_rule_test:
+      - eval_time: 3m
+        alertname: RookeryMatchesOverslept
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "The timers of 5 sleeping matches are late"
+              action: "No node has room or time to wake them. `rookery status` shows which nodes are full."
       - eval_time: 3m
         alertname: RookeryMatchesCannotWake
         exp_alerts:

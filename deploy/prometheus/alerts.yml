@@ -232,6 +232,14 @@ groups:
         annotations:
           summary: "{{ $value }} sleeping matches cannot be woken"
           action: "`rookery match list --sleeping unwakeable` lists them, and `rookery match show` says why."
+      - alert: RookeryMatchesOverslept
+        expr: max by (job) (rookery_matches_overslept) > 0
+        for: 2m
+        labels:
+          severity: warn
+        annotations:
+          summary: "The timers of {{ $value }} sleeping matches are late"
+          action: "No node has room or time to wake them. `rookery status` shows which nodes are full."
       - alert: RookeryCutOff
         expr: rookery_cut_off == 1
         for: 30s

@@ -745,12 +745,9 @@ pub struct NodeSummary {
     /// How many of the node's matches have been over for seconds without their end being written to the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_overdue: Option<u64>,
-    /// The node's zones and `stored` matches that are not being saved.
+    /// The node's matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,
-    /// The node's zones and `stored` matches that are saved as snapshots of guest memory instead of as saved state.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub saved_as_images: Vec<AffectedMatches>,
     /// The node's matches whose mail, transfers or leaves have been pending for a long time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<AffectedMatches>,
@@ -817,12 +814,9 @@ pub struct MatchView {
     pub players: u32,
     /// The match's durability: `memory`, `replicated` or `stored`.
     pub durability: String,
-    /// Why a zone or a `stored` match is not being saved.
+    /// Why the match is not being saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved: Option<String>,
-    /// Why the match is saved as snapshots of guest memory instead of as saved state.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub saved_as_images: Option<String>,
     pub state_hash: Option<String>,
     /// Once the match is over: its result as text, or why it failed.
     pub outcome: Option<String>,

@@ -179,11 +179,10 @@ step_realm() {
     counted node --test tests/world/soak/*.test.mjs || return
     short_without 'realm: six minutes in which nothing may grow' ||
         counted scripts/chaos soak --minutes 6 --binary "$bin/rookery" --logs "$logs/soak" || return
-    if short_without 'realm: most bots and faults, and the world that is not consistent'; then
+    if short_without 'realm: most bots and faults'; then
         counted scripts/chaos realm --seed 1 --short "${given[@]}" && counted scripts/chaos realm --seed 2 --short --sleep "${given[@]}"
     else
-        counted scripts/chaos realm --seeds 1..2 "${given[@]}" && counted scripts/chaos realm --seeds 1..2 --sleep "${given[@]}" &&
-            counted scripts/chaos realm --seeds 3..5 --without-consistent "${given[@]}"
+        counted scripts/chaos realm --seeds 1..2 "${given[@]}" && counted scripts/chaos realm --seeds 1..2 --sleep "${given[@]}"
     fi
 }
 

@@ -32,13 +32,15 @@ export async function buildGame(dir, { released, binary, isShort, durability = "
   cpSync(new URL("extras.ts", import.meta.url), join(project, "extras.ts"));
   const rules = readFileSync(join(project, "match.ts"), "utf8");
   const exported = 'export { functions } from "./shop.ts";';
-  const stored = 'durability: "stored"';
-  for (const line of [exported, stored]) if (!rules.includes(line)) throw new Error(`the template's match.ts lacks the line: ${line}`);
+  if (!rules.includes(exported)) throw new Error(`the template's match.ts lacks the line: ${exported}`);
   const gates = "export const gates = {";
   const extended = rules.replace(exported, 'import { gates as extraGates } from "./extras.ts";\nexport { functions } from "./extras.ts";');
   writeFileSync(
     join(project, "match.ts"),
-    extended.replace(gates, `${gates} ...extraGates,`).replace(stored, `durability: "${durability}"`),
+    extended
+      .replace(gates, `${gates} ...extraGates,`)
+      .replace(/ +durability: .*\n/, "")
+      .replace(/static manifest.* = \{/, `$& durability: "${durability}",`),
   );
   if (!isShort) {
     const zod = new URL("../games/node_modules/zod", import.meta.url);

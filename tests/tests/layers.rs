@@ -176,6 +176,7 @@ fn the_parts_of_a_room_do_not_know_it() {
         "gateways.rs",
         "post.rs",
         "resume.rs",
+        "saving.rs",
         "schedule.rs",
         "sleep.rs",
         "zone.rs",

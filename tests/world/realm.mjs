@@ -7,14 +7,12 @@
 //     --jobs 1                  runs at a time
 //     --bots 100                the players, except with --short
 //     --faults 3                the faults of nodes and the database in a run, except with --short
-//     --without-consistent      plays without the key, and fails unless it finds doubled items in each setup
 //     --sleep                   zones fall asleep as soon as they are alone, and are put to sleep under their players all the time
 //     --short                   the form of the tests: a dev build, 30 bots, two faults, and both setups at once
 //
 //     scripts/chaos realm --doors [OPTION...]
 //
-// Measures how long a transfer through a door between zones takes, how late ticks are, and the load on PostgreSQL, without `consistent`
-// and with it.
+// Measures how long a transfer through a door between zones takes, how late ticks are, and the load on PostgreSQL.
 //
 //     --against PATH            another server to measure first, such as the released one
 //     --players 500             each passes a door every 10 s

@@ -196,7 +196,7 @@
 //!     rookery_sdk::serde_state!();
 //!
 //!     fn manifest() -> Manifest {
-//!         Manifest::json("zone").players(1..=100).durability(Durability::Stored)
+//!         Manifest::json("zone").players(1..=100)
 //!     }
 //!
 //!     fn start(_ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {
@@ -273,7 +273,7 @@
 //!
 //! impl Match for Shout {
 //!     fn manifest() -> Manifest {
-//!         Manifest::json("shout").durability(Durability::Replicated)
+//!         Manifest::json("shout")
 //!     }
 //!
 //!     fn start(ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

@@ -12,14 +12,14 @@ pub enum Codec {
     Binary,
 }
 
-/// Which failures a match survives. Each level includes the previous one.
+/// What a crash may cost a match. With any but `Memory`, nothing that has left the match is undone or repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Durability {
     /// The match is lost when its node dies. It still moves when its node is drained.
     Memory,
-    /// The match survives the death of one node, on its backup.
+    /// The match continues on its backup. If that is gone too, it continues from the database, and loses up to two minutes of play.
     Replicated,
-    /// The match also survives a restart of all nodes, from its last save (by default at most a second old).
+    /// Like `Replicated`, but the match loses at most `matches.store_every` (a second), and pauses in a long outage of the database.
     Stored,
 }
 
@@ -52,7 +52,7 @@ pub struct Manifest {
 
 impl Manifest {
     /// Creates the manifest of a module with JSON payloads. The defaults: version 0.1.0, 1 to 8 players, no spectators,
-    /// no ticks, a grace period of 15 s, [`Durability::Memory`], not in quick play, listed.
+    /// no ticks, a grace period of 15 s, [`Durability::Replicated`], not in quick play, listed.
     pub fn json(name: &str) -> Self {
         Self::new(name, Codec::Json)
     }
@@ -67,7 +67,7 @@ impl Manifest {
             name: name.to_owned(),
             version: "0.1.0".to_owned(),
             codec,
-            durability: Durability::Memory,
+            durability: Durability::Replicated,
             tick_hz: 0,
             min_players: 1,
             max_players: 8,
@@ -183,7 +183,7 @@ impl Manifest {
         self.extra("start-timer", &id.to_string())
     }
 
-    /// Sets which failures a match survives.
+    /// Sets what a crash may cost a match.
     pub fn durability(mut self, durability: Durability) -> Self {
         self.durability = durability;
         self

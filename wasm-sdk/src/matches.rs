@@ -32,7 +32,7 @@ pub trait Match: Sized + 'static {
     }
 
     /// Called when a seat is freed. A disconnected player leaves only after the grace period. At the end of the match
-    /// it is called only in a consistent world; other matches have [`Notice::Ending`](crate::Notice::Ending). In such a world a `leave`
+    /// it is called only in a zone; other matches have [`Notice::Ending`](crate::Notice::Ending). In a zone a `leave`
     /// that panics is undone and called again later.
     fn leave(&mut self, ctx: &mut Context, seat: Seat, reason: LeaveReason) {
         let _ = (ctx, seat, reason);

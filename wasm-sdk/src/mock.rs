@@ -119,7 +119,7 @@ pub struct Host<M: Match> {
     link: Link,
     /// The players whom the matchmaker invited after the start.
     added: Vec<Invitee>,
-    /// Whether a consistent zone is ending, and `leave` is being called for each of its seats.
+    /// Whether a zone is ending, and `leave` is being called for each of its seats.
     is_ending: bool,
 }
 
@@ -222,7 +222,7 @@ impl<M: Match> Builder<M> {
         self
     }
 
-    /// Makes the match a zone of a consistent world: at its end each seat gets `leave` with [`LeaveReason::Ended`], before the signal
+    /// Makes the match a zone: at its end each seat gets `leave` with [`LeaveReason::Ended`], before the signal
     /// `match.ending`.
     pub fn consistent(mut self) -> Self {
         self.beginning.is_consistent = true;

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::{Context, Manifest, Signal};
 
 impl Manifest {
-    /// Lets a [`Stored`](crate::Durability::Stored) match or a zone fall asleep when nobody has been connected for this long. It wakes when
+    /// Lets a match fall asleep when nobody has been connected for this long, unless its durability is `Memory`. It wakes when
     /// it is needed, and for its timers. Its ticks pause.
     pub fn sleep_after_ms(self, ms: u32) -> Self {
         self.extra("sleep-after-ms", &ms.to_string())

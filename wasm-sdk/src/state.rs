@@ -88,7 +88,7 @@ fn check<const JSON: bool>(state: &impl Serialize) {
 ///     rookery_sdk::serde_state!();
 ///
 ///     fn manifest() -> Manifest {
-///         Manifest::json("shop").durability(Durability::Stored)
+///         Manifest::json("shop")
 ///     }
 ///
 ///     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

@@ -71,7 +71,7 @@ pub enum LeaveReason {
     Kicked,
     /// The player went to another match.
     Transferred,
-    /// The match is a zone of a consistent world, and is ending. Other matches get only [`Notice::Ending`].
+    /// The match is a zone, and is ending. Other matches get only [`Notice::Ending`].
     Ended,
 }
 

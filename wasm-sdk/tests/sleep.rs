@@ -17,7 +17,7 @@ struct Lease {
 
 impl Match for Lease {
     fn manifest() -> Manifest {
-        let manifest = Manifest::json("lease").tick_hz(10).durability(Durability::Stored);
+        let manifest = Manifest::json("lease").tick_hz(10);
         manifest.sleep_after_ms(1_000).long_grace_ms(365 * DAY_MS)
     }
 

@@ -85,7 +85,6 @@ impl Match for Duel {
             .players(2..=2)
             .spectators(50)
             .grace_ms(30_000)
-            .durability(Durability::Replicated)
             .quick_play()
     }
 

@@ -7,7 +7,11 @@ struct Echo;
 
 impl Match for Echo {
     fn manifest() -> Manifest {
-        Manifest::json("echo").players(1..=1_000).spectators(1_000)
+        // It has no state that anybody would miss.
+        Manifest::json("echo")
+            .players(1..=1_000)
+            .spectators(1_000)
+            .durability(Durability::Memory)
     }
 
     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

@@ -262,7 +262,7 @@ rookery_manifest match_describe(void) {
         .name = ROOKERY_TEXT("conformance"),
         .version = ROOKERY_TEXT("1.0.0"),
         .codec = ROOKERY_BINARY,
-        .durability = ROOKERY_MEMORY,
+        .durability = ROOKERY_REPLICATED,
         .tick_hz = 10,
         .min_players = 1,
         .max_players = 4,

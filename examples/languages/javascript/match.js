@@ -39,7 +39,7 @@ export function describe() {
     name: 'conformance',
     version: '1.0.0',
     codec: 'binary',
-    durability: 'memory',
+    durability: 'replicated',
     tickHz: 10,
     minPlayers: 1,
     maxPlayers: 4,

@@ -57,7 +57,7 @@ class WitWorld(wit_world.WitWorld):
             name="conformance",
             version="1.0.0",
             codec=Codec.BINARY,
-            durability=Durability.MEMORY,
+            durability=Durability.REPLICATED,
             tick_hz=10,
             min_players=1,
             max_players=4,

@@ -78,7 +78,6 @@ impl Match for Sprint {
         Manifest::json("sprint")
             .version(env!("CARGO_PKG_VERSION"))
             .players(2..=2)
-            .durability(Durability::Replicated)
             .quick_play()
     }
 

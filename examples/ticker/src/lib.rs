@@ -6,7 +6,11 @@ struct Ticker;
 
 impl Match for Ticker {
     fn manifest() -> Manifest {
-        Manifest::json("ticker").players(1..=1_000).tick_hz(20)
+        // It has no state that anybody would miss.
+        Manifest::json("ticker")
+            .players(1..=1_000)
+            .tick_hz(20)
+            .durability(Durability::Memory)
     }
 
     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

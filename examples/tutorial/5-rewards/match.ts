@@ -17,7 +17,6 @@ export default class Gems implements Match<Types> {
     tickHz: 20,
     pace: true,
     quickPlay: false,
-    durability: "replicated",
   };
   static schema = State;
   static inputs = Inputs;

@@ -144,7 +144,6 @@ impl Match for Village {
             .version(env!("CARGO_PKG_VERSION"))
             .players(1..=PLAYERS_MAX)
             .grace_ms(GRACE_MS)
-            .durability(Durability::Stored)
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

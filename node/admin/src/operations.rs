@@ -310,9 +310,6 @@ impl Operations for Operator {
                         .filter(|count| *count > 0),
                     unsaved: summary.map(|summary| summary.unsaved.clone()).unwrap_or_default(),
                     waiting: summary.map(|summary| summary.waiting.clone()).unwrap_or_default(),
-                    saved_as_images: summary
-                        .map(|summary| summary.saved_as_images.clone())
-                        .unwrap_or_default(),
                     awaiting_room: summary
                         .and_then(|summary| summary.awaiting_room)
                         .filter(|count| *count > 0),

@@ -40,7 +40,6 @@ declare namespace Api {
     without_backup?: number;
     unsaved?: Affected[];
     waiting?: Affected[];
-    saved_as_images?: Affected[];
     awaiting_room?: number;
     others_lack?: string;
     outdated?: string[];
@@ -54,7 +53,7 @@ declare namespace Api {
     local?: { name: string; health: number; isolated: boolean; keys: number; keys_soft: number; keys_hard: number };
     sources: { source: string; kind: string; last_error: string | null }[];
     refused?: { address: string; why: string; last_ms: number }[];
-    resting?: { parked: number; sleeping: number; unwakeable: number };
+    resting?: { parked: number; sleeping: number; unwakeable: number; overslept: number };
     unresumed?: Affected[];
     not_upgraded?: Affected[];
     offline_worlds?: { world: string; why: string }[];
@@ -92,7 +91,6 @@ declare namespace Api {
     durability: string;
     waits?: string;
     unsaved?: string;
-    saved_as_images?: string;
     unresumed?: string;
     awake?: string;
     sleep?: { since: number; wakes_at: number | null; upgrades_to: string | null; trouble: string | null };

@@ -25,6 +25,9 @@ export function problemsOf(cluster) {
   for (const { key, nodes } of cluster.differing ?? []) {
     warn(`The setting ${key} differs between nodes: ${nodes.map((group) => group.join(", ")).join(" | ")}. Give all the same value.`);
   }
+  const overslept = cluster.resting?.overslept;
+  if (overslept)
+    found.push({ tone: "bad", text: `Asleep with timers that are over 30 s late: ${matches(overslept)}. Add a node or memory.` });
   const unwakeable = cluster.resting?.unwakeable;
   if (unwakeable)
     found.push({
@@ -85,9 +88,6 @@ function ofNode(node, isAlone) {
   }
   for (const { count, module, example, why } of node.waiting ?? []) {
     add("bad", `On ${name}, something waits in ${matches(count)} of ${module}: ${why}.`, { match: example });
-  }
-  for (const { count, module, example, why } of node.saved_as_images ?? []) {
-    add("warn", `${name} saves ${matches(count)} of ${module} only as images: ${why}.`, { match: example });
   }
   if (node.awaiting_room) add("bad", `${name} has no room for ${matches(node.awaiting_room)} that it took over. Add a node or memory.`);
   if (node.outdated) add("warn", `${name} serves an older version of ${node.outdated.join(", ")}: the newest is not compiled there.`);

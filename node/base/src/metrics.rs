@@ -435,23 +435,19 @@ metrics! {
     );
     match_saves: IntCounterVec = counters_from(
         "rookery_match_saves_total",
-        "States of matches that went to the store, by what became of them.",
+        "Saves of matches that went to the store, by what became of them.",
         "outcome",
         SaveOutcome::LABELS,
     );
     pub match_image_bytes: IntCounter = counter("rookery_match_image_bytes_total", "Bytes of images of matches that went into the store.");
-    pub zone_journal_bytes: IntCounter = counter("rookery_zone_journal_bytes_total", "Bytes of bases and records of consistent zones that were sent to the store.");
+    pub match_journal_bytes: IntCounter = counter("rookery_match_journal_bytes_total", "Bytes of events and saved states of matches that went into the store.");
     pub matches_waiting: IntGauge = gauge(
         "rookery_matches_waiting",
         "Matches of this node whose mail, transfers or doors have waited for over 10 s, or whose `leave` keeps failing. `rookery status` says which.",
     );
     pub matches_unsaved: IntGauge = gauge(
         "rookery_matches_unsaved",
-        "Zones and stored matches of this node that are not being saved. `rookery status` says why.",
-    );
-    pub matches_saved_as_images: IntGauge = gauge(
-        "rookery_matches_saved_as_images",
-        "Zones and stored matches of this node that are stored as images, because their `save` fails, is missing or is slow.",
+        "Matches of this node whose saves fail or are over 10 s late. `rookery status` says why.",
     );
     pub matches_taken_over: IntCounter = counter("rookery_matches_taken_over_total", "Matches that this node took over from a dead one.");
     pub matches_lost: IntCounter = counter("rookery_matches_lost_total", "Matches that ended because nothing of them survived their node.");
@@ -459,6 +455,7 @@ metrics! {
     pub matches_unrestored: IntGauge = gauge("rookery_matches_unrestored", "Matches that this node has taken over, and could not restore at the last try.");
     pub matches_sleeping: IntGauge = gauge("rookery_matches_sleeping", "Sleeping matches and zones of the whole cluster, up to a minute ago.");
     pub matches_unwakeable: IntGauge = gauge("rookery_matches_unwakeable", "Those of them that did not wake at the last try.");
+    pub matches_overslept: IntGauge = gauge("rookery_matches_overslept", "Sleeping matches whose timer or deadline was due over 30 s ago.");
     match_sleeps: IntCounterVec = counters_from(
         "rookery_match_sleeps_total",
         "Matches that this node put to sleep with their state or as an image, woke, or could not wake.",

@@ -275,11 +275,6 @@ impl Show {
         }));
         entries.extend(lacks_backup.then(|| ("warning", "no other node has a copy of this match".to_owned())));
         entries.extend(shown.unsaved.map(|why| ("warning", format!("not being saved: {why}"))));
-        entries.extend(
-            shown
-                .saved_as_images
-                .map(|why| ("note", format!("saved only as images: {why}"))),
-        );
         entries.extend(shown.upgrade.map(|last| ("upgrade", upgrade::describe(&last))));
         entries.extend(shown.outcome.map(|outcome| ("outcome", outcome.to_string())));
         entries.extend(shown.reason.map(|reason| ("reason", reason)));

@@ -97,6 +97,12 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
             it.unwakeable
         )
     }));
+    problems.extend(resting.filter(|it| it.overslept > 0).map(|it| {
+        format!(
+            "the timers of {} sleeping matches are over 30 s late: no node has had the memory or the time to wake them",
+            it.overslept
+        )
+    }));
     problems.extend(
         cluster
             .unresumed
@@ -168,8 +174,8 @@ fn backup_line(node: &NodeView, is_alone: bool) -> Option<String> {
     let count = node.without_backup?;
     let why = match is_alone {
         true => {
-            ", as is normal for the only node: a backup is a live copy on a second one. A stop parks them. After a crash, zones and \
-                 stored matches continue from their last save, and replicated ones are lost"
+            ", as is normal for the only node: a backup is a live copy on a second one. A stop parks them. After a crash they \
+                 continue from the database"
         }
         false => "",
     };
@@ -193,15 +199,11 @@ fn ends_line(node: &NodeView) -> Option<String> {
     ))
 }
 
-/// Returns the `rookery status` lines about a node's matches that are not being saved, get only memory snapshots, or have pending work.
+/// Returns the `rookery status` lines about a node's matches that are not being saved, or have pending work.
 fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
     let unsaved = node.unsaved.iter().map(|matches| (matches, "not being saved"));
-    let as_images = node
-        .saved_as_images
-        .iter()
-        .map(|matches| (matches, "saved only as images"));
     let waiting = node.waiting.iter().map(|matches| (matches, "waiting"));
-    let all = unsaved.chain(as_images).chain(waiting);
+    let all = unsaved.chain(waiting);
     all.map(|(matches, what)| format!("{}: {}", node.name, affected_line(what, matches)))
 }
 

@@ -21,6 +21,10 @@ pub fn digests(config: &Config) -> BTreeMap<String, String> {
         // The previous release states no digest for it.
         module.create.take_if(|create| *create == Create::Clients);
     }
+    for world in config.worlds.by_name.values_mut() {
+        // Nor for this.
+        world.consistent.take_if(|is_consistent| !*is_consistent);
+    }
     for (name, hook) in &mut config.hooks.by_name {
         hook.function.take_if(|function| function == name);
     }

@@ -754,6 +754,10 @@ fn check_queue(at: &str, queue: &Queue, faults: &mut Faults) {
 }
 
 fn check_world(at: &str, world: &World, faults: &mut Faults) {
+    if world.consistent == Some(false) {
+        let problem = "`false` has no effect, since every world is restored as a whole: remove the key";
+        faults.warn(&Source::Rule, &format!("{at}.consistent"), problem);
+    }
     if world.zones.is_empty() {
         faults.rule(&format!("{at}.zones"), "needed: a world has at least one zone");
     } else if world.standing_zones().next().is_none() {

@@ -400,13 +400,14 @@ section! {
         /// The longest that a match stays empty if its manifest asks for more than `empty_after`. Lower it if players create such matches and
         /// abandon them.
         empty_max: Duration = Duration::from_secs(24 * 60 * 60),
-        /// How long a match that a stopping node has parked waits for a node to resume it. After that it gets its last call and fails; zones and
-        /// `stored` matches wait for ever. Lower it where a late game is worse than none. `0s` turns parking off.
+        /// How long a match that a stopping node has parked waits for a node to resume it. After that it gets its last call and fails, if its
+        /// durability is `memory`; others wait for ever. Lower it where a late game is worse than none. `0s` turns parking off.
         parked_for: Duration = Duration::from_secs(24 * 60 * 60),
-        /// How often a match of durability `stored` is saved.
+        /// How often a match is saved, which is the most play that it loses when its nodes die. A `replicated` match that ticks and has a
+        /// backup is saved every 110 s instead. Any match is saved before a write or mail leaves it.
         store_every: Duration = Duration::from_secs(1),
-        /// Bytes a second that a node writes into the database as images of matches whose `save` fails, is missing or is slow. One match gets an
-        /// eighth of it. Raise it if such matches are saved too seldom, lower it to spare the database.
+        /// Bytes a second that a node writes into the database as images of matches, unless something waits for them. An image spares a
+        /// restore the replay of earlier events. Raise it if `rookery status` says that saves wait for it, lower it to spare the database.
         image_rate: Size = Size::mib(8),
         /// How long ended, lost and failed matches stay findable, with outcome and last state.
         records_for: Duration = Duration::from_secs(7 * 86_400),

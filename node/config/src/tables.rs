@@ -103,9 +103,8 @@ section! {
         neighbours: Vec<Vec<String>> = Vec::new(),
         /// The zone in which players arrive if they name none. By default the first one in alphabetical order.
         entry: Option<String> = None,
-        /// Whether the world is restored as a whole after a crash, so that nothing in it is doubled or lost. Transfers, mail, writes and
-        /// commits then wait until the database has the event that caused them. A zone that was consistent stays so until it ends.
-        consistent: bool = false,
+        /// Has no effect: every world is restored as a whole after a crash. `false` gives a warning.
+        consistent: Option<bool> = None,
         /// The zones: each is a module, or a table of `module` and `params`. A name that ends in `*`, such as `dungeon-*`, stands for zones
         /// on demand.
         zones: BTreeMap<String, Zone> = BTreeMap::new(),

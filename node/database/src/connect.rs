@@ -136,7 +136,8 @@ async fn open_sqlite(path: PathBuf, schema: Schema, until: Instant) -> Result<Da
             .foreign_keys(true)
             .busy_timeout(BUSY_TIMEOUT)
             .journal_mode(SqliteJournalMode::Wal)
-            .synchronous(SqliteSynchronous::Normal)
+            // With `Normal`, a power cut takes back commits that were confirmed.
+            .synchronous(SqliteSynchronous::Full)
             .disable_statement_logging();
         // The journal of a statement that changes many rows would go to a file. Groups of writes change the same pages of indexes again
         // and again: these stay in the cache (8 MiB), and are copied from the log once for every 16 MiB.

@@ -209,6 +209,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0039_keys"),
         min_build: 12,
     },
+    Migration {
+        sql: migration!("0040_write_logs"),
+        min_build: 12,
+    },
 ];
 
 /// Takes the migration lock. On PostgreSQL, nodes that start at the same time wait here for each other, for longer than the usual statement

@@ -38,7 +38,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
-pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, RecordedPiece};
+pub use self::callbacks::{Callbacks, EffectOf, RecordedPiece};
 pub use self::command::Footing;
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
 pub use self::command::{Frozen, FrozenSleeper, RecordingOrder, SuspendedMatch, SuspendedRoom, Switch};
@@ -261,13 +261,8 @@ impl Executor {
         self.send_all(EachMatch::ResendMail);
     }
 
-    /// Tells a match that a save made under this epoch has finished. `written` says whether it was stored.
-    pub(crate) fn saved(&self, match_id: MatchId, epoch: u64, written: bool) {
-        self.control(match_id, ControlCommand::Saved { epoch, written });
-    }
-
-    /// Gives a zone the database's answer to a write of its write log. See [`Room::written`](crate::room::Room::written).
-    pub(crate) fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
+    /// Gives a match the database's answer to a write of its write log. See [`Room::written`](crate::room::Room::written).
+    pub(crate) fn log_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
         self.control(match_id, ControlCommand::LogWritten { epoch, lost });
     }
 
@@ -276,12 +271,17 @@ impl Executor {
         self.send_all(EachMatch::Worlds(Arc::new(rules)));
     }
 
+    /// Makes the matches that this player has been in replace their journals, once the player has left.
+    pub fn erase(&self, player: PlayerId) {
+        self.send_all(EachMatch::Erase(player));
+    }
+
     /// Makes every match that is being saved save again, because the database has lost writes.
     pub fn doubt_saves(&self) {
         self.send_all(EachMatch::DoubtSaves);
     }
 
-    /// Starts a save of every match that changed since its last save. Returns how many those are.
+    /// Starts a save of every match that changed since its last save. Returns how many have events that the database has not confirmed.
     pub async fn save_all(&self) -> usize {
         let (begun, mut saves) = mpsc::unbounded_channel();
         self.send_all(EachMatch::Save { begun });
@@ -292,8 +292,7 @@ impl Executor {
         count
     }
 
-    /// Queues a snapshot of guest memory for every saved match whose last save was only the state from its `save`. Dropping the future
-    /// skips the remaining matches.
+    /// Queues an image for every saved match whose journal has events to replay. Dropping the future skips the remaining matches.
     pub async fn save_all_images(&self) {
         let (wanted, mut done) = mpsc::unbounded_channel();
         self.send_all(EachMatch::SaveImage { wanted });

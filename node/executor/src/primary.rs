@@ -300,7 +300,7 @@ impl Primary {
     }
 
     /// Takes from `effects` those visible outside the match, and holds them until the backup has their event. The rest may run at once.
-    pub(crate) fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
+    pub(crate) fn hold(&mut self, effects: &mut Vec<RoomEffect>) {
         self.caused.extend(effects.extract_if(.., |effect| match effect {
             RoomEffect::Perform { .. }
             | RoomEffect::Forget { .. }
@@ -309,11 +309,10 @@ impl Primary {
             | RoomEffect::Arrived { .. }
             | RoomEffect::Seated { .. }
             | RoomEffect::Reserved(_)
-            | RoomEffect::WriteLog(_)
+            | RoomEffect::FinalState(_)
             | RoomEffect::Over(_) => true,
-            // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
-            RoomEffect::Save(_) => room.match_end().is_some(),
-            RoomEffect::SaveImage(_) | RoomEffect::SaveBeside(_) => false,
+            // A backup that takes over replaces the journal, and a restore begins a new incarnation. So neither needs the other's events.
+            RoomEffect::WriteLog(write) => !write.has_only_events(),
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
             RoomEffect::LogFor(_) | RoomEffect::Trouble(_) | RoomEffect::RollBack => false,
             RoomEffect::Summon { .. } | RoomEffect::GiveUp | RoomEffect::Drowsy => false,
@@ -503,7 +502,9 @@ impl Primary {
                         self.held.retain(|(_, held)| !follows(held));
                     }
                 }
-                Held::Effect(write @ (RoomEffect::Perform { .. } | RoomEffect::Save(_) | RoomEffect::Over(_))) => {
+                Held::Effect(
+                    write @ (RoomEffect::Perform { .. } | RoomEffect::FinalState(_) | RoomEffect::Over(_)),
+                ) => {
                     self.writes.push(write);
                 }
                 Held::Effect(effect) => out.push(effect),

@@ -13,7 +13,8 @@
 //! | `apply` | one event and all its results, up to the end of the match |
 //! | `gateways` | the messages of gateways: joins, inputs, broken connections |
 //! | `post` | mail and transfers, in both directions |
-//! | `zone` | zones only: the rows that say which zone holds a player, and the writes that outputs wait for |
+//! | `saving` | the writes to the database, and the outputs that wait for them |
+//! | `zone` | zones only: the rows that say which zone holds a player |
 //! | `schedule` | what is due when: timers, ticks, deadlines, saves |
 //! | `resume` | continuing elsewhere, later or under another version |
 //! | `drowsiness` | when to check whether a match may sleep |
@@ -37,6 +38,7 @@ mod lifecycle;
 mod log;
 mod mail;
 mod post;
+mod repeats;
 mod reservations;
 mod resume;
 mod retries;
@@ -79,7 +81,7 @@ pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
 pub use self::drowsiness::Awake;
 use self::drowsiness::Drowsiness;
-pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
+pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_MISFIT, INPUT_SLOWED};
@@ -90,16 +92,18 @@ pub use self::lifecycle::{NOT_PARKED, PARKED_TOO_LONG};
 use self::log::Log;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
+use self::repeats::Repeats;
 use self::reservations::Reservations;
 use self::retries::Retries;
 pub use self::saving::SaveHealth;
-use self::saving::Saving;
+pub(crate) use self::saving::Writing;
 pub use self::sleep::{Bedtime, Sleeper, SleeperContent};
 use self::streams::Streams;
 use self::tick_pace::TickPace;
 use self::transfers::Transfers;
 use self::upgrade_watch::UpgradeWatch;
 use self::waiting::Waiting;
+use self::write_log::WriteLog;
 use self::zone::{ABANDON, Zone};
 use super::last_views::EndedMatch;
 
@@ -161,7 +165,11 @@ pub struct Room {
     transfers: Transfers,
     waiting: Waiting,
     zone: Option<Box<Zone>>,
-    saving: Saving,
+    /// `None` if the match is not saved.
+    write_log: Option<Box<WriteLog>>,
+    repeats: Repeats,
+    /// Whether the match was loaded from a state that it saved after its end.
+    has_had_last_call: bool,
     copying: Copying,
     audience: Audience,
     blame: Blame,
@@ -175,6 +183,10 @@ impl Room {
     pub fn new(mut game: Match, config: RoomConfig) -> Self {
         if game.history().is_none() {
             game.keep_history();
+        }
+        let is_saved = config.save_every_ms.is_some() || config.kin.world.is_some();
+        if is_saved {
+            game.begin_storing_from_instance();
         }
         let mut room = Self {
             head: head_of(&game, &config),
@@ -194,11 +206,13 @@ impl Room {
             transfers: Transfers::default(),
             waiting: Waiting::default(),
             zone: config.kin.world.is_some().then(Box::default),
-            saving: Saving::new(game.part(), &config, 0),
+            write_log: is_saved.then(Box::default),
+            repeats: Repeats::new(game.part().now_ms()),
+            has_had_last_call: false,
             copying: Copying::new(),
             audience: Audience::default(),
             blame: Blame::default(),
-            retries: Retries::default(),
+            retries: Retries::after_sleep(game.part()),
             upgrade_watch: UpgradeWatch::after_sleep(game.part()).unwrap_or_default(),
             log: Log::default(),
             game,
@@ -347,7 +361,10 @@ impl Room {
             return;
         }
         let resumption = self.life.open(now_ms);
-        self.renew_write_log(self.game.part().is_consistent() || resumption != Some(Resumption::Restored));
+        if let Some(write_log) = &mut self.write_log {
+            write_log.open(now_ms, &self.game, &self.config);
+        }
+        self.renew_places(self.game.part().is_consistent() || resumption != Some(Resumption::Restored));
         if self.life.is_over() {
             if resumption.is_some() {
                 // Its last writes and mail may not have left the previous owner. The match logic is not called any more.
@@ -360,6 +377,7 @@ impl Room {
         if let Some(why) = resumption {
             self.resume_play(now_ms, why, out);
         }
+        self.make_consistent(now_ms, out);
         for event in self.life.take_early_events() {
             self.external_event(now_ms, event, out);
             self.run_follow_ups(now_ms, out);
@@ -381,6 +399,10 @@ impl Room {
         answer: Option<(u32, Result<Vec<Entry>, String>)>,
         out: &mut Vec<RoomEffect>,
     ) {
+        // A restore would send the request again, and only its receiver could tell.
+        if self.game.part().outbox().get(&id).is_some_and(is_http) {
+            self.hurry_save();
+        }
         let event = match answer {
             Some((request, outcome)) => Event::Answer {
                 request,
@@ -620,7 +642,6 @@ impl Room {
             players: part.player_count() as u32,
             durability: start.durability.as_str().into(),
             unsaved: saves.unsaved.as_deref().map(str::to_owned),
-            saved_as_images: saves.as_images.as_deref().map(str::to_owned),
             state_hash,
             outcome: None,
             failures: self.log.failures(),

@@ -1,38 +1,43 @@
-//! Writes matches' saved states to the database, in batches and in order of arrival. No match waits for it. A failed write is not retried,
-//! since a newer state follows. `images` writes memory snapshots, `zones` the write logs of zones, and `run_time` the time between saves.
+//! Performs the writes of the matches' write logs, which `pieces` encodes. `run_time` records the time between saves.
+//!
+//! Outputs wait for these writes, so none waits for a batch to fill: those that come while a transaction is under way share the next one.
+//! A match has one write at a time, and retries it itself.
 
-mod images;
+pub mod pieces;
 mod run_time;
-pub mod zones;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use rookery_base::clock::boot_ms;
 use rookery_base::metrics::SaveOutcome;
 use rookery_cluster::context::NodeContext;
-use rookery_protocol::MatchId;
-use rookery_store::{Save, StoreError};
-use tokio::sync::{Notify, mpsc, watch};
+use rookery_protocol::{MatchId, PlayerId};
+use rookery_store::{MatchWrite, StoreError};
+use tokio::sync::{Notify, mpsc};
 
-use super::executor::{Executor, ImageToSave};
-use super::room::LogWrite;
+use super::executor::Executor;
+use super::room::{JournalWrite, LogWrite};
 
-/// The capacity of the queue of states to save. A match has only one save in progress. When the queue is full a state is refused, and the
-/// match is saved again after a delay.
-const WAITING_MAX: usize = 8_192;
-
-/// The most states written in one transaction. `GROUP_BYTES_MAX` limits their bytes. On SQLite, other writers wait meanwhile.
+/// The most writes in one transaction. `GROUP_BYTES_MAX` limits their bytes. On SQLite, other writers wait meanwhile.
 const GROUP_LEN_MAX: usize = 256;
 const GROUP_BYTES_MAX: usize = 1 << 20;
 
-/// A handle that queues matches' saves for writing to the database. Cheap to clone.
+/// Writes with more bytes than this are encoded on a thread that may block.
+const ENCODED_IN_PLACE_MAX: usize = 64 << 10;
+
+/// How much of `matches.image_rate` that was left unused a burst of images may take.
+const IMAGE_BURST_US: u64 = 1_000_000;
+
+/// A handle that queues matches' writes for the database. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Saver {
-    states: mpsc::Sender<Queued>,
-    images: mpsc::Sender<ImageToSave>,
-    /// The queue of zones' writes. It needs no limit, since each zone has only one write at a time.
-    zones: mpsc::UnboundedSender<zones::Queued>,
+    /// It needs no limit, since each match has only one write at a time.
+    writes: mpsc::UnboundedSender<Queued>,
     progress: Arc<Progress>,
 }
 
@@ -40,77 +45,89 @@ pub struct Saver {
 struct Progress {
     waiting: AtomicUsize,
     settled: Notify,
-    /// Set when the node is stopping, so that memory snapshots are written without the rate limit.
-    is_hurried: watch::Sender<bool>,
+    /// Until when the images that were announced use up `matches.image_rate`, on the clock of [`boot_ms`].
+    images_until_us: AtomicU64,
     /// The latest Unix time at which a saved match's timer is due. Until then, the node keeps recording in the database that it runs.
     last_timer_unix_ms: AtomicU64,
 }
 
-#[derive(Debug)]
-struct Queued {
-    save: Save,
-    /// Whether the match is notified of the result of this save.
-    is_awaited: bool,
-}
+/// A write, with the match and the epoch under which it is made.
+type Queued = (MatchId, u64, Arc<LogWrite>);
 
 /// The receiving end of the queue, for [`run`].
 pub struct Waiting {
-    states: mpsc::Receiver<Queued>,
-    images: mpsc::Receiver<ImageToSave>,
-    zones: mpsc::UnboundedReceiver<zones::Queued>,
+    writes: mpsc::UnboundedReceiver<Queued>,
     progress: Arc<Progress>,
+}
+
+/// A kind of write. Each has its own queue, so that none waits behind a slower one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Lane {
+    /// Pieces that replace nothing, which one statement writes.
+    Appends,
+    Bases,
+    /// Writes that are large or change places. Each has its own transaction.
+    Singles,
+    Large,
+}
+
+impl Lane {
+    fn of(write: &LogWrite) -> Self {
+        match &write.journal {
+            _ if pieces::bytes_of(write) > GROUP_BYTES_MAX => Self::Large,
+            _ if !write.has_only_events() => Self::Singles,
+            Some(JournalWrite::Records { .. } | JournalWrite::Base { is_first: true, .. }) => Self::Appends,
+            Some(JournalWrite::Base { .. } | JournalWrite::State(_)) | None => Self::Bases,
+        }
+    }
+
+    /// The most concurrent transactions. The rest of the node needs database connections too.
+    fn at_once(self) -> usize {
+        match self {
+            Self::Appends | Self::Bases | Self::Large => 2,
+            Self::Singles => 3,
+        }
+    }
+
+    /// How many of the queued writes the next transaction takes.
+    fn group_len(self, queued: &[Queued]) -> usize {
+        let mut bytes = 0;
+        let fits = |(.., write): &&Queued| {
+            let before = bytes;
+            bytes += pieces::bytes_of(write);
+            before < GROUP_BYTES_MAX
+        };
+        match self {
+            Self::Appends | Self::Bases => queued.iter().take(GROUP_LEN_MAX).take_while(fits).count(),
+            Self::Singles | Self::Large => 1,
+        }
+    }
 }
 
 impl Saver {
     pub fn new() -> (Self, Waiting) {
-        let (states, queued_states) = mpsc::channel(WAITING_MAX);
-        let (images, queued_images) = mpsc::channel(WAITING_MAX);
-        let (zones, queued_zones) = mpsc::unbounded_channel();
-        let progress = Arc::new(Progress::default());
+        let ((writes, queued), progress) = (mpsc::unbounded_channel(), Arc::<Progress>::default());
         let waiting = Waiting {
-            states: queued_states,
-            images: queued_images,
-            zones: queued_zones,
+            writes: queued,
             progress: Arc::clone(&progress),
         };
-        (
-            Self {
-                states,
-                images,
-                zones,
-                progress,
-            },
-            waiting,
-        )
+        (Self { writes, progress }, waiting)
     }
 
-    /// Queues a state; false if too many wait.
-    pub fn save(&self, save: Save) -> bool {
-        self.queue(&self.states, Queued { save, is_awaited: true })
-    }
-
-    /// Queues a state whose match is not told the result, unless too many wait.
-    pub fn save_beside(&self, save: Save) {
-        self.queue(
-            &self.states,
-            Queued {
-                save,
-                is_awaited: false,
-            },
-        );
-    }
-
-    /// Queues a snapshot of guest memory. Returns false if the queue is full.
-    pub fn save_image(&self, image: ImageToSave) -> bool {
-        self.queue(&self.images, image)
-    }
-
-    /// Queues a write of a zone.
-    pub fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
+    /// Queues a write of a match.
+    pub fn write(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
         self.progress.waiting.fetch_add(1, Ordering::AcqRel);
-        if self.zones.send((match_id, epoch, write)).is_err() {
+        if self.writes.send((match_id, epoch, write)).is_err() {
             self.progress.settle(1);
         }
+    }
+
+    /// Reserves the time that an image takes at the node's rate for images. Returns how long it must wait for those before it.
+    pub fn image_turn(&self, bytes: usize, bytes_per_s: u64) -> Duration {
+        let (now_us, takes_us) = (boot_ms() * 1_000, bytes as u64 * 1_000_000 / bytes_per_s.max(1));
+        let reserve = |until_us: u64| until_us.max(now_us.saturating_sub(IMAGE_BURST_US)) + takes_us;
+        let begins_us = (self.progress.images_until_us).update(Ordering::Relaxed, Ordering::Relaxed, reserve);
+        Duration::from_micros(begins_us.saturating_sub(now_us))
     }
 
     /// Keeps recording in the database that this node is running until `unix_ms`, when a saved timer is due. After a crash, match clocks
@@ -119,21 +136,7 @@ impl Saver {
         self.progress.last_timer_unix_ms.fetch_max(unix_ms, Ordering::Relaxed);
     }
 
-    /// Lifts the rate limit for writing memory snapshots, because the node is stopping.
-    pub fn hurry(&self) {
-        self.progress.is_hurried.send_replace(true);
-    }
-
-    fn queue<T>(&self, queue: &mpsc::Sender<T>, item: T) -> bool {
-        self.progress.waiting.fetch_add(1, Ordering::AcqRel);
-        let taken = queue.try_send(item).is_ok();
-        if !taken {
-            self.progress.settle(1);
-        }
-        taken
-    }
-
-    /// Waits until every queued state and image was written, or has failed.
+    /// Waits until every queued write was made, or has failed.
     pub async fn settled(&self) {
         loop {
             let settled = self.progress.settled.notified();
@@ -154,8 +157,8 @@ impl Progress {
     }
 }
 
-/// Writes queued states until the node stops. `refused` is called for each match that has another epoch in the store:
-/// another node may own it.
+/// Makes queued writes until the node stops. `refused` is called for each match that has another epoch in the store: another node may own
+/// it.
 pub async fn run(
     context: Arc<NodeContext>,
     executor: Executor,
@@ -168,38 +171,8 @@ pub async fn run(
         refused,
     };
     tokio::select! {
-        () = write_states(&writer, waiting.states, &waiting.progress) => {}
-        () = images::run(&writer, waiting.images, &waiting.progress) => {}
-        () = zones::run(&writer, waiting.zones, &waiting.progress) => {}
+        () = writer.run(waiting.writes, &waiting.progress) => {}
         () = run_time::run(&writer, &waiting.progress) => {}
-    }
-}
-
-async fn write_states<F: Fn(MatchId)>(writer: &Writer<F>, mut states: mpsc::Receiver<Queued>, progress: &Progress) {
-    let mut is_failing = false;
-    while let Some(first) = states.recv().await {
-        let (mut group, mut awaited) = (BTreeMap::new(), BTreeSet::new());
-        let (mut taken, mut bytes, mut next) = (0, 0, Some(first));
-        while let Some(Queued { save, is_awaited }) = next.take() {
-            taken += 1;
-            bytes += size(&save);
-            awaited.extend(is_awaited.then_some(save.id));
-            // Only the newest state of a match is written.
-            group.insert(save.id, save);
-            if group.len() < GROUP_LEN_MAX && bytes < GROUP_BYTES_MAX {
-                next = states.try_recv().ok();
-            }
-        }
-        let group: Vec<Save> = group.into_values().collect();
-        let written = writer.write(&group, &awaited).await;
-        progress.settle(taken);
-        if let Err(error) = &written
-            && !is_failing
-        {
-            let error = error as &dyn std::error::Error;
-            tracing::warn!(error, "matches are not saved");
-        }
-        is_failing = written.is_err();
     }
 }
 
@@ -210,55 +183,120 @@ struct Writer<F> {
 }
 
 impl<F: Fn(MatchId)> Writer<F> {
-    /// Writes a group of states, and reports the result to each match. If the database rejects the group, each state is
-    /// written alone, so that only the faulty one fails.
-    ///
-    /// # Errors
-    /// Why none of them, or not all, were written.
-    async fn write(&self, group: &[Save], awaited: &BTreeSet<MatchId>) -> Result<(), StoreError> {
-        let told = |saves: &[Save]| -> Vec<(MatchId, u64)> {
-            let saves = saves.iter().filter(|save| awaited.contains(&save.id));
-            saves.map(|save| (save.id, save.epoch)).collect()
-        };
-        let written = self.context.store().save_matches(group).await;
-        if group.len() == 1 || !written.as_ref().is_err_and(StoreError::is_lasting) {
-            return self.report(told(group), written);
-        }
-        let mut all = Ok(());
-        for single in group.chunks(1) {
-            let written = self.context.store().save_matches(single).await;
-            all = self.report(told(single), written).and(all);
-        }
-        all
-    }
-
-    /// Reports a batch's result to its matches. `written` has those whose saves were refused, or the error if nothing was written.
-    fn report(
-        &self,
-        group: impl IntoIterator<Item = (MatchId, u64)>,
-        written: Result<BTreeSet<MatchId>, StoreError>,
-    ) -> Result<(), StoreError> {
-        let (refused, error) = match written {
-            Ok(refused) => (refused, None),
-            Err(error) => (BTreeSet::new(), Some(error)),
-        };
-        for (id, epoch) in group {
-            let is_refused = refused.contains(&id);
-            let outcome = match (&error, is_refused) {
-                (Some(_), _) => SaveOutcome::Failed,
-                (None, true) => SaveOutcome::Refused,
-                (None, false) => SaveOutcome::Written,
-            };
-            self.context.metrics().match_saved(outcome);
-            self.executor.saved(id, epoch, error.is_none() && !is_refused);
-            if is_refused {
-                (self.refused)(id);
+    async fn run(&self, mut queued: mpsc::UnboundedReceiver<Queued>, progress: &Progress) {
+        // For each lane, its waiting writes and the number of its transactions.
+        let mut lanes = BTreeMap::<Lane, (Vec<Queued>, usize)>::new();
+        let (mut transactions, mut arrived, mut is_failing) = (FuturesUnordered::new(), Vec::new(), false);
+        loop {
+            for (&lane, (waiting, under_way)) in &mut lanes {
+                while !waiting.is_empty() && *under_way < lane.at_once() {
+                    let group = Vec::from_iter(waiting.drain(..lane.group_len(waiting)));
+                    transactions.push(async move { (lane, group.len(), self.write(lane, group).await) });
+                    *under_way += 1;
+                }
+            }
+            tokio::select! {
+                count = queued.recv_many(&mut arrived, usize::MAX) => {
+                    if count == 0 {
+                        return;
+                    }
+                    for write in arrived.drain(..) {
+                        lanes.entry(Lane::of(&write.2)).or_default().0.push(write);
+                    }
+                }
+                Some((lane, count, error)) = transactions.next() => {
+                    lanes.entry(lane).or_default().1 -= 1;
+                    progress.settle(count);
+                    if let Some(error) = error.as_ref().filter(|_| !is_failing) {
+                        let error = error as &dyn std::error::Error;
+                        tracing::warn!(error, "matches are not saved: they play on, and their writes, mail and doors wait");
+                    }
+                    is_failing = error.is_some();
+                }
             }
         }
-        error.map_or(Ok(()), Err)
     }
-}
 
-fn size(save: &Save) -> usize {
-    save.state.len() + save.part.len()
+    /// Makes a group of writes, and reports the result to each match. Returns the error, if not all were answered.
+    async fn write(&self, lane: Lane, group: Vec<Queued>) -> Option<StoreError> {
+        let has_image = Vec::from_iter(group.iter().map(|(.., write)| pieces::has_image(write)));
+        let bytes: usize = group.iter().map(|(.., write)| pieces::bytes_of(write)).sum();
+        let encode = move || {
+            Vec::from_iter(
+                group
+                    .iter()
+                    .map(|(id, epoch, write)| pieces::encode(*id, *epoch, write)),
+            )
+        };
+        let writes = match bytes > ENCODED_IN_PLACE_MAX || has_image.contains(&true) {
+            // It fails only when the runtime shuts down.
+            true => tokio::task::spawn_blocking(encode).await.ok()?,
+            false => encode(),
+        };
+        let taken = self.transact(lane, &writes).await;
+        if writes.len() == 1 || !taken.as_ref().is_err_and(StoreError::is_lasting) {
+            return self.report(&writes, &has_image, taken);
+        }
+        // Only the faulty write is to fail.
+        let mut error = None;
+        for (write, has_image) in writes.chunks(1).zip(has_image.chunks(1)) {
+            error = self
+                .report(write, has_image, self.transact(lane, write).await)
+                .or(error);
+        }
+        error
+    }
+
+    async fn transact(
+        &self,
+        lane: Lane,
+        writes: &[MatchWrite],
+    ) -> Result<BTreeMap<MatchId, Vec<PlayerId>>, StoreError> {
+        let store = self.context.store();
+        match lane {
+            Lane::Appends => Ok(store
+                .append_journals(writes)
+                .await?
+                .into_iter()
+                .map(|id| (id, Vec::new()))
+                .collect()),
+            Lane::Bases | Lane::Singles | Lane::Large => store.write_logs(writes).await,
+        }
+    }
+
+    fn report(
+        &self,
+        writes: &[MatchWrite],
+        has_image: &[bool],
+        mut taken: Result<BTreeMap<MatchId, Vec<PlayerId>>, StoreError>,
+    ) -> Option<StoreError> {
+        let metrics = self.context.metrics();
+        for (write, has_image) in writes.iter().zip(has_image) {
+            let (outcome, lost) = match taken.as_mut().map(|taken| taken.remove(&write.id)) {
+                Ok(Some(lost)) => (SaveOutcome::Written, Some(lost)),
+                Ok(None) => (SaveOutcome::Refused, None),
+                Err(_) => (SaveOutcome::Failed, None),
+            };
+            let bytes = write.bytes() as u64;
+            if bytes > 0 {
+                metrics.match_saved(outcome);
+            }
+            if lost.is_some() {
+                let counter = if *has_image {
+                    &metrics.match_image_bytes
+                } else {
+                    &metrics.match_journal_bytes
+                };
+                counter.inc_by(bytes);
+                self.context
+                    .mods()
+                    .of_match(write.id)
+                    .inspect(|of| of.note_written(bytes));
+            } else if taken.is_ok() {
+                (self.refused)(write.id);
+            }
+            self.executor.log_written(write.id, write.epoch, lost);
+        }
+        taken.err()
+    }
 }

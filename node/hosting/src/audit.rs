@@ -97,7 +97,7 @@ impl Matches {
                 return Ok(());
             };
             Arc::clone(self).start_and_log(row).await;
-            "it begins anew"
+            "it is restored"
         } else if store.lose_missing(match_id, epoch).await? {
             metrics.matches_lost.inc();
             "it is lost"

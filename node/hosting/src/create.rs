@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_cluster::distance::is_far;
-use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
+use rookery_cluster::facts::{self, FULL, Headroom, LOAD, Release};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_gossip::Member;
 use rookery_mods::Mod;
@@ -26,7 +26,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::mods::match_id;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::trouble::Occurrence;
-use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
+use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
 use rookery_runtime::matches::part::Invitee;
 use rookery_runtime::wasm::Limits;
 use rookery_store::{
@@ -189,10 +189,20 @@ impl Matches {
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
             is_running: false,
+            is_logged: false,
         };
-        match self.context.mods().of(&row.module) {
+        self.with_log(match self.context.mods().of(&row.module) {
             Some(of) => self.row_of_mod(&of, row),
             None => row,
+        })
+    }
+
+    /// Says in a new match's row that it has a write log, unless it is not saved or may get an owner that keeps none.
+    fn with_log(&self, row: NewRow) -> NewRow {
+        let is_saved = row.kind == MatchKind::Zone || row.durability != Durability::Memory;
+        NewRow {
+            is_logged: is_saved && self.context.older_node().is_none(),
+            ..row
         }
     }
 
@@ -269,13 +279,13 @@ impl Matches {
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
         let row = self.new_row(&published, params, None);
-        let row = NewRow {
+        let row = self.with_log(NewRow {
             kind: MatchKind::Zone,
             name: Some(name.clone()),
             owner: on,
             creator_alive_max: None,
             ..row
-        };
+        });
         match self.create_row(published.clone(), row.clone()).await {
             // It was claimed before the world had this zone.
             Err(refusal) if refusal.code == ErrorCode::NameTaken => match self.context.store().evict_claim(&name).await
@@ -417,28 +427,35 @@ impl Matches {
             .unwrap_or_else(|| self.context.local().clone())
     }
 
-    /// Chooses the less loaded of two random ready nodes other than `node`.
-    pub(crate) fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
-        self.place_among(|name| name != node)
-    }
-
-    /// Chooses the destination for a match that leaves the node `from`. It prefers the same region if that has capacity, and within it the
+    /// Chooses the destination for a match that leaves its owner. It prefers the same region if that has capacity, and within it the
     /// match's backup, then a node that has compiled the module.
-    pub(super) fn place_moving(&self, from: &NodeName, backup: Option<NodeName>, module: &Digest) -> Option<NodeName> {
+    pub(super) fn place_moving(&self, row: &MatchRow, backup: Option<NodeName>) -> Option<NodeName> {
+        let from = &row.configuration.owner.name;
+        let is_able = |name: &NodeName| name != from && self.may_own(name, row);
         let is_warm = |name: &NodeName| {
-            self.member
-                .find(name)
-                .is_some_and(|member| facts::has_module(&member, module) && !member.facts.contains_key(FULL))
+            let has_module =
+                |member: Member| facts::has_module(&member, &row.digest) && !member.facts.contains_key(FULL);
+            is_able(name) && self.member.find(name).is_some_and(has_module)
         };
         let near = self.member.region_of(from).and_then(|region| {
             self.place_within(&region, |name| Some(name) == backup.as_ref())
-                .or_else(|| self.place_within(&region, |name| name != from && is_warm(name)))
-                .or_else(|| self.place_within(&region, |name| name != from))
+                .or_else(|| self.place_within(&region, is_warm))
+                .or_else(|| self.place_within(&region, is_able))
         });
         near.map(|node| node.name)
             .or(backup)
-            .or_else(|| self.place_among(|name| name != from && is_warm(name)))
-            .or_else(|| self.place_beside(from))
+            .or_else(|| self.place_among(is_warm))
+            .or_else(|| self.place_among(is_able))
+    }
+
+    /// Whether a node can continue this match. One of the previous release cannot restore it from its write log.
+    pub(super) fn may_own(&self, node: &NodeName, row: &MatchRow) -> bool {
+        let is_older = |name| {
+            self.member
+                .find(name)
+                .is_some_and(|member| Release::of(&member) < Release::CURRENT)
+        };
+        !row.is_replicated() || !is_older(node) || !row.is_logged && is_older(&row.configuration.owner.name)
     }
 
     fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {

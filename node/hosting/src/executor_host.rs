@@ -12,7 +12,7 @@ use rookery_cluster::directory::{ClusterDirectory, Tenure};
 use rookery_cluster::member::node_id;
 use rookery_cluster::retry;
 use rookery_executor::Executor;
-use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave, RecordedPiece};
+use rookery_executor::executor::{Callbacks, EffectOf, RecordedPiece};
 use rookery_executor::lanes::Lanes;
 use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
@@ -60,7 +60,7 @@ struct End {
     match_id: MatchId,
     epoch: u64,
     match_end: MatchEnd,
-    /// The match's final state, if the first attempt to write it has failed.
+    /// The state in which a zone or a `stored` match has ended.
     save: Option<Save>,
     /// The match's last commits, which are written in the same transaction as its end.
     commits: Vec<EffectOf>,
@@ -196,8 +196,13 @@ impl Callbacks for ExecutorHost {
         self.parts.mail.summon(sender, name);
     }
 
-    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
-        self.parts.saver.write_zone(match_id, epoch, write);
+    fn write_log(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
+        self.parts.saver.write(match_id, epoch, write);
+    }
+
+    fn image_turn(&self, bytes: usize) -> Duration {
+        let rate = self.parts.context.config().matches.image_rate;
+        self.parts.saver.image_turn(bytes, rate.bytes())
     }
 
     fn send_mail(&self, message: MailMessage) -> bool {
@@ -217,20 +222,8 @@ impl Callbacks for ExecutorHost {
         self.parts.mail.notify(to, MailWord::Receipt(receipt));
     }
 
-    fn save(&self, save: Save) -> bool {
-        self.parts.saver.save(save)
-    }
-
-    fn save_image(&self, image: ImageToSave) -> bool {
-        self.parts.saver.save_image(image)
-    }
-
     fn keep_time_until(&self, unix_ms: u64) {
         self.parts.saver.keep_time_until(unix_ms);
-    }
-
-    fn save_beside(&self, save: Save) {
-        self.parts.saver.save_beside(save);
     }
 
     fn player_seated(&self, match_id: MatchId, player: PlayerId) {

@@ -39,7 +39,7 @@ impl Matches {
         self.lose_matches_of(name, generation - 1).await
     }
 
-    /// Marks as lost the running matches of a node generation that is known to have ended, and takes over those that it had not started.
+    /// Gives up the running matches of a node generation that is known to have ended, and takes over those that it had not started.
     ///
     /// # Errors
     /// The database's error.

@@ -70,7 +70,7 @@ pub struct Matches {
     pub(super) fence: Fence,
     capacity: Capacity,
     pub(super) under_way: UnderWay,
-    /// The zones of this node whose journals could not be replayed at the last try, with their epochs.
+    /// The matches of this node that could not be restored at the last try, with their epochs.
     pub(super) unrestorable: parking_lot::Mutex<std::collections::BTreeMap<rookery_protocol::MatchId, u64>>,
     /// The names of the on-demand zones that this node is creating. They count towards their pattern's limit before the database has them.
     pub(super) summoning: parking_lot::Mutex<std::collections::BTreeSet<String>>,

@@ -111,7 +111,7 @@ impl Matches {
         let to = match to {
             Some(to) => to,
             None => self
-                .place_moving(&owner, backup, &row.digest)
+                .place_moving(&row, backup)
                 .ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "there is no other node that takes matches"))?,
         };
         if to == owner {
@@ -167,6 +167,10 @@ async fn try_hand_over(
         .await
         .map_err(|error| unavailable(&error))?;
     let row = row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, "there is no such match"))?;
+    if !matches.may_own(to, &row) {
+        let message = format!("node {to} runs the previous release, which cannot restore the match");
+        return Err(Refusal::new(ErrorCode::Unavailable, message));
+    }
     prepare_on(matches, to, row.digest).await?;
     let is_capturable = matches
         .executor
@@ -175,11 +179,11 @@ async fn try_hand_over(
     if is_capturable && matches.replicator.can_copy_to(to) {
         return move_by_copy(matches, match_id, next, cause).await;
     }
-    if cause == MoveCause::Drain && !row.is_saved() {
-        // Nothing says that its module has a `save` that keeps the game.
+    if cause == MoveCause::Drain && (!row.is_saved() || is_capturable && !row.is_stored()) {
+        // Nothing says that its module has a `save` that keeps the game, while parking keeps all of it.
         return Err(Refusal::new(
             ErrorCode::Unavailable,
-            format!("the match cannot be copied to {to}, and is not one that is saved"),
+            format!("the match cannot be copied to {to}, and is parked instead"),
         ));
     }
 

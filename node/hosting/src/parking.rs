@@ -27,4 +27,5 @@ pub use self::alarms::{count_sleepers, ring_alarms};
 pub use self::resume::resume_parked;
 pub use self::sleep::put_to_sleep;
 pub use self::stop::Stop;
+pub(crate) use self::wake::{UPGRADED_WITHIN, upgrade_first};
 pub(crate) use self::waking::Waking;

@@ -38,7 +38,7 @@ use crate::capacity::Capacity;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::zone_fact;
+use rookery_cluster::facts::{self, Release, zone_fact};
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
 use rookery_executor::Executor;
@@ -257,7 +257,13 @@ impl Replicator {
                 last,
                 cause,
                 keeps_copy,
-            } => match keeps_copy {
+            } => match keeps_copy
+                && self
+                    .parts
+                    .member
+                    .find(&from.name)
+                    .is_some_and(|member| is_current(&member))
+            {
                 true => told(Body::Exchange { last }, Some(cause)),
                 false => told(Body::Yield { last }, Some(cause)),
             },
@@ -492,4 +498,14 @@ impl PrimaryIo for Replicator {
 /// Whether a member accepts backup copies. `false` if it takes no part in replication, or its gossip facts have not arrived yet.
 fn takes_copies(member: &Member) -> bool {
     member.facts.contains_key(TAKES_COPIES)
+}
+
+/// Whether a member can keep the copy of a saved match.
+pub(crate) fn can_back_up(member: &Member) -> bool {
+    takes_copies(member) && facts::has_room_for_copies(member) && is_current(member)
+}
+
+/// A node of the previous release would not continue a match's write log.
+fn is_current(member: &Member) -> bool {
+    Release::of(member) >= Release::CURRENT
 }

@@ -1,5 +1,5 @@
-//! Reports this node's unhealthy matches for `rookery status`: those that are not being saved, are saved only as memory snapshots, or have
-//! delayed mail, transfers or leaves.
+//! Reports this node's unhealthy matches for `rookery status`: those that are not being saved, or have delayed
+//! mail, transfers or leaves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,11 +35,6 @@ impl Matches {
     /// The matches whose recent events are not saved in the database, by module.
     pub fn unsaved(&self) -> Vec<AffectedMatches> {
         self.affected(|health| health.unsaved.as_ref())
-    }
-
-    /// The matches that are stored as memory snapshots instead of saved states, by module.
-    pub fn saved_as_images(&self) -> Vec<AffectedMatches> {
-        self.affected(|health| health.as_images.as_ref())
     }
 
     /// The matches whose mail, transfers or leaves have waited for long, by module.

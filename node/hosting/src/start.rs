@@ -1,5 +1,5 @@
-//! Starts a match whose database row names this node as the owner. A new match starts from the row; one that ran before starts from a
-//! journal, a stored memory snapshot or a saved state.
+//! Starts a match whose database row names this node as the owner. A new match starts from the row, and one that ran before from what
+//! `restore` finds.
 //!
 //! A match sends nothing before its row says `running`. If the database does not confirm that in time, the creator gets `unavailable`, and
 //! the owner keeps the match and retries until it knows. If it dropped the match instead, the row could say that it runs here, and nobody
@@ -7,6 +7,7 @@
 
 mod from_image;
 mod from_journal;
+mod restore;
 mod tries;
 
 use std::sync::Arc;
@@ -15,21 +16,21 @@ use std::time::Duration;
 use rookery_base::metrics::PauseReason;
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
-use rookery_executor::executor::{NewMatch, Origin, Restored};
-use rookery_executor::room::{BackupRule, Kin, Resumption, RoomConfig};
+use rookery_executor::executor::{NewMatch, Origin};
+use rookery_executor::room::{BackupRule, Kin, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::mods::{is_marked, is_mod};
-use rookery_protocol::trouble::{Occurrence, TroubleKind};
-use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
-use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Watched};
+use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Watched};
 use tokio::task::JoinSet;
 
+use self::restore::Resumed;
 use self::tries::Tries;
 use super::matches::Matches;
 use super::start_record;
-use crate::modules::{Published, Purpose, is_missing, unavailable};
+use crate::modules::{Published, Purpose, unavailable};
+use crate::parking::{UPGRADED_WITHIN, upgrade_first};
 
 /// How often a node looks for matches that it has to start. The request to start one is only a hint, and may be lost.
 const STARTING_EVERY: Duration = Duration::from_secs(1);
@@ -141,25 +142,18 @@ impl Matches {
     /// Starts a match whose row says that this node owns it. It may send once its row says `running`.
     ///
     /// # Errors
-    /// The error to return to the match's creator. The row then says `failed`, with two exceptions. If a signature of the module is
-    /// missing, the row stays `starting`, and the match is tried again within seconds. If the database did not answer, the
+    /// The error to return to the match's creator. The row then says `failed`, with two exceptions. A match that ran before
+    /// stays `starting`, and is tried again within seconds. If the database did not answer, the
     /// row may say either, and the match continues as soon as it is known that the row says `running`.
     pub(crate) async fn start(self: &Arc<Self>, row: MatchRow, published: Option<Published>) -> Result<(), Refusal> {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         let begun = self.create_room(&row).await;
         drop(published);
-        let saved_at_ms = match begun {
-            Ok(saved_at_ms) => saved_at_ms,
-            // The match is not lost: it resumes once the store answers, or its module is signed.
-            Err(refusal) if row.incarnation > 0 && may_pass(&refusal) => {
-                self.unrestored.note(&row, &refusal);
-                return Err(refusal);
-            }
-            // Or once its module is written again, or an operator has chosen another version.
-            Err(refusal) if row.incarnation > 0 && is_missing(&refusal) => {
-                let why = format!("the match cannot be restored: {}", refusal.message);
-                (self.logs).trouble(match_id, &row.module, &Occurrence::new(TroubleKind::SaveFailed, &why));
-                self.unrestored.note(&row, &refusal);
+        let resumed = match begun {
+            Ok(resumed) => resumed,
+            // The match is not lost: it resumes once the store answers, its module is signed, or what keeps it is mended.
+            Err(refusal) if row.incarnation > 0 => {
+                self.keep_unrestored(&row, &refusal);
                 return Err(refusal);
             }
             Err(refusal) => {
@@ -174,13 +168,13 @@ impl Matches {
             .await
         {
             Ok(cas) => {
-                self.settle_start(&row, saved_at_ms, cas)?;
+                self.settle_start(&row, resumed, cas)?;
                 self.await_beginning(&row).await
             }
             // The row may say `running` already, or will soon: the match stays until that is known.
             Err(error) => {
                 if self.unconfirmed.lock().insert((match_id, epoch)) {
-                    self.context.spawn(Arc::clone(self).confirm_running(row, saved_at_ms));
+                    self.context.spawn(Arc::clone(self).confirm_running(row, resumed));
                 }
                 Err(unavailable(&error))
             }
@@ -207,11 +201,11 @@ impl Matches {
     }
 
     /// Retries setting a match's row to `running` after an unanswered attempt, then opens or drops the match.
-    async fn confirm_running(self: Arc<Self>, row: MatchRow, saved_at_ms: Option<u64>) {
+    async fn confirm_running(self: Arc<Self>, row: MatchRow, resumed: Resumed) {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         let cas = self.mark_running(match_id, epoch).await;
         self.unconfirmed.lock().remove(&(match_id, epoch));
-        match self.settle_start(&row, saved_at_ms, cas) {
+        match self.settle_start(&row, resumed, cas) {
             Ok(()) => {
                 tracing::info!(target = %match_id, epoch, "a match begins after its creator was told that the store is away")
             }
@@ -239,18 +233,29 @@ impl Matches {
     }
 
     /// Opens a started match for sending, or drops it, depending on whether its row was set to `running` for this node.
-    fn settle_start(self: &Arc<Self>, row: &MatchRow, saved_at_ms: Option<u64>, cas: Cas) -> Result<(), Refusal> {
+    fn settle_start(self: &Arc<Self>, row: &MatchRow, resumed: Resumed, cas: Cas) -> Result<(), Refusal> {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         match cas {
             Cas::Done => {
                 self.context.store().hold(row);
+                if let Some(upgrade) = resumed.upgrade {
+                    let matches = Arc::clone(self);
+                    self.executor().open_woken(match_id, UPGRADED_WITHIN, None);
+                    self.context.spawn(async move {
+                        matches.executor().listed(match_id).await;
+                        upgrade_first(&matches, match_id, upgrade).await;
+                    });
+                }
                 self.executor().open(match_id);
                 if row.incarnation > 0 {
                     self.unrestored.forget(match_id);
+                    self.unrestorable.lock().remove(&match_id);
                     // Its last owner may have woken it for an upgrade.
                     self.waking.note_change();
                     self.context.metrics().matches_taken_over.inc();
-                    let pause = saved_at_ms.map(|at_ms| self.context.unix_ms().saturating_sub(at_ms));
+                    let pause = resumed
+                        .saved_at_ms
+                        .map(|at_ms| self.context.unix_ms().saturating_sub(at_ms));
                     if let Some(pause_ms) = pause {
                         let pause = Duration::from_millis(pause_ms);
                         self.context.metrics().match_paused(PauseReason::TakeOver, pause);
@@ -273,92 +278,21 @@ impl Matches {
         }
     }
 
-    /// Creates or restores a match on its executor thread. If it resumes from a save or a stored snapshot, returns when that was taken.
-    pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
-        if row.kind == MatchKind::Zone && row.incarnation > 0 && Box::pin(self.restore_journal(row)).await? {
-            return Ok(None);
+    /// Creates or restores a match on its executor thread.
+    pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Resumed, Refusal> {
+        if row.incarnation > 0 {
+            return self.restore(row).await;
         }
-        let purpose = match row.incarnation {
-            0 => Purpose::NewMatch,
-            _ => Purpose::RunningMatch,
-        };
-        let module = self.modules().load_of(&row.module, row.digest, purpose).await?;
-        if row.incarnation == 0 {
-            self.begin_from_row(row, module).await?;
-            return Ok(None);
-        }
-        self.executor.expect_matches();
-        let image = self.context.store().read_image(row.id).await;
-        let mut image_refusal = None;
-        if let Some(image) = image.map_err(|error| unavailable(&error))? {
-            let saved_at_ms = image.saved_at_ms;
-            match Box::pin(self.restore_image(row, &module, image)).await {
-                Ok(()) => return Ok(Some(saved_at_ms)),
-                Err(refusal) if may_pass(&refusal) => return Err(refusal),
-                Err(refusal) => {
-                    tracing::warn!(target = %row.id, name = row.name, %refusal, "a match does not go on from its stored image");
-                    image_refusal = Some(refusal);
-                }
-            }
-        }
-        let saved = self.context.store().read_save(row.id).await;
-        let saved = saved.map_err(|error| unavailable(&error))?;
-        if let Some(saved) = saved {
-            let saved_at_ms = saved.saved_at_ms;
-            match Box::pin(self.restore(row, &module, saved)).await {
-                Ok(()) => return Ok(Some(saved_at_ms)),
-                Err(refusal) if refusal.code == ErrorCode::Unavailable || row.kind == MatchKind::Match => {
-                    return Err(refusal);
-                }
-                Err(refusal) => {
-                    tracing::warn!(target = %row.id, name = row.name, %refusal, "a zone does not go on from what was saved: it begins anew");
-                }
-            }
-        } else if let Some(refusal) = image_refusal.filter(|_| row.kind == MatchKind::Match) {
-            return Err(refusal);
-        }
-        self.begin_from_row(row, module).await?;
-        Ok(None)
+        let module = self
+            .modules()
+            .load_of(&row.module, row.digest, Purpose::NewMatch)
+            .await?;
+        self.begin_from_row(row, module).await.map(|()| Resumed::default())
     }
 
     async fn begin_from_row(&self, row: &MatchRow, module: Module) -> Result<(), Refusal> {
-        let mut start = start_record::record(row, module.manifest(), self.context.unix_ms())?;
-        start.is_consistent = self.zone_rules(row).is_consistent;
-        if start.is_consistent
-            && let Err(why) = module.captures()
-        {
-            let message = format!("a zone of a consistent world needs a module whose memory can be captured: {why}");
-            return Err(Refusal::new(ErrorCode::ModuleInvalid, message));
-        }
+        let start = start_record::record(row, module.manifest(), self.context.unix_ms())?;
         self.put_on_thread(row, module, Origin::Start(Box::new(start))).await
-    }
-
-    async fn restore(self: &Arc<Self>, row: &MatchRow, module: &Module, saved: Saved) -> Result<(), Refusal> {
-        let part = HostPart::decode(&saved.part).map_err(|error| {
-            tracing::error!(target = %row.id, error = &error as &dyn std::error::Error, "what was saved of a match cannot be read");
-            Refusal::new(ErrorCode::Internal, "what was saved of the match cannot be read by this version")
-        })?;
-        let restored = Restored {
-            why: Resumption::Restored,
-            saved_by: saved.saved_by,
-            state: saved.state,
-            part: self.restored_part(row, part).await?,
-            streams: Vec::new(),
-        };
-        tracing::info!(target = %row.id, name = row.name, event = saved.event, incarnation = row.incarnation, "a match goes on from what was saved");
-        self.put_on_thread(row, module.clone(), Origin::Saved(Box::new(restored)))
-            .await
-    }
-
-    /// Prepares a saved `HostPart` for the match's next incarnation, with its clock set to when the last owner stopped.
-    async fn restored_part(&self, row: &MatchRow, mut part: HostPart) -> Result<HostPart, Refusal> {
-        if part.quiet_until_unix_ms().is_some() {
-            let noted = self.context.store().ran_until(row.id).await;
-            if let Some(unix_ms) = noted.map_err(|error| unavailable(&error))? {
-                part.ran_until(unix_ms);
-            }
-        }
-        Ok(part.resumed(row.incarnation as u32, self.context.unix_ms()))
     }
 
     /// Hands a match to its executor thread. It sends nothing until it is opened.
@@ -415,8 +349,10 @@ impl Matches {
             is_of_open_queue: start_record::is_open(row),
             reserve_ms: self.context.config().queues.reserve.as_millis() as u64,
             version: module.manifest().version.as_str().into(),
-            leased: row.is_leased(),
-            save_every_ms: row.is_saved().then_some(rules.store_every.as_millis() as u64),
+            // Without a secret there is no other node that could take the match over.
+            leased: row.is_leased() && self.context.config().cluster.secret.is_some(),
+            is_logged: row.is_logged,
+            save_every_ms: row.is_replicated().then_some(rules.store_every.as_millis() as u64),
             image_bytes_per_s: rules.image_rate.bytes() / MATCHES_PER_IMAGE_RATE,
             store_distance_ms: self.context.store().distance().as_millis() as u64,
             kin: self.kin_of(row),
@@ -473,12 +409,4 @@ pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish 
         outcome: None,
         reason: Some(reason.unwrap_or(&refusal.message).to_owned()),
     }
-}
-
-/// Whether an error is transient, so that a match that could not resume may do so later.
-fn may_pass(refusal: &Refusal) -> bool {
-    matches!(
-        refusal.code,
-        ErrorCode::Unavailable | ErrorCode::ModuleUnsigned | ErrorCode::RateLimited
-    )
 }

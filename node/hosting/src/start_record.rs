@@ -95,6 +95,7 @@ pub(crate) fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow 
             backup: new.backup,
         },
         incarnation: 0,
+        is_logged: new.is_logged,
         outcome: None,
         reason: None,
         commit_refused: None,
@@ -138,7 +139,8 @@ pub fn record(row: &MatchRow, manifest: &Manifest, unix_now_ms: u64) -> Result<S
         // A mod gets no more than its row says.
         durability: match row.durability {
             store::Durability::Memory => Durability::Memory,
-            store::Durability::Replicated | store::Durability::Stored => manifest.durability,
+            store::Durability::Replicated => Durability::Replicated,
+            store::Durability::Stored => Durability::Stored,
         },
         tick_hz: manifest.tick_hz,
         min_players: manifest.min_players,
@@ -155,6 +157,6 @@ pub fn record(row: &MatchRow, manifest: &Manifest, unix_now_ms: u64) -> Result<S
         unix_start_ms: unix_now_ms,
         incarnation: row.incarnation as u32,
         is_locked,
-        is_consistent: false,
+        is_consistent: row.kind == store::MatchKind::Zone,
     })
 }

@@ -11,14 +11,14 @@
 //! it is dealt with like one without, once both nodes are superseded, no longer vouched for by their witnesses, or past the longer lease of
 //! an owner and backup pair. Of matches without a backup there are two kinds:
 //!
-//! - Unnamed matches of which nothing is saved are marked as lost (`lost`), by whichever node is first, once the owner
-//!   has also missed two renewals of its row. Their players get `match.lost`.
-//! - Zones, named matches and those of durability `stored` are owned under a lease, and saved every
-//!   `matches.store_every`. While any node may be failing, each node looks about once a second for those whose owner's lease is over,
-//!   and takes its share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
-//!   clock did not run meanwhile. The gateways report who is seated in it, and each client gets `match.reset` with the input to
-//!   continue from. A player who joined after the last save gets `match.kicked` (`restored`). Named matches that are
-//!   never saved are lost when the lease is over.
+//! - Unnamed matches that are not `stored` are given up (`lost`) by whichever node is first, once the owner has also missed two
+//!   renewals of its row. The players of a `memory` match get `match.lost`, and a `replicated` one is restored.
+//! - Zones, named matches and those of durability `stored` are owned under a lease. While any node may be failing, each node looks about
+//!   once a second for those whose owner's lease is over, takes its share and restores them. Named `memory` matches are lost then.
+//!
+//! A restored match continues from its write log as a new incarnation: its `seq` starts at incarnation × 2^40, and its clock did not run
+//! meanwhile. The gateways report who is seated in it, and each client gets `match.reset` with the input to continue from. A player who
+//! joined after the last save gets `match.kicked` (`restored`).
 //!
 //! No match is marked as lost while the whole region of its nodes is silent (`LocalMember::spared`), since it may be playing on.
 //! A `stored` match with a backup waits for such a region too, for three minutes.

@@ -35,7 +35,7 @@ impl Matches {
         name.and_then(|name| self.world_rules().of(name)).unwrap_or_default()
     }
 
-    /// Ends a local zone whose journal cannot be replayed, without calling any `leave`. Returns whether `id` was one and is now ended.
+    /// Ends a local match that cannot be restored, without calling its logic. Returns whether `id` was one and is now ended.
     pub async fn end_unrestorable(&self, id: MatchId) -> bool {
         let Some(epoch) = self.unrestorable.lock().remove(&id) else {
             return false;

@@ -67,7 +67,6 @@ pub mod message;
 pub mod owner;
 pub mod quorum;
 pub mod row;
-pub mod save_schedule;
 pub mod watch;
 
 #[cfg(test)]

@@ -42,8 +42,6 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         metrics.matches_unsaved.set(unsaved as i64);
         let waiting = matches.executor().count(|listing| listing.saves.waiting.is_some());
         metrics.matches_waiting.set(waiting as i64);
-        let as_images = matches.executor().count(|listing| listing.saves.as_images.is_some());
-        metrics.matches_saved_as_images.set(as_images as i64);
         metrics
             .matches_awaiting_room
             .set(matches.replicator().awaiting_room() as i64);

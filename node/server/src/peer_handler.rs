@@ -251,7 +251,6 @@ fn summary(node: &Receivers) -> NodeSummary {
         backups_overseas: Some(node.matches.replicator().backups_overseas() as u64).filter(|count| *count > 0),
         ends_overdue: Some(node.context.metrics().ends_overdue.get() as u64).filter(|count| *count > 0),
         unsaved: Vec::new(),
-        saved_as_images: Vec::new(),
         waiting: Vec::new(),
     };
     // Consoles ask every two seconds, and one pass over the matches usually shows that there is nothing to report.
@@ -259,7 +258,6 @@ fn summary(node: &Receivers) -> NodeSummary {
     if node.matches.executor().count(is_troubled) > 0 {
         summary.without_backup = Some(node.matches.without_backup() as u64);
         summary.unsaved = node.matches.unsaved();
-        summary.saved_as_images = node.matches.saved_as_images();
         summary.waiting = node.matches.waiting();
     }
     summary.waiting.extend(node.matches.unrestored());

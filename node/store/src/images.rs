@@ -1,10 +1,8 @@
-//! Stores images (snapshots of guest memory) of matches. Each match has at most one row here, in addition to its row in
-//! [`saves`](super::saves). A match resumes from the newer of the two, compared by epoch and event. On a tie the image wins.
+//! Stores images (snapshots of guest memory) of sleeping matches. Each match has at most one row here. Earlier releases also wrote them beside
+//! [`saves`](super::saves): such a match resumes from the newer of the two, compared by epoch and event. On a tie the image wins.
 //!
 //! Writes from older epochs are refused, as for saved states. An image is deleted some time after its match has ended or a newer state was
 //! saved.
-
-use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
@@ -90,22 +88,6 @@ const PIN_STARTING: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Stores these images in one transaction and returns the matches that were refused, because they belong to another epoch or have a
-    /// newer image. Pass them in the order of their ids, in which rows are locked.
-    #[near]
-    pub async fn save_images(&self, images: &[ImageSave]) -> Result<BTreeSet<MatchId>, StoreError> {
-        let work = transact(&self.inner.database, async |transaction| {
-            let mut refused = BTreeSet::new();
-            for save in images {
-                if !write(transaction, save).await? {
-                    refused.insert(save.id);
-                }
-            }
-            Ok(refused)
-        });
-        self.large("save_images", Box::pin(work)).await
-    }
-
     /// Returns a match's stored image (memory snapshot), unless its saved state is newer.
     pub async fn read_image(&self, id: MatchId) -> Result<Option<StoredImage>, StoreError> {
         // Most matches have none, and must not wait for a turn among the large transfers.
@@ -150,7 +132,8 @@ impl Store {
 }
 
 /// Writes a match's image (memory snapshot), and returns whether the database accepted it.
-pub(super) async fn write(transaction: &mut super::sql::Transaction, save: &ImageSave) -> Result<bool, StoreError> {
+#[boxed]
+pub async fn write(transaction: &mut super::sql::Transaction, save: &ImageSave) -> Result<bool, StoreError> {
     let args = args![
         save.id.to_string(),
         save.epoch,

@@ -111,7 +111,7 @@ pub use self::inboxes::{Inbox, Inboxes, Notify, Unsent};
 pub use self::jobs::{
     JobLane, JobQuery, JobReport, JobRow, JobTarget, JobTurn, JobVerdict, MATCH_ENDED, NewJob, webhook_lane,
 };
-pub use self::journals::{JournalPiece, ZoneWrite};
+pub use self::journals::{JournalPiece, MatchWrite};
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key};

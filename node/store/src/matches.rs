@@ -71,6 +71,9 @@ pub struct NewMatch {
     pub creator_alive_max: Option<u32>,
     /// Whether the row is created with the status `running` instead of `starting`. If so, only the caller starts the match.
     pub is_running: bool,
+    /// See [`MatchRow::is_logged`].
+    #[serde(default)]
+    pub is_logged: bool,
 }
 
 impl NewMatch {
@@ -137,7 +140,7 @@ macro_rules! columns {
     () => {
         "m.id, m.kind, m.name, m.module, m.digest, m.durability, m.params, m.seed, m.limits, m.invited, m.creator, m.private,
          m.owner, m.owner_generation, m.backup, m.backup_generation, m.epoch, m.incarnation, m.status, m.outcome, m.reason,
-         m.quick_key, m.created_at, m.started_at, m.ended_at, m.commit_refused"
+         m.quick_key, m.created_at, m.started_at, m.ended_at, m.commit_refused, m.is_logged"
     };
 }
 
@@ -147,7 +150,7 @@ macro_rules! returning {
     () => {
         " returning id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private, owner,
           owner_generation, backup, backup_generation, epoch, incarnation, status, outcome, reason, quick_key, created_at,
-          started_at, ended_at, commit_refused"
+          started_at, ended_at, commit_refused, is_logged"
     };
 }
 pub(super) use returning;
@@ -155,11 +158,11 @@ pub(super) use returning;
 const INSERT: Sql = Sql {
     sqlite: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
                  owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at,
-                 started_at)
+                 started_at, is_logged)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5,
                  unhex(r.value ->> 6), r.value ->> 7, r.value ->> 8, r.value ->> 9, r.value ->> 10, r.value ->> 11,
                  r.value ->> 12, r.value ->> 13, r.value ->> 14, r.value ->> 15, 1, 0, r.value ->> 18, r.value ->> 16,
-                 (select now_ms from clock), case r.value ->> 18 when 'running' then (select now_ms from clock) end
+                 (select now_ms from clock), case r.value ->> 18 when 'running' then (select now_ms from clock) end, r.value ->> 19
              from jsonb_each($1) as r
              where (r.value ->> 2 is null or not exists (
                      select 1 from names n join matches m on m.id = n.match_id
@@ -171,11 +174,11 @@ const INSERT: Sql = Sql {
              returning id, created_at",
     postgres: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
                    owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at,
-                   started_at)
+                   started_at, is_logged)
                select r.v ->> 0, r.v ->> 1, r.v ->> 2, r.v ->> 3, r.v ->> 4, r.v ->> 5, decode(r.v ->> 6, 'hex'),
                    (r.v ->> 7)::bigint, r.v ->> 8, r.v ->> 9, r.v ->> 10, (r.v ->> 11)::boolean, r.v ->> 12,
                    (r.v ->> 13)::bigint, r.v ->> 14, (r.v ->> 15)::bigint, 1, 0, r.v ->> 18, r.v ->> 16,
-                   (select now_ms from clock), case r.v ->> 18 when 'running' then (select now_ms from clock) end
+                   (select now_ms from clock), case r.v ->> 18 when 'running' then (select now_ms from clock) end, (r.v ->> 19)::bigint
                from jsonb_array_elements($1::jsonb) as r (v)
                where (r.v ->> 2 is null or not exists (
                        select 1 from names n join matches m on m.id = n.match_id
@@ -476,6 +479,7 @@ impl Serialize for InsertedRow<'_> {
             new.quick_key,
             self.room,
             new.status(),
+            u8::from(new.is_logged),
         ];
         row.end()
     }
@@ -680,6 +684,7 @@ pub(super) fn match_row(row: &Row) -> Result<MatchRow, StoreError> {
             backup,
         },
         incarnation: row.unsigned("incarnation")?,
+        is_logged: row.unsigned("is_logged")? != 0,
         status: row.parse("status")?,
         outcome: row.get::<Option<Vec<u8>>>("outcome")?.map(Bytes::from),
         reason: row.get("reason")?,

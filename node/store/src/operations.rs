@@ -104,7 +104,6 @@ pub const OPERATIONS: &[&str] = &[
     "rotate_token",
     "run_time",
     "sanction",
-    "save_images",
     "save_matches",
     "see_parties",
     "see_players",
@@ -123,9 +122,9 @@ pub const OPERATIONS: &[&str] = &[
     "use_tickets",
     "write_board",
     "write_content",
+    "write_log",
     "write_mods",
     "write_operator",
     "write_password",
     "write_value",
-    "write_zone",
 ];

@@ -10,10 +10,10 @@ use rookery_protocol::MatchId;
 use serde_json::json;
 
 use super::by_clock::ENDLESS_MS;
-use super::matches::{MatchRow, MatchStatus, READ_MANY, columns, match_row};
+use super::matches::{MatchRow, READ_MANY, columns, match_row};
 use super::nodes::NodeLife;
 use super::sql::{Arg, Row, Sql, args};
-use super::succession::{can_return, holds_lease, spared_list};
+use super::succession::{can_return, give_up, holds_lease, spared_list};
 use super::{Store, StoreError};
 
 /// Compare-and-swaps the epoch, owner and backup of running matches. Each input row is `[id, epoch, owner, generation, backup,
@@ -93,6 +93,13 @@ const ANY_DEAD_PAIR: Sql = Sql::both(concat!(
     " limit 1"
 ));
 
+/// Expands to the SQL condition that a running match has a write log and no lease. It is taken over only once it is `starting`.
+macro_rules! is_to_restore {
+    () => {
+        "is_logged = 1 and status = 'running' and name is null and durability <> 'stored'"
+    };
+}
+
 /// Builds the statement that handles matches whose owner and backup are both gone: it removes the backup, and marks the match as lost
 /// unless another node can continue it.
 ///
@@ -102,7 +109,11 @@ macro_rules! dissolve {
     ($lock:literal, $spared:literal) => {
         concat!(
             alive!($lock),
-            "update matches set epoch = epoch + 1, backup = null, backup_generation = null, status = case when ",
+            "update matches set epoch = epoch + 1, backup = null, backup_generation = null, incarnation = incarnation + case when ",
+            is_to_restore!(),
+            " then 1 else 0 end, status = case when ",
+            is_to_restore!(),
+            " then 'starting' when ",
             can_return!(),
             " then status else 'lost' end, reason = case when not ",
             can_return!(),
@@ -214,17 +225,7 @@ impl Store {
             } else {
                 lease_ms
             };
-            let mut lost = Vec::new();
-            for row in transaction
-                .rows(&DISSOLVE, args![lease_ms, spared_list(spared)])
-                .await?
-            {
-                if row.parse::<MatchStatus>("status")? == MatchStatus::Lost {
-                    lost.push(row.parse("id")?);
-                }
-            }
-            super::ends::follow_up(transaction, &lost).await?;
-            Ok(lost)
+            give_up(transaction, &DISSOLVE, args![lease_ms, spared_list(spared)]).await
         })
         .await
     }

@@ -135,7 +135,7 @@ served! {
     read_sign_ins_served read_value_served reassign_starting_served relate_served relations_of_served remove_module_served
     remove_of_owner_served remove_operator_served rename_player_served rename_without_change_served replace_answer_served
     replace_token_served retake_match_served retry_job_served retry_jobs_served revoke_family_served rewrite_access_served
-    rewrite_revocations_served rewrite_sign_ins_served rotate_served save_images_served save_matches_served scan_values_served
+    rewrite_revocations_served rewrite_sign_ins_served rotate_served save_matches_served scan_values_served
     see_party_members_served see_players_served see_tickets_served set_running_served settle_ban_served settle_due_bans_served
     settle_scores_served start_family_on_served step_schedule_served submit_commits_served swap_owner_served
     sweep_audit_served sweep_board_served sweep_commit_keys_served sweep_content_served sweep_effects_served sweep_images_served

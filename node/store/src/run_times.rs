@@ -12,11 +12,13 @@ const WRITE: Sql = Sql::both(
     "insert into run_times (life, ran_until) values ($1, $2) on conflict (life) do update set ran_until = excluded.ran_until",
 );
 
+/// A journal is newer than whatever else is stored of its match, and all its pieces are from one process.
 const READ: Sql = Sql::both(
-    "select ran_until from run_times where life = (
-         select life from (
+    "select ran_until from run_times where life = coalesce(
+         (select life from journals where match_id = $1 and after_event = 0),
+         (select life from (
              select epoch, life from saves where match_id = $1 union all select epoch, life from images where match_id = $1
-         ) as written order by epoch desc limit 1
+         ) as written order by epoch desc limit 1)
      )",
 );
 

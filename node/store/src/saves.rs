@@ -1,4 +1,5 @@
-//! Saved states of matches: one row for each match, with the newest state that its owner wrote under the match's current epoch.
+//! Saved states of matches, one row for each: the state in which a match has ended or woken, or the latest one of a match whose memory
+//! cannot be captured.
 //!
 //! Older epochs are refused, so that an owner that was replaced cannot overwrite the new owner's state with an outdated one.
 
@@ -44,7 +45,7 @@ pub struct Saved {
 
 /// Writes saved states, with each match's row locked. Each input row is `[id, epoch, incarnation, event, saved by, offset of its state in
 /// $2, the state's length, the length of the host part that follows it]`.
-const WRITE: Sql = Sql {
+pub(super) const WRITE: Sql = Sql {
     sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),
                  substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock),
@@ -111,7 +112,7 @@ impl Store {
 }
 
 /// The arguments of [`WRITE`].
-fn arguments(saves: &[Save]) -> Vec<Arg> {
+pub(super) fn arguments(saves: &[Save]) -> Vec<Arg> {
     // To SQLite a part of an empty blob is null.
     let mut bytes = vec![0];
     let rows = Arg::list(saves.iter().map(|save| {

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::images::{self, ImageSave};
+use super::journals::{DROP_IMAGES, DROP_JOURNALS, MARK_LOGGED};
 use super::matches::row::{PARKED_GENERATION, SLEEPING_OWNER};
 use super::matches::{Configuration, MatchRow, columns, match_row};
 use super::personal::marks::in_list;
@@ -84,6 +85,8 @@ pub struct PlayedMatch {
 pub struct SleeperCount {
     pub all: u64,
     pub troubled: u64,
+    /// How many should have woken for a timer or a deadline more than 30 s ago.
+    pub late: u64,
     /// The number of matches that have woken and whose upgrade is still pending.
     pub pending_upgrades: u64,
 }
@@ -112,10 +115,6 @@ const LEAVE_QUICK_PLAY: Sql = in_list!(
 );
 
 const DROP_SAVES: Sql = in_list!("delete from saves where match_id");
-const DROP_IMAGES: Sql = in_list!("delete from images where match_id");
-
-/// Deletes the journals of zones that go to sleep. A consistent zone wakes from its saved state, and then writes a new base snapshot.
-const DROP_JOURNALS: Sql = in_list!("delete from journals where match_id");
 
 macro_rules! select_sleepers {
     ($sleepers:literal, $matches:literal) => {
@@ -164,6 +163,7 @@ const DUE: Sql = Sql::both(
 
 const COUNT: Sql = Sql::both(
     "select (select count(*) from sleepers) as sleepers, (select count(*) from sleepers where trouble is not null) as troubled,
+         (select count(*) from sleepers where wake_at is not null and wake_at < (select now_ms from clock) - 30000) as late,
          (select count(*) from sleeper_upgrades where module like '@%') as owed",
 );
 
@@ -303,6 +303,7 @@ impl Store {
         Ok(SleeperCount {
             all: row.unsigned("sleepers")?,
             troubled: row.unsigned("troubled")?,
+            late: row.unsigned("late")?,
             pending_upgrades: row.unsigned("owed")?,
         })
     }
@@ -436,7 +437,13 @@ async fn fall_asleep(
         .iter()
         .map(|row| row.parse("match_id"))
         .collect::<Result<_, _>>()?;
-    for sql in [&LEAVE_QUICK_PLAY, &DROP_SAVES, &DROP_IMAGES, &DROP_JOURNALS] {
+    for sql in [
+        &LEAVE_QUICK_PLAY,
+        &MARK_LOGGED,
+        &DROP_SAVES,
+        &DROP_IMAGES,
+        &DROP_JOURNALS,
+    ] {
         transaction.change(sql, vec![Arg::list(&asleep)]).await?;
     }
     for sleep in sleeps.iter().filter(|sleep| asleep.contains(&sleep.id)) {

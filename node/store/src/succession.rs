@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::by_clock::EXPIRY_PAUSE;
-use super::matches::{Cas, Configuration, MatchRow, READ, ids, match_row, returning};
+use super::matches::{Cas, Configuration, MatchRow, MatchStatus, READ, ids, match_row, returning};
 use super::nodes::NodeLife;
 use super::sql::{Arg, Sql, Transaction, args};
 use super::{Store, StoreError};
@@ -22,7 +22,7 @@ use super::{Store, StoreError};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct WrittenOff {
     pub lost: Vec<MatchId>,
-    /// The matches that the stopped node had not started, and that now have another owner.
+    /// The matches that now have another owner, and were not started yet.
     pub reassigned: Vec<MatchRow>,
 }
 
@@ -55,6 +55,25 @@ const SWAP: Sql = Sql {
 macro_rules! leased {
     () => {
         "ended_at is null and (kind = 'zone' or name is not null or durability = 'stored')"
+    };
+}
+
+/// Expands to the SQL condition that a match goes to another node once its owner's lease has expired: it is held under that lease, or was
+/// given up and waits to be restored.
+macro_rules! awaits_lease {
+    () => {
+        "ended_at is null and (kind = 'zone' or name is not null or durability = 'stored'
+             or status = 'starting' and incarnation > 0 and is_logged = 1)"
+    };
+}
+
+/// Expands to the start of a statement that gives up matches without a lease. One with a write log waits to be restored, and any other is
+/// lost.
+macro_rules! give_up {
+    () => {
+        "update matches set epoch = epoch + is_logged, incarnation = incarnation + is_logged,
+             status = case is_logged when 1 then 'starting' else 'lost' end, reason = case is_logged when 0 then 'node_died' end,
+             ended_at = case is_logged when 0 then (select now_ms from clock) end "
     };
 }
 
@@ -113,7 +132,7 @@ macro_rules! owner_is_over {
 /// Expands to the SQL condition that another node can continue a match, because it was never started or is saved.
 macro_rules! can_return {
     () => {
-        "(status = 'starting' or kind = 'zone' or durability = 'stored')"
+        "(status = 'starting' or kind = 'zone' or durability = 'stored' or is_logged = 1)"
     };
 }
 
@@ -124,16 +143,16 @@ pub(super) fn spared_list(spared: &[NodeLife]) -> Arg {
     Arg::list(spared.iter().map(|life| format!("{} {}", life.name, life.generation)))
 }
 
-/// Marks a dead node's running matches that have neither a backup nor a lease as lost.
+/// Gives up a dead node's running matches that have neither a backup nor a lease.
 ///
 /// Here and in other statements about a node's matches, `owner_generation > 0` selects an index that excludes sleeping matches. Without it,
 /// when most matches sleep, PostgreSQL expects any owner to have them all, and would read them.
-const LOSE: Sql = Sql::both(
-    "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
-     where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
+const LOSE: Sql = Sql::both(concat!(
+    give_up!(),
+    "where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
          and owner_generation > 0 and kind = 'match' and name is null and durability <> 'stored'
-     returning id",
-);
+     returning id, status"
+));
 
 macro_rules! has_stopped {
     ($lock:literal) => {
@@ -179,19 +198,19 @@ const LOSE_UNLEASED: Sql = Sql {
     ),
 };
 
-/// Builds the statement that marks matches without a lease as lost, if their node is neither in the cluster ($2) nor renewing its row.
+/// Builds the statement that gives up matches without a lease, if their node is neither in the cluster ($2) nor renewing its row.
 macro_rules! lose_abandoned {
     ($lock:literal, $present:literal) => {
         concat!(
             lapsed!($lock),
-            "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
-             where ended_at is null and not (",
-            leased!(),
+            give_up!(),
+            "where ended_at is null and not (",
+            awaits_lease!(),
             ") and created_at < (select now_ms from clock) - $1 and ",
             owner_is_over!(),
             " and owner not in (",
             $present,
-            ") returning id"
+            ") returning id, status"
         )
     };
 }
@@ -206,7 +225,7 @@ const LOSE_ABANDONED: Sql = Sql {
 
 const COUNT_UNLEASED: Sql = Sql::both(concat!(
     "select count(*) as unleased from matches where ",
-    leased!(),
+    awaits_lease!(),
     " and ",
     lease_is_over!()
 ));
@@ -220,7 +239,7 @@ macro_rules! take_over {
             "update matches set owner = $2, owner_generation = $3, epoch = epoch + 1, status = 'starting',
                  incarnation = incarnation + case status when 'running' then 1 else 0 end
              where id in (select id from matches where ",
-            leased!(),
+            awaits_lease!(),
             " and ",
             owner_is_over!(),
             " and ",
@@ -261,17 +280,18 @@ const LOSE_MISSING: Sql = Sql::both(
     where id = $1 and epoch = $2 and status = 'running' and ended_at is null returning id",
 );
 
+/// Leaves out the matches that are to be restored. Nodes share those by their room, once the owner's lease is over.
 const REASSIGN: Sql = Sql {
     sqlite: concat!(
         "update matches set owner = $3, owner_generation = $4, epoch = epoch + 1, backup = null, backup_generation = null
          where id in (select id from matches where owner = $1 and owner_generation <= $2 and status = 'starting'
-                          and ended_at is null order by id limit $5)",
+                          and ended_at is null and (incarnation = 0 or is_logged = 0) order by id limit $5)",
         returning!()
     ),
     postgres: concat!(
         "update matches set owner = $3, owner_generation = $4, epoch = epoch + 1, backup = null, backup_generation = null
          where id in (select id from matches where owner = $1 and owner_generation <= $2 and status = 'starting'
-                          and ended_at is null order by id limit $5 for update skip locked)",
+                          and ended_at is null and (incarnation = 0 or is_logged = 0) order by id limit $5 for update skip locked)",
         returning!()
     ),
 };
@@ -322,16 +342,13 @@ impl Store {
         .await
     }
 
-    /// Marks a dead node's running matches as lost, up to the given generation of the node. It covers the matches with neither a backup nor
-    /// a lease: those that are unnamed, not zones and not saved. Use it only for a node process that is known to have ended, such as the
-    /// caller's own. For any other, see [`Store::write_off`].
+    /// Gives up a dead node's running matches that have neither a backup nor a lease, up to the given generation of the node. Those with a
+    /// write log become `starting`, and the others are lost and returned. Use it only for a node process that is known to have ended, such
+    /// as the caller's own. For any other, see [`Store::write_off`].
     #[near]
     pub async fn lose_matches_of(&self, node: &NodeName, up_to_generation: u64) -> Result<Vec<MatchId>, StoreError> {
         self.write("lose_matches", async |transaction| {
-            let rows = transaction.rows(&LOSE, args![node.as_str(), up_to_generation]).await?;
-            let ids = ids(&rows)?;
-            super::ends::follow_up(transaction, &ids).await?;
-            Ok(ids)
+            give_up(transaction, &LOSE, args![node.as_str(), up_to_generation]).await
         })
         .await
     }
@@ -354,8 +371,7 @@ impl Store {
             if !row.map_or(Ok(false), |row| row.get("has_stopped"))? {
                 return Ok(None);
             }
-            let lost = ids(&transaction.rows(&LOSE, args![name, generation]).await?)?;
-            super::ends::follow_up(transaction, &lost).await?;
+            let lost = give_up(transaction, &LOSE, args![name, generation]).await?;
             let args = args![name, generation, to.name.as_str(), to.generation, limit];
             let reassigned = transaction
                 .rows(&REASSIGN, args)
@@ -415,16 +431,13 @@ impl Store {
         .await
     }
 
-    /// Marks matches without a lease as lost if neither their node nor one that saw it die will do it: the node is not in `present` and
-    /// has not renewed its row for `silent_ms`, or another run of it is registered. Each match is returned to the node that marked it.
+    /// Gives up matches without a lease if neither their node nor one that saw it die will do it: the node is not in `present` and
+    /// has not renewed its row for `silent_ms`, or another run of it is registered. Returns those that are lost.
     #[near]
     pub async fn lose_abandoned(&self, present: &[&str], silent_ms: u64) -> Result<Vec<MatchId>, StoreError> {
         let args = args![silent_ms, json!(present).to_string()];
         self.write_by_clock("lose_matches", EXPIRY_PAUSE, async |transaction| {
-            let rows = transaction.rows(&LOSE_ABANDONED, args).await?;
-            let ids = ids(&rows)?;
-            super::ends::follow_up(transaction, &ids).await?;
-            Ok(ids)
+            give_up(transaction, &LOSE_ABANDONED, args).await
         })
         .await
     }
@@ -488,6 +501,23 @@ impl Store {
         })
         .await
     }
+}
+
+/// Runs a statement that gives up matches and returns their ids and statuses. Returns those that are lost.
+#[boxed]
+pub(super) async fn give_up(
+    transaction: &mut Transaction,
+    sql: &Sql,
+    args: Vec<Arg>,
+) -> Result<Vec<MatchId>, StoreError> {
+    let mut lost = Vec::new();
+    for row in transaction.rows(sql, args).await? {
+        if row.parse::<MatchStatus>("status")? == MatchStatus::Lost {
+            lost.push(row.parse("id")?);
+        }
+    }
+    super::ends::follow_up(transaction, &lost).await?;
+    Ok(lost)
 }
 
 /// Carries out [`Store::take_over_unleased`] in this transaction.

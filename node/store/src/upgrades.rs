@@ -100,6 +100,11 @@ const OWED: Sql = Sql::both(
      from sleeper_upgrades o where o.module like '@%' and o.ordered_at <= (select now_ms from clock) - $1",
 );
 
+const OWED_BY: Sql = Sql::both(
+    "select o.digest, o.is_forced from sleeper_upgrades o
+     where o.module = '@' || $1 and o.digest = (select digest from sleeper_upgrades where module = $2)",
+);
+
 #[boxed]
 impl Store {
     /// Returns the matches that an upgrade of sleeping matches to `to` misses, with up to `limit` rows. Those with an owner come first.
@@ -158,6 +163,14 @@ impl Store {
         let args = args![id.to_string()];
         let work = async |transaction: &mut Transaction| transaction.change(&SETTLE, args).await.map(drop);
         self.write("sleep_matches", work).await
+    }
+
+    /// The version that a match was to get when it woke, if that is still pending and ordered, and whether the upgrade is forced.
+    pub async fn pending_upgrade_of(&self, row: &MatchRow) -> Result<Option<(Digest, bool)>, StoreError> {
+        let args = args![row.id.to_string(), row.module.as_str()];
+        let rows = self.read("read_sleepers", &OWED_BY, args).await?;
+        let owed = |row: &Row| Ok((row.parse("digest")?, row.unsigned("is_forced")? != 0));
+        rows.first().map(owed).transpose()
     }
 
     /// Returns the upgrades that have been pending for at least `for_ms`.

@@ -34,7 +34,7 @@ pub enum PlaceTicket {
     Unread,
     /// No zone held the player when the gateway checked, before the gates ran. `version` is the version of the database row that it read.
     Free { version: u64 },
-    /// The join needs no look-up of the player's zone, or none is possible now. A consistent zone grants no new seat to such a join.
+    /// A gateway of 0.5.0 has skipped the look-up of the player's zone. A zone grants no new seat to such a join.
     Waived,
 }
 

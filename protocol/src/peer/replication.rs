@@ -117,7 +117,7 @@ pub struct RoomState {
     pub digest: Digest,
     /// The gateways' streams, each with the highest `seq` in it.
     pub streams: Vec<(HandedStream, u64)>,
-    /// The number of the last event that is saved in the database.
+    /// Always 0. Nodes of 0.5.0 need the field.
     pub saved_event: u64,
     pub over: Option<Over>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,7 @@
 import type { Context, Manifest, Match, Seat } from "rookery";
 
 export default class Sketch implements Match {
-  static manifest: Manifest = { name: "sketch", maxPlayers: 12, durability: "replicated" };
+  static manifest: Manifest = { name: "sketch", maxPlayers: 12 };
 
   message(ctx: Context, from: Seat, input: unknown): void {
     const { type, points } = input as { type: string; points: number[] };

@@ -4,7 +4,7 @@ import type { Context, Manifest, Match, Seat } from "rookery";
 import { move, spawn } from "./movers.ts";
 
 export default class Movers implements Match {
-  static manifest: Manifest = { name: "movers", maxPlayers: 10, tickHz: 10 };
+  static manifest: Manifest = { name: "movers", durability: "memory", maxPlayers: 10, tickHz: 10 };
 
   movers = spawn();
 

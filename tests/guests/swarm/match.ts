@@ -15,7 +15,7 @@ const Row = t.struct({
 const State = t.struct({ all: t.bySeat(Row), nearby: t.bySeat(Row).near("x", "y", { radius: RADIUS }) });
 
 export default class Swarm implements Match<{ input: Uint8Array }> {
-  static manifest: Manifest = { name: "swarm", codec: "binary", maxPlayers: 500, tickHz: 20 };
+  static manifest: Manifest = { name: "swarm", durability: "memory", codec: "binary", maxPlayers: 500, tickHz: 20 };
   static schema = State;
   static classes = { World };
 

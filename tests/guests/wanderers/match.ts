@@ -7,7 +7,7 @@ const Row = t.struct({ x: t.fixed(1 / 16).smooth(), y: t.fixed(1 / 16).smooth(),
 const State = t.struct({ bodies: t.map(t.int(), Row) });
 
 export default class Wanderers implements Match<{ input: Uint8Array }> {
-  static manifest: Manifest = { name: "wanderers", codec: "binary", maxPlayers: 10, tickHz: 20 };
+  static manifest: Manifest = { name: "wanderers", durability: "memory", codec: "binary", maxPlayers: 10, tickHz: 20 };
   static schema = State;
 
   state = State.create();

@@ -11,7 +11,7 @@ const Inputs = t.tagged({ steer: t.struct({ dx: Direction, dy: Direction, mark: 
 type Controls = Infer<typeof Inputs>;
 
 export default class Paced implements Match<{ input: Controls }> {
-  static manifest: Manifest = { name: "wanderers", maxPlayers: 10, tickHz: 20, pace: true };
+  static manifest: Manifest = { name: "wanderers", durability: "memory", maxPlayers: 10, tickHz: 20, pace: true };
   static schema = State;
   static inputs = Inputs;
 

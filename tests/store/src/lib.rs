@@ -209,6 +209,7 @@ fn new_match() -> NewMatch {
         quick_key: None,
         creator_alive_max: None,
         is_running: false,
+        is_logged: false,
     }
 }
 

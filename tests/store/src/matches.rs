@@ -43,6 +43,7 @@ async fn a_match_reads_back_as_it_was_created(place: &Place) {
     assert_eq!((created.id, created.epoch), (new.id, 1));
 
     let expected = MatchRow {
+        is_logged: false,
         id: new.id,
         kind: new.kind,
         name: new.name,

@@ -150,6 +150,7 @@ async fn an_alarm_is_due_at_its_time_and_gives_up_after_failures(place: &Place) 
     assert_eq!(
         store.count_sleepers().await.unwrap(),
         SleeperCount {
+            late: 0,
             all: 3,
             troubled: 1,
             pending_upgrades: 0

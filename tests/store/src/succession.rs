@@ -358,6 +358,13 @@ async fn a_state_goes_with_its_match(place: &Place) {
     assert!(store.read_save(id).await.unwrap().is_none());
 }
 
+async fn write_image(store: &Store, image: &rookery_store::ImageSave) -> bool {
+    let mut transaction = store.database().begin().await.unwrap();
+    let is_taken = internals::write_image(&mut transaction, image).await.unwrap();
+    transaction.commit().await.unwrap();
+    is_taken
+}
+
 async fn a_match_ran_as_long_as_the_life_that_saved_it_last(place: &Place) {
     let store = place.open().await;
     let (a, b) = (life(&store, "a").await, life(&store, "b").await);
@@ -379,7 +386,7 @@ async fn a_match_ran_as_long_as_the_life_that_saved_it_last(place: &Place) {
         image: Bytes::from_static(b"image"),
         part: Bytes::from_static(b"part"),
     };
-    store.save_images(&[image]).await.unwrap();
+    assert!(write_image(&store, &image).await);
     assert_eq!(store.ran_until(id).await.unwrap(), Some(150));
 }
 
@@ -473,7 +480,7 @@ async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &
             image: bytes.clone(),
             part: Bytes::from_static(b"part"),
         };
-        store.save_images(&[image]).await.unwrap().is_empty()
+        write_image(&store, &image).await
     };
     let current = async || {
         store

@@ -61,7 +61,7 @@ async fn after_lost_writes_matches_play_on_prizes_are_paid_once_and_the_span_is_
     // An empty match would end after a minute, and be saved for that reason.
     ana.join(&idle).await.unwrap();
     tokio::time::sleep(std::time::Duration::from_millis(2_500)).await;
-    let saves = format!("select count(*) from saves where match_id = '{idle}'");
+    let saves = format!("select count(distinct match_id) from journals where match_id = '{idle}'");
     eventually("it is saved", async || number(url, &saves).await == 1).await;
     win(10).await;
     Account::guest(cluster.node(1).client_address()).await;

@@ -1,4 +1,4 @@
-//! Tests worlds in which nothing may be duplicated: one seat per player, the `enter` gate, on-demand zones, and what `consistent` adds.
+//! Tests worlds in which nothing may be duplicated: one seat per player, the `enter` gate, on-demand zones, and `leave`.
 //! `scripts/chaos realm` tests them with many players, and the executor's simulation with a crash at every step.
 
 use std::time::Duration;
@@ -17,8 +17,8 @@ async fn publish(cluster: &TestCluster, source: &str) {
     publish_script(cluster, file).await;
 }
 
-async fn world(nodes: usize, is_consistent: bool, source: &str) -> TestCluster {
-    let mut builder = TestCluster::builder(nodes).set("worlds.w.consistent", is_consistent);
+async fn world(nodes: usize, source: &str) -> TestCluster {
+    let mut builder = TestCluster::builder(nodes);
     for (key, value) in [
         ("entry", "town"),
         ("zones.town", "realm"),
@@ -94,7 +94,7 @@ async fn a_player_has_one_seat_on_every_way_in_and_is_led_to_it() {
         .replace("export const gates", "const _gates")
         .replace("}, { gold }) {", "}, data) { const gold = data?.gold ?? 0;");
     for source in [REALM, &without_gate] {
-        let cluster = world(2, false, source).await;
+        let cluster = world(2, source).await;
         let (account, ana, town) = hero(&cluster).await;
         let cave = go(&ana, &town, "cave").await;
         let second = device(&cluster, 1, &account).await;
@@ -117,26 +117,24 @@ async fn a_player_has_one_seat_on_every_way_in_and_is_led_to_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quick_login_gets_what_the_last_leave_has_written() {
-    for is_consistent in [false, true] {
-        let cluster = world(1, is_consistent, REALM).await;
-        let (_, ana, town) = hero(&cluster).await;
-        let cave = go(&ana, &town, "cave").await;
-        for gold in (60..100).rev() {
-            assert_eq!(act(&ana, &cave, "spend").await, gold);
-            ana.ask("match.leave", json!({"match": cave})).await.unwrap();
-            // Whatever the client names, the gate decides.
-            assert_eq!(ana.join("w/town").await.unwrap()["match"], cave);
-            assert_eq!(told(&ana, "zone").await, json!({"zone": "cave", "gold": gold}));
-        }
-        let eve = cluster.node(0).guest(Encoding::Json).await;
-        let refused = eve.ask("world.enter", json!({"world": "w", "ctx": "banned"})).await;
-        assert_eq!(refused.unwrap_err().code, "match.refused");
+    let cluster = world(1, REALM).await;
+    let (_, ana, town) = hero(&cluster).await;
+    let cave = go(&ana, &town, "cave").await;
+    for gold in (60..100).rev() {
+        assert_eq!(act(&ana, &cave, "spend").await, gold);
+        ana.ask("match.leave", json!({"match": cave})).await.unwrap();
+        // Whatever the client names, the gate decides.
+        assert_eq!(ana.join("w/town").await.unwrap()["match"], cave);
+        assert_eq!(told(&ana, "zone").await, json!({"zone": "cave", "gold": gold}));
     }
+    let eve = cluster.node(0).guest(Encoding::Json).await;
+    let refused = eve.ask("world.enter", json!({"world": "w", "ctx": "banned"})).await;
+    assert_eq!(refused.unwrap_err().code, "match.refused");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn zones_on_demand_are_shared_bounded_and_end_when_empty_and_a_refusal_has_its_reason() {
-    let cluster = world(2, true, REALM).await;
+    let cluster = world(2, REALM).await;
     let ((_, ana, town), (_, ben, _), (_, eve, _)) = (hero(&cluster).await, hero(&cluster).await, hero(&cluster).await);
     assert_eq!(eve.join("w/dungeon-1").await.unwrap_err().code, "match.not_found");
     let (first, same) = tokio::join!(go(&ana, &town, "dungeon-1"), go(&ben, &town, "dungeon-1"));
@@ -173,7 +171,7 @@ async fn zones_on_demand_are_shared_bounded_and_end_when_empty_and_a_refusal_has
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_zone_draws_other_values_and_a_reused_key_is_counted() {
-    let mut cluster = world(1, false, REALM).await;
+    let mut cluster = world(1, REALM).await;
     let (account, ana, town) = hero(&cluster).await;
     let draw = async |client: &Client| {
         client.send_unnumbered(&town, json!(["draw"])).await;
@@ -203,7 +201,7 @@ async fn a_restored_zone_draws_other_values_and_a_reused_key_is_counted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
-    let cluster = world(2, true, REALM).await;
+    let cluster = world(2, REALM).await;
     let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
     let cave = go(&ben, &town, "cave").await;
     // No node may get all three zones. The leader would move one, and a move that an outage interrupts pauses its zone.
@@ -241,29 +239,27 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn steady_mail_comes_once_and_in_order_while_a_zone_moves_to_its_partner_and_away() {
-    for is_consistent in [false, true] {
-        let cluster = world(2, is_consistent, REALM).await;
-        let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
-        let cave = go(&ben, &town, "cave").await;
-        insist(&ana, &town, json!(["count", "cave"])).await;
-        insist(&ben, &cave, json!(["count", "town"])).await;
-        move_to(&cluster, &town, 0).await;
-        let mut read = [0, 0];
-        for round in (0..25).step_by(rookery_features::scaled(3, 1)) {
-            // So that the moves meet every moment between two letters.
-            tokio::time::sleep(Duration::from_millis(round as u64 * 2)).await;
-            move_to(&cluster, &cave, round % 2).await;
-            // A letter has its number and its writer's gold, which tells whether it was written after this move.
-            insist(&ana, &town, json!(["lose", round])).await;
-            insist(&ben, &cave, json!(["lose", round])).await;
-            for (reader, read) in [&ana, &ben].into_iter().zip(&mut read) {
-                loop {
-                    let letter = told(reader, "letter").await["letter"].clone();
-                    *read += 1;
-                    assert_eq!(letter[0], *read);
-                    if letter[1] == round {
-                        break;
-                    }
+    let cluster = world(2, REALM).await;
+    let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
+    let cave = go(&ben, &town, "cave").await;
+    insist(&ana, &town, json!(["count", "cave"])).await;
+    insist(&ben, &cave, json!(["count", "town"])).await;
+    move_to(&cluster, &town, 0).await;
+    let mut read = [0, 0];
+    for round in (0..25).step_by(rookery_features::scaled(3, 1)) {
+        // So that the moves meet every moment between two letters.
+        tokio::time::sleep(Duration::from_millis(round as u64 * 2)).await;
+        move_to(&cluster, &cave, round % 2).await;
+        // A letter has its number and its writer's gold, which tells whether it was written after this move.
+        insist(&ana, &town, json!(["lose", round])).await;
+        insist(&ben, &cave, json!(["lose", round])).await;
+        for (reader, read) in [&ana, &ben].into_iter().zip(&mut read) {
+            loop {
+                let letter = told(reader, "letter").await["letter"].clone();
+                *read += 1;
+                assert_eq!(letter[0], *read);
+                if letter[1] == round {
+                    break;
                 }
             }
         }
@@ -272,7 +268,7 @@ async fn steady_mail_comes_once_and_in_order_while_a_zone_moves_to_its_partner_a
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leave_that_traps_keeps_the_hero_until_an_upgrade_mends_it() {
-    let cluster = world(1, true, &REALM.replace("BROKEN = false", "BROKEN = true")).await;
+    let cluster = world(1, &REALM.replace("BROKEN = false", "BROKEN = true")).await;
     let ((_, ana, town), (ben_id, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
     assert_eq!(act(&ana, &town, "buy").await, 90);
     ana.send_unnumbered(&town, json!(["go", "cave"])).await;
@@ -310,7 +306,7 @@ async fn a_leave_that_traps_keeps_the_hero_until_an_upgrade_mends_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_zone_whose_journal_is_damaged_waits_until_an_operator_ends_it() {
-    let mut cluster = world(1, true, REALM).await;
+    let mut cluster = world(1, REALM).await;
     let (account, _, town) = hero(&cluster).await;
     cluster.node_mut(0).kill();
     let mut database = SqlConnection::open(cluster.store_url()).await;
@@ -319,7 +315,7 @@ async fn a_zone_whose_journal_is_damaged_waits_until_an_operator_ends_it() {
         .await;
     cluster.restart(0).await;
     eventually("the node says why", async || {
-        !cluster.node(0).log_lines("the zone cannot be restored").is_empty()
+        !cluster.node(0).log_lines("its journal cannot be read").is_empty()
     })
     .await;
     assert_eq!(cluster.ops(0).match_view(&town).await["status"], "starting");
@@ -329,7 +325,7 @@ async fn a_zone_whose_journal_is_damaged_waits_until_an_operator_ends_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_store_forgets_the_commits_of_a_zone_that_writes_nothing_else() {
-    let cluster = world(1, true, REALM).await;
+    let cluster = world(1, REALM).await;
     let (_, ana, town) = hero(&cluster).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
     for bought in 1.. {
@@ -344,7 +340,7 @@ async fn the_store_forgets_the_commits_of_a_zone_that_writes_nothing_else() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_traveller_from_outside_the_world_gets_no_second_seat() {
-    let cluster = world(1, true, REALM).await;
+    let cluster = world(1, REALM).await;
     let outside = REALM
         .replace(r#"name.split("/")[1]"#, r#""outside""#)
         .replace("`w/${target}`, hero", "target, hero");
@@ -372,7 +368,7 @@ async fn a_traveller_from_outside_the_world_gets_no_second_seat() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_whose_last_commit_is_refused_is_held_and_one_whose_commit_is_applied_is_not() {
-    let cluster = world(1, true, REALM).await;
+    let cluster = world(1, REALM).await;
     for gold in [0, -5] {
         let (_, ana, town) = hero(&cluster).await;
         ana.send_unnumbered(&town, json!(["lose", gold])).await;
@@ -386,7 +382,7 @@ async fn a_player_whose_last_commit_is_refused_is_held_and_one_whose_commit_is_a
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_banned_hero_is_saved_and_an_erased_one_holds_up_no_restore_and_no_end() {
-    let mut cluster = world(1, true, REALM).await;
+    let mut cluster = world(1, REALM).await;
     let (ana_id, ana, town) = hero(&cluster).await;
     let ((ben_id, ben, _), (eve_id, _eve, _)) = (hero(&cluster).await, hero(&cluster).await);
     assert_eq!(act(&ben, &town, "spend").await, 99);

@@ -136,24 +136,26 @@ async fn a_stored_match_keeps_its_upgrade_its_timers_and_its_writes_through_two_
     );
 }
 
+/// Waits until the database has the seat in the only match.
+async fn saved(cluster: &TestCluster, owner: usize) {
+    tokio::time::sleep(Duration::from_millis(2_500)).await;
+    eventually("the seat is saved", async || {
+        let saves = cluster
+            .ops(owner)
+            .metric(r#"rookery_match_saves_total{outcome="written"}"#)
+            .await;
+        saves > Some(0.0)
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_match_that_loses_both_nodes_continues_from_its_save_or_is_lost() {
-    for (module, component, told) in [("ledger", ledger(), "match.reset"), ("mirror", mirror(), "match.lost")] {
+async fn a_match_that_loses_both_nodes_continues_from_its_save() {
+    for (module, component) in [("ledger", ledger()), ("mirror", mirror())] {
         let mut cluster = TestCluster::start(3).await;
         cluster.ops(0).publish(component).await;
         let (_, [owner, backup, third], ana) = played(&cluster, module).await;
-        let saves = async || {
-            cluster
-                .ops(owner)
-                .metric(r#"rookery_match_saves_total{outcome="written"}"#)
-                .await
-                .unwrap()
-        };
-        let before = saves().await;
-        eventually("the seat is saved", async || {
-            module == "mirror" || saves().await > before + 1.0
-        })
-        .await;
+        saved(&cluster, owner).await;
         cluster.node_mut(owner).kill();
         cluster.node_mut(backup).kill();
         ana.push_of("match.waiting").await;
@@ -164,19 +166,20 @@ async fn a_match_that_loses_both_nodes_continues_from_its_save_or_is_lost() {
             })
             .await;
         }
-        ana.push_of(told).await;
+        ana.push_of("match.reset").await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_match_that_loses_both_nodes_is_lost_when_the_pairs_lease_is_over_and_not_before() {
+async fn a_match_that_loses_both_nodes_is_restored_when_the_pairs_lease_is_over_and_not_before() {
     let mut cluster = TestCluster::builder(3).short_timing().start().await;
     cluster.ops(0).publish(mirror()).await;
     let (_, [owner, backup, _], ana) = played(&cluster, "mirror").await;
+    saved(&cluster, owner).await;
     cluster.node_mut(owner).kill();
     cluster.node_mut(backup).kill();
     let killed = tokio::time::Instant::now();
-    ana.push_of("match.lost").await;
+    ana.push_of("match.reset").await;
     // The lease lasts 20 s from its last renewal, which was a node's lease of 5 s ago at most.
     assert!(killed.elapsed() > Duration::from_secs(15), "{:?}", killed.elapsed());
 }

@@ -72,7 +72,7 @@ async fn every_match_plays_on_after_three_nodes_were_stopped_together() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_reported_as_lost() {
-    // Those that are not `stored` go first, and are more than one batch.
+    // Those that are not saved go first, and are more than one batch.
     let small = Size {
         matches: 102,
         players_per_match: 2,
@@ -103,7 +103,7 @@ async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_report
     let (mut continued, mut lost) = (0, 0);
     for (id, module, fate) in tables.fates().await {
         let view = tables.cluster.ops(0).match_view(&id).await;
-        match (&fate, view["status"].as_str(), module.ends_with("stored")) {
+        match (&fate, view["status"].as_str(), !module.ends_with("memory")) {
             (Fate::Continues, Some("running"), _) => continued += 1,
             (Fate::Restored, Some("running"), true) => {}
             (Fate::Lost, Some("lost"), false) => lost += 1,

@@ -186,7 +186,7 @@ async fn a_move_in_a_game_of_days_does_not_wait_for_the_usual_save() {
     visit(&ana, &id).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
     for number in 0..3 {
-        let length = "select length(state) from saves";
+        let length = "select coalesce(sum(length(bytes)), 0) from journals";
         let before = database.number(length).await;
         act(&ana, &id, json!(["note", number.to_string().repeat(99)])).await;
         eventually("it is saved", async || database.number(length).await > before + 99).await;
@@ -720,62 +720,58 @@ async fn a_ban_and_an_erasure_take_the_lasting_seats_of_a_player_asleep_or_awake
 async fn a_world_is_online_while_its_zones_sleep_and_a_plot_sleeps_instead_of_ending() {
     let realm =
         include_str!("../../guests/realm/match.js").replace("graceMs: 60000", "graceMs: 600000, sleepAfterMs: 200");
-    for is_consistent in [false, true] {
-        let mut builder = TestCluster::builder(1)
-            .short_timing()
-            .set("worlds.w.consistent", is_consistent);
-        for (key, value) in [
-            ("town", "realm"),
-            ("plot-*.module", "realm"),
-            ("cave-*.module", "realm"),
-            ("cave-*.empty_after", "6s"),
-        ] {
-            builder = builder.set(&format!("worlds.w.zones.{key}"), value);
-        }
-        let mut cluster = builder.set("matches.empty_after", "1s").start().await;
-        publish(&cluster, &realm).await;
-        let world = async |cluster: &TestCluster| cluster.ops(0).get("/v1/worlds").await.1["worlds"][0].clone();
-        eventually("the town sleeps", async || {
-            world(&cluster).await["zones"][0]["state"] == "sleeping"
-        })
-        .await;
-        assert_eq!(world(&cluster).await["online"], true);
-        metric_becomes(&cluster, 0, "rookery_zones{state=\"sleeping\"}", 1.0).await;
-
-        let (account, ana) = player(&cluster).await;
-        let mut zone = ana.ask("world.enter", json!({"world": "w"})).await.unwrap()["match"].clone();
-        let mut visited = Vec::new();
-        for to in ["plot-1", "cave-1", "town", "plot-1"] {
-            ana.ask("match.send", json!({"match": zone, "data": ["spend"]}))
-                .await
-                .unwrap();
-            ana.tell("match.send", json!({"match": zone, "data": ["go", to]})).await;
-            let left = std::mem::replace(&mut zone, ana.push_of("match.moved").await["to"].clone());
-            asleep(&cluster, left.as_str().unwrap()).await;
-            visited.push(zone.as_str().unwrap().to_owned());
-        }
-        assert_eq!(visited[0], visited[3]);
-        eventually("the cave has ended", async || {
-            cluster.ops(0).match_view(&visited[1]).await["status"] == "ended"
-        })
-        .await;
-
-        // She keeps her seat and her gold in a zone that sleeps, is woken, and crashes at once.
-        put_down(&cluster, &ana, &visited[0]).await;
-        command(&cluster, 0, "match wake w/plot-1").await;
-        cluster.node_mut(0).kill();
-        cluster.restart(0).await;
-        asleep(&cluster, &visited[0]).await;
-        let ana = device(&cluster, 0, &account).await;
-        assert_eq!(
-            ana.ask("world.enter", json!({"world": "w"})).await.unwrap()["match"],
-            zone
-        );
-        ana.tell("match.send", json!({"match": zone, "data": ["look"]})).await;
-        assert_eq!(
-            ana.push_where("her gold", |push| push["data"]["look"].is_number())
-                .await["data"]["look"],
-            96
-        );
+    let mut builder = TestCluster::builder(1).short_timing();
+    for (key, value) in [
+        ("town", "realm"),
+        ("plot-*.module", "realm"),
+        ("cave-*.module", "realm"),
+        ("cave-*.empty_after", "6s"),
+    ] {
+        builder = builder.set(&format!("worlds.w.zones.{key}"), value);
     }
+    let mut cluster = builder.set("matches.empty_after", "1s").start().await;
+    publish(&cluster, &realm).await;
+    let world = async |cluster: &TestCluster| cluster.ops(0).get("/v1/worlds").await.1["worlds"][0].clone();
+    eventually("the town sleeps", async || {
+        world(&cluster).await["zones"][0]["state"] == "sleeping"
+    })
+    .await;
+    assert_eq!(world(&cluster).await["online"], true);
+    metric_becomes(&cluster, 0, "rookery_zones{state=\"sleeping\"}", 1.0).await;
+
+    let (account, ana) = player(&cluster).await;
+    let mut zone = ana.ask("world.enter", json!({"world": "w"})).await.unwrap()["match"].clone();
+    let mut visited = Vec::new();
+    for to in ["plot-1", "cave-1", "town", "plot-1"] {
+        ana.ask("match.send", json!({"match": zone, "data": ["spend"]}))
+            .await
+            .unwrap();
+        ana.tell("match.send", json!({"match": zone, "data": ["go", to]})).await;
+        let left = std::mem::replace(&mut zone, ana.push_of("match.moved").await["to"].clone());
+        asleep(&cluster, left.as_str().unwrap()).await;
+        visited.push(zone.as_str().unwrap().to_owned());
+    }
+    assert_eq!(visited[0], visited[3]);
+    eventually("the cave has ended", async || {
+        cluster.ops(0).match_view(&visited[1]).await["status"] == "ended"
+    })
+    .await;
+
+    // She keeps her seat and her gold in a zone that sleeps, is woken, and crashes at once.
+    put_down(&cluster, &ana, &visited[0]).await;
+    command(&cluster, 0, "match wake w/plot-1").await;
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    asleep(&cluster, &visited[0]).await;
+    let ana = device(&cluster, 0, &account).await;
+    assert_eq!(
+        ana.ask("world.enter", json!({"world": "w"})).await.unwrap()["match"],
+        zone
+    );
+    ana.tell("match.send", json!({"match": zone, "data": ["look"]})).await;
+    assert_eq!(
+        ana.push_where("her gold", |push| push["data"]["look"].is_number())
+            .await["data"]["look"],
+        96
+    );
 }

@@ -169,7 +169,7 @@ async fn a_stop_without_the_database_names_what_it_loses_and_not_what_is_saved()
     let ana = seated(&cluster, 0, &changed).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
     eventually("both are saved", async || {
-        database.number("select count(*) from saves").await == 2
+        database.number("select count(distinct match_id) from journals").await == 2
     })
     .await;
     let outage = cluster.take_store().await;
@@ -196,14 +196,14 @@ async fn a_save_that_fails_is_repeated_long_before_the_next_interval() {
     let cluster = TestCluster::builder(1).set("matches.store_every", "30m").start().await;
     cluster.ops(0).publish(ledger()).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
-    database.run(&REFUSE_PARKING.replace("parked", "saves")).await;
+    database.run(&REFUSE_PARKING.replace("parked", "journals")).await;
     let id = create_on(&cluster, "ledger", 0).await;
-    // An empty match would end, and be saved for that.
-    let _ana = seated(&cluster, 0, &id).await;
+    let ana = seated(&cluster, 0, &id).await;
+    ana.send(&id, 1, json!({"put": "sum"})).await;
     logs(&cluster, 0, "matches are not saved").await;
     database.run("drop trigger no_room").await;
     eventually("it is saved", async || {
-        database.number("select count(*) from saves").await == 1
+        database.number("select count(*) from journals").await == 1
     })
     .await;
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use rookery_tests::harness::{NodeSpec, TestCluster, eventually, ledger, mirror, until};
+use rookery_tests::harness::{NodeSpec, TestCluster, eventually, ledger, until};
 use serde_json::json;
 use sqlx::Connection;
 
@@ -88,10 +88,10 @@ async fn nodes_recognise_a_dump_that_is_restored_under_them_and_play_on() {
 #[ignore = "needs PostgreSQL"]
 async fn rows_and_matches_that_disagree_are_settled() {
     let cluster = TestCluster::builder(1).postgres().start().await;
-    cluster.ops(0).publish(mirror()).await;
+    cluster.publish("echo").await;
     let (written_off, missing) = (
-        create_on(&cluster, "mirror", 0).await,
-        create_on(&cluster, "mirror", 0).await,
+        create_on(&cluster, "echo", 0).await,
+        create_on(&cluster, "echo", 0).await,
     );
     let ana = seated(&cluster, 0, &written_off).await;
     cluster

@@ -4,6 +4,7 @@
 mod arriving;
 mod images;
 mod outages;
+mod plain;
 mod room;
 mod timers;
 
@@ -289,8 +290,6 @@ async fn a_player_who_came_after_the_last_save_is_told_to_come_again() {
         cluster.node(0).guest(Encoding::MsgPack).await,
     );
     let game_match = ledger_on(&cluster, &ana, 1).await;
-    // The first save, of the empty match, is the only one.
-    saved_after(&cluster, 1, 1.0).await;
     ana.join(&game_match).await.unwrap();
     add(&ana, &game_match, 1, 9).await;
     cluster.node_mut(1).kill();

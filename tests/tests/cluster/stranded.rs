@@ -13,6 +13,7 @@ const SLEEPER: &str = include_str!("../../guests/sleeper/match.js");
 async fn publish(cluster: &TestCluster, edition: u32, build: &str) -> String {
     let file = cluster.dir().join("match.js");
     let source = SLEEPER.replace("EDITION = 1", &format!("EDITION = {edition}"));
+    let source = source.replace("this.isUnloadable)", "EDITION > 1 && this.diary.includes('refuses'))");
     std::fs::write(&file, source.replace("\"closure\"", &format!("\"{build}\""))).unwrap();
     publish_script(cluster, file).await;
     head(cluster).await
@@ -151,10 +152,10 @@ async fn commands_free_them(is_killed: bool) {
     for _ in 0..3 {
         pairs.push([played(&client, note()).await, asleep(&cluster, &client, note()).await]);
     }
-    let refusing = played(&client, json!(["unloadable"])).await;
-    let saves = "select count(*) from saves where instr(state, cast('kept' as blob)) or instr(state, cast('isUnloadable' as blob))";
+    let refusing = asleep(&cluster, &client, json!(["note", "refuses"])).await;
+    let saves = "select count(distinct match_id) from journals where instr(bytes, cast('kept' as blob))";
     eventually("the awake ones are saved", async || {
-        SqlConnection::open(cluster.store_url()).await.number(saves).await == 4
+        SqlConnection::open(cluster.store_url()).await.number(saves).await == 3
     })
     .await;
     match is_killed {
@@ -180,15 +181,15 @@ async fn commands_free_them(is_killed: bool) {
         })
         .await;
     };
-    for id in upgraded {
-        refused(id, false, &format!("rookery match upgrade --force {id}")).await;
-        command(&cluster, 0, &format!("match upgrade --force {id}")).await;
-        plays(&cluster, &ana, id, &next).await;
-    }
+    let [journalled, id] = upgraded;
+    refused(journalled, true, "no other version can read").await;
+    refused(id, false, &format!("rookery match upgrade --force {id}")).await;
+    command(&cluster, 0, &format!("match upgrade --force {id}")).await;
+    plays(&cluster, &ana, id, &next).await;
     refused(&refusing, true, "does not load its state").await;
     assert_eq!(cluster.ops(0).match_view(&refusing).await["digest"], lost);
     assert_eq!(publish(&cluster, 1, "lost").await, lost);
-    for id in resumed {
+    for id in resumed.iter().chain([journalled]) {
         plays(&cluster, &ana, id, &lost).await;
     }
 }

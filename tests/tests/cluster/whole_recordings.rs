@@ -274,8 +274,8 @@ async fn a_match_that_continues_from_a_save_has_a_gap_and_its_recording_expires(
         has_cards(&live, 3).then(|| cards(&live)[2].1)
     })
     .await;
-    let saved = format!("select count(*) from saves where event >= {third}");
-    eventually("they are saved", async || count(&cluster, &saved).await == 1).await;
+    let saved = format!("select count(*) from journals where last_event >= {third}");
+    eventually("they are saved", async || count(&cluster, &saved).await > 0).await;
     let written = async || cluster.ops(0).metric("rookery_matches_recorded").await == Some(1.0);
     eventually("the match counts as recorded", written).await;
     cluster.node_mut(0).kill();
@@ -286,11 +286,7 @@ async fn a_match_that_continues_from_a_save_has_a_gap_and_its_recording_expires(
     assert_eq!(restored["first"], 1, "{restored}");
     let next = format!("/v1/timelines/{id}/{}", restored["gaps"][0]["next"]);
     let (_, loaded) = cluster.ops(1).get(&next).await;
-    assert_eq!(
-        (&loaded["kind"], &loaded["saved"]["dealt"]),
-        (&json!("load"), &json!(3)),
-        "{loaded}"
-    );
+    assert_eq!(loaded["kind"], "signal", "{loaded}");
     // A small correction of the clock does not hold up the deletion.
     let step = "begin immediate; drop view clock;
                 create view clock as select cast(unixepoch('subsec') * 1000 as integer) + 2000 as now_ms; commit";

@@ -116,7 +116,9 @@ async fn play(stage: &Stage, page: &Page, variant: Variant) -> (Outcomes, Vec<St
         assert!(had_texts.len() > 10, "{had_texts:?}");
         let unlisted = had_texts.iter().filter(|table| !is_erased(table));
         faults.extend(unlisted.map(|table| format!("{table} has a player's texts, and its row does not erase them")));
-        let left = scene.tables_with_her_texts().await;
+        let mut left = scene.tables_with_her_texts().await;
+        // The image of a match that still runs has its last outputs.
+        left.retain(|table| table != "journals");
         faults.extend(
             left.iter()
                 .map(|table| format!("{table} still has the erased player's texts")),

@@ -12,7 +12,13 @@ use super::released::Released;
 const FREE_LABELS: [&str; 2] = ["version", "le"];
 
 /// Parts of the names and labels that the steps of the upgrade list as removed.
-const REMOVED: [&str; 3] = ["rookery_group_", "place=\"directory\"", "directory=\"groups\""];
+const REMOVED: [&str; 5] = [
+    "rookery_matches_saved_as_images",
+    "rookery_zone_journal_bytes",
+    "rookery_group_",
+    "place=\"directory\"",
+    "directory=\"groups\"",
+];
 
 /// Returns everything in a metrics page that a query can name: families with their type, and samples with their labels.
 fn names(text: &str) -> BTreeSet<String> {

@@ -29,7 +29,7 @@ import { Witness } from "./witness.mjs";
  * @property {() => import("../../rig/node.mjs").Node} choose The load balancer's choice.
  * @property {Run} run
  */
-/** @typedef {{ client: any, rules: string, compiled: string, canBeConsistent: boolean, options: any }} Given */
+/** @typedef {{ client: any, rules: string, compiled: string, options: any }} Given */
 
 const SETTINGS = { "cluster.timing": "short", "store.wait": "60s" };
 /**
@@ -78,19 +78,17 @@ export async function playSeed(seed, setup, site, given, story) {
 }
 
 /** @type {(site: Site, setup: string, given: Given, random: Random, story: string[]) => Promise<Stage>} */
-async function openStage(site, setup, { client, rules, compiled, canBeConsistent, options }, random, story) {
+async function openStage(site, setup, { client, rules, compiled, options }, random, story) {
   const { binary } = options;
   // Only a match without a backup shows what a stop loses.
   const durability = random.chance(0.3) && !options.short ? "replicated" : "memory";
-  const isConsistent = random.chance(0.5) && canBeConsistent;
-  story.push(`ordinary matches have the durability ${durability}, and the world is ${isConsistent ? "" : "not "}consistent`);
+  story.push(`ordinary matches have the durability ${durability}`);
   const project = new Project(site, durability);
   const [database, game] = await Promise.all([openDatabase(site, setup), project.first(binary, compiled)]);
   const own = database.urls.map((url) => ({ "store.url": url }));
   const settings = {
     ...SETTINGS,
     "drain.deadline": options.short ? "6s" : "12s",
-    ...(isConsistent && { [`worlds.${NAME}.consistent`]: "true" }),
   };
   const cluster = await openCluster(site, { binary, game, store: { url: database.urls[0] }, size: own.length, settings, own });
   const prometheus = new Prometheus(site, cluster.nodes, rules);

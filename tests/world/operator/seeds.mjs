@@ -27,7 +27,6 @@ const given = {
   client: await loadClient(),
   rules: readFileSync(options.alerts ?? new URL("../../../deploy/prometheus/alerts.yml", import.meta.url), "utf8"),
   compiled: join(new Site(options.logs).dir, "compiled"),
-  canBeConsistent: (await command(options.binary, "config", "reference")).stdout.includes(".consistent`"),
 };
 
 /** @type {(seed: number, setup: string) => Promise<Played>} */

@@ -1,4 +1,4 @@
-// Measures what `consistent` costs: the duration of a transfer between zones, the lateness of ticks, and the load on the database. Each
+// Measures the duration of a transfer between zones, the lateness of ticks, and the load on the database. Each
 // case has three nodes and a PostgreSQL of its own. Give both binaries the same optimisation.
 
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { Site, say } from "../rig/site.mjs";
 import { openCluster, postgres } from "./stage.mjs";
 
 /** @import { Cluster } from "../../rig/cluster.mjs" */
-/** @typedef {{ name: string, binary: string, isConsistent: boolean }} Build */
+/** @typedef {{ name: string, binary: string }} Build */
 /** @typedef {{ from: number, to: number }} Door */
 
 const ZONES = 6;
@@ -24,7 +24,7 @@ const ENTERING_AT_ONCE = 20;
 /** The size in bytes of the first zone's state, in each kind of world. */
 const BYTES = /** @type {Record<string, number>} */ ({ small: 0, large: 5_000_000 });
 /**
- * How many milliseconds `consistent` may add in the small world to the median transfer between zones (`door`), and to the mean lateness of
+ * How many milliseconds this build may add to the other one, in the small world, to the median transfer between zones (`door`), and to the mean lateness of
  * ticks (`tick`). The latter is rounded to 1 ms.
  */
 const MORE_MAX_MS = { door: 20, tick: 1 };
@@ -35,19 +35,18 @@ process.argv = process.argv.filter((word) => word !== "--doors");
 const options = readOptions({ numbers, programs: ["against"], parts: Object.keys(BYTES), hasTable: true });
 /** @type {Build[]} */
 const builds = [
-  ...(options.against ? [{ name: "the other build", binary: options.against, isConsistent: false }] : []),
-  { name: "without the key", binary: options.binary, isConsistent: false },
-  { name: "consistent", binary: options.binary, isConsistent: true },
+  ...(options.against ? [{ name: "the other build", binary: options.against }] : []),
+  { name: "this build", binary: options.binary },
 ];
 
 /** @type {(site: Site, build: Build, world: string) => Promise<import("./game.mjs").Game>} The zones form a ring. */
-async function buildHalls({ dir }, { binary, isConsistent }, world) {
+async function buildHalls({ dir }, { binary }, world) {
   const [source, built, config, compiled] = ["hall.ts", "hall.wasm", "world.toml", "compiled"].map((name) => join(dir, name));
   const zones = Array.from({ length: ZONES }, (_, at) => {
     const params = `{ next = "halls/hall-${(at + 1) % ZONES}", bytes = ${at === 0 ? BYTES[world] : 0} }`;
     return `zones.hall-${at} = { module = "hall", params = ${params} }`;
   });
-  writeFileSync(config, ["[worlds.halls]", 'entry = "hall-0"', isConsistent ? "consistent = true" : "", ...zones].join("\n"));
+  writeFileSync(config, ["[worlds.halls]", 'entry = "hall-0"', ...zones].join("\n"));
   cpSync(new URL("hall.ts", import.meta.url), source);
   mkdirSync(compiled);
   await command(binary, "build", source, "--out", built, "--no-compile");

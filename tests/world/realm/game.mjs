@@ -19,8 +19,8 @@ export const RULES = await import(`data:text/javascript,${encodeURIComponent(cod
 
 /** @typedef {{ config: string, modules: Buffer[], compiled: string }} Game `compiled` is the folder of the nodes' shared code. */
 
-/** @type {(options: { binary: string, logs: string, sleep?: boolean }, isConsistent: boolean) => Promise<Game>} */
-export async function buildRealm({ binary, logs, sleep }, isConsistent) {
+/** @type {(options: { binary: string, logs: string, sleep?: boolean }) => Promise<Game>} */
+export async function buildRealm({ binary, logs, sleep }) {
   say(`building the game; the logs are in ${logs}`);
   const { dir } = new Site(logs);
   const [source, built, config, compiled] = ["audited.ts", "audited.wasm", "world.toml", "compiled"].map((name) => join(dir, name));
@@ -28,13 +28,9 @@ export async function buildRealm({ binary, logs, sleep }, isConsistent) {
   cpSync(new URL("audited.ts", import.meta.url), source);
   mkdirSync(compiled);
 
-  let world = readFileSync(config, "utf8");
-  const changes = { "consistent = true": isConsistent ? "$&" : "", 'max = 100, empty_after = "60s"': 'max = 4, empty_after = "1s"' };
-  for (const [before, after] of Object.entries(changes)) {
-    if (!world.includes(before)) throw new Error(`the template's world.toml lacks: ${before}`);
-    world = world.replace(before, after);
-  }
-  writeFileSync(config, world);
+  const [world, dungeons] = [readFileSync(config, "utf8"), 'max = 100, empty_after = "60s"'];
+  if (!world.includes(dungeons)) throw new Error(`the template's world.toml lacks: ${dungeons}`);
+  writeFileSync(config, world.replace(dungeons, 'max = 4, empty_after = "1s"'));
 
   const modules = [];
   for (const version of VERSIONS) {

@@ -49,7 +49,6 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
   tell("the faults begin");
   const director = new Director(cluster, store, watch);
   // Without the key a failed `leave` leaves its hero behind, which would double items without any crash.
-  if (options["without-consistent"]) director.undone.delete("trap");
   if (options.sleep) director.undone.add("sleep");
   let readings = 0;
   const read = () => readBooks(first, store, ++readings);

@@ -15,11 +15,10 @@ import { SETUPS } from "./stage.mjs";
 /** @typedef {{ seed: number, setup: string, run?: Run, faults: Violation[] }} Played A run that has broken off has only its reason. */
 
 const numbers = { jobs: [1, 1, 16], bots: [100, 20, 100], faults: [3, 1, 100] };
-const options = readOptions({ numbers, flags: ["short", "without-consistent", "sleep"], parts: SETUPS, isSeeded: true });
+const options = readOptions({ numbers, flags: ["short", "sleep"], parts: SETUPS, isSeeded: true });
 if (options.short) Object.assign(options, { bots: 30, faults: 2, jobs: Math.max(options.jobs, SETUPS.length) });
-const isConsistent = !options["without-consistent"];
 const client = await loadClient();
-const game = await buildRealm(options, isConsistent);
+const game = await buildRealm(options);
 
 /** @type {(seed: number, setup: string) => Promise<Played>} */
 async function play(seed, setup) {
@@ -33,10 +32,9 @@ async function play(seed, setup) {
     const lines = [
       `${title}: ${run.story.join(", ")}`,
       `${done.join(", ")}${options.sleep ? `, ${run.sleeps} ordered sleeps` : ""}; errors that players saw: ${frequent(run.errors) || "none"}`,
-      // Without the key these are expected, and scripts/test must not repeat them as failures.
-      ...faultLines(faults).map((line) => (isConsistent ? line : line.replace(/^FAIL /, "found "))),
+      ...faultLines(faults),
     ];
-    console.log(`${lines.join("\n")}\n${title}: ${isConsistent ? verdict(faults) : `${count(faults, "doubled")} doubled items`}\n`);
+    console.log(`${lines.join("\n")}\n${title}: ${verdict(faults)}\n`);
     return { seed, setup, run, faults };
   } catch (error) {
     console.log(`FAIL run: ${title} has broken off:`, error);
@@ -73,11 +71,6 @@ Size: ${options.bots} bots, and at least ${options.faults} faults of nodes or th
 ${machine()}`;
 console.log(text);
 
-/** @type {(setup: string) => boolean} */
-const hasDoubled = (setup) => played.some((one) => one.setup === setup && count(one.faults, "doubled") > 0);
-/** @type {boolean[]} */
-const outcomes = isConsistent ? played.map(({ faults }) => faults.length === 0) : options.only.map(hasDoubled);
-const failed = outcomes.filter((hasPassed) => !hasPassed).length;
-if (failed > 0 && !isConsistent) console.log("FAIL control: a setup has doubled nothing, so its faults prove too little");
-say(`${outcomes.length - failed} passed, ${failed} failed; the logs are in ${options.logs}`);
+const failed = played.filter(({ faults }) => faults.length > 0).length;
+say(`${played.length - failed} passed, ${failed} failed; the logs are in ${options.logs}`);
 process.exit(failed > 0 ? 1 : 0);

@@ -12,7 +12,6 @@ const TEMPLATES = new URL("../../../wasm-sdk/typescript/templates/", import.meta
 
 const SETTINGS = `[worlds.template-game]
 entry = "town"
-consistent = true
 zones.town = "template-game"
 zones.meadow = "template-game"
 zones."dungeon-*" = { module = "template-game", max = 100, empty_after = "5s" }

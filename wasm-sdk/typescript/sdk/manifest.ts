@@ -9,7 +9,7 @@ const DEFAULTS: Required<Manifest> = {
   name: "",
   version: "0.1.0",
   codec: "json",
-  durability: "memory",
+  durability: "replicated",
   tickHz: 0,
   minPlayers: 1,
   maxPlayers: 8,

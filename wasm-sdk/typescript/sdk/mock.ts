@@ -37,7 +37,7 @@ export interface MockOptions {
   backend?: MockBackend<Script>;
   /** The other modules of the match's namespace or world, which `accepts: "namespace"` lets in. */
   kin?: readonly string[];
-  /** Whether the match is a zone of a consistent world, where each seat gets `leave` with the reason `ended` before `match.ending`. */
+  /** Whether the match is a zone, where each seat gets `leave` with the reason `ended` before `match.ending`. */
   consistent?: boolean;
 }
 
@@ -374,7 +374,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     this.#reload(this.logic, "restored");
   }
 
-  /** Empties a consistent zone before it ends: answers the open requests, and then calls `leave` for each seat. */
+  /** Empties a zone before it ends: answers the open requests, and then calls `leave` for each seat. */
   #vacate(): void {
     const wasServing = this.#isServing;
     [this.#isEnding, this.#isServing] = [true, false];
@@ -480,7 +480,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     if (this.#node.replica?.commit(this.#node.nowMs)) {
       for (const [seat, role] of this.#node.seats) if (role !== "bot" || this.#sights.has(seat)) this.#sightOf(seat).look();
     }
-    // In a consistent zone that has finished, `#vacate` plays these.
+    // In a zone that has finished, `#vacate` plays these.
     const leaving = this.#isConsistent && this.#node.finished ? [] : this.#node.leaving.splice(0);
     for (const [seat, reason] of leaving) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
     if (this.#node.finished && !this.#isOver && !this.#isEnding) this.end("finished");

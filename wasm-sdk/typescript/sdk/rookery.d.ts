@@ -61,7 +61,10 @@ export interface Manifest {
   description?: string;
   /** Payloads are JSON values, or bytes. Default: json. */
   codec?: "json" | "binary";
-  /** What a match survives: no failure (`memory`, the default), its node's loss (`replicated`), or also all nodes' restart (`stored`). */
+  /**
+   * What a crash may cost. `replicated`, the default: nothing while its backup lives, and else up to two minutes of play. `stored`: about a
+   * second. `memory`: the whole match.
+   */
   durability?: "memory" | "replicated" | "stored";
   /** How many times a second `tick` is called, up to 128. Default: 0. */
   tickHz?: number;
@@ -143,8 +146,8 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   /** Called when a player gets a seat. `data` comes from the client, the gate `join` or the transferring match. Throw a `Refusal` to reject the player. */
   join?(ctx: Context<T>, player: Player, data: unknown): void;
   /**
-   * Called when a seat is freed. A disconnected player leaves only after `graceMs`. At the end of the match it is called only in a consistent
-   * world, with the reason `ended`. There a `leave` that throws is undone and called again later.
+   * Called when a seat is freed. A disconnected player leaves only after `graceMs`. At the end of the match it is called only in a
+   * zone, with the reason `ended`. There a `leave` that throws is undone and called again later.
    */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
   /**

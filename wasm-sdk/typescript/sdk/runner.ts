@@ -241,6 +241,7 @@ export class Runner {
       return;
     }
     if (this.synced && topic === "match.ending") this.synced.isDue = true;
+    if (topic === "match.resumed" && JSON.parse(data).reason === "woken") this.timeouts.noteWoken();
     this.game.signal?.(this.ctx, { ...fromJson<Signal>(data), topic } as Signal);
   }
 

@@ -15,6 +15,9 @@ const ROUNDING_MS = 0.001;
 /** The longest delay of a node's timer: 32 bits of milliseconds, or 49 days. A longer timer is set again until it is due. */
 const DELAY_MS_MAX = 2 ** 32 - 1;
 
+/** The `sinceMs` of a repeating timer that has paused for a sleep. Its periods count from its next call. */
+const PAUSED = -1;
+
 /** Converts a delay to whole milliseconds, rounded up and at least 0. */
 export function delayOf(ms: unknown): number {
   return Math.max(Math.ceil(Number(ms)) || 0, 0);
@@ -84,6 +87,10 @@ export class Timeouts {
     if (this.#waiting.size > 0) this.host.setTimer(unsaved ?? DELAY_MS_MAX, 1);
   }
 
+  noteWoken(): void {
+    for (const timer of this.methods.values()) if (timer[2] !== undefined) timer[3] = PAUSED;
+  }
+
   every(ms: number, method: string, args: unknown[]): number {
     this.#check("every", ms, method);
     if (!(ms >= 1 && ms <= DELAY_MS_MAX)) throw new RangeError(`ctx.every takes a period from 1 ms to 49 days, not ${ms}`);
@@ -134,7 +141,9 @@ export class Timeouts {
     return afterMs > DELAY_MS_MAX ? this.host.now() + afterMs : undefined;
   }
 
-  #call(id: number, [method, args, everyMs, sinceMs = 0]: MethodTimer, ctx: Context): void {
+  #call(id: number, timer: MethodTimer, ctx: Context): void {
+    if (timer[3] === PAUSED) timer[3] = this.host.now();
+    const [method, args, everyMs, sinceMs = 0] = timer;
     if (everyMs === undefined) this.methods.delete(id);
     else {
       // From its beginning, so that lateness does not add up; and before the call, so that the node repeats it if that fails.

@@ -4,7 +4,7 @@ import type { Context, Signal } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
 
 const DAY_MS = 86_400_000;
-const manifest = { name: "game", durability: "stored", sleepAfterMs: 1000, tickHz: 10 } as const;
+const manifest = { name: "game", sleepAfterMs: 1000, tickHz: 10 } as const;
 
 class Game {
   static manifest: object = manifest;
@@ -65,6 +65,18 @@ test("ticks and repeating timers pause, and are not made up", () => {
   assertEqual([host.game.ticks, host.game.beats], [12, 2]);
   host.advance(1000);
   assertEqual([host.game.ticks, host.game.beats], [22, 4]);
+});
+
+test("a repeating timer keeps its period after a sleep", () => {
+  const host = new MockHost(Game);
+  host.game.ctx.every(8000, "note", "beat");
+  host.advance(1000);
+  host.sleep(5100);
+  host.advance(24_000);
+  assertEqual(
+    host.game.calls.map(([, days]) => Math.round(days * DAY_MS)),
+    [13_100, 21_100, 29_100],
+  );
 });
 
 test("a match whose timer is a closure keeps its memory", () => {

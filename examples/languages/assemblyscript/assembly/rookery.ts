@@ -32,7 +32,7 @@ export enum Level { debug, info, warn, error }
 export class Manifest {
   version: string = "0.1.0";
   codec: Codec = Codec.json;
-  durability: Durability = Durability.memory;
+  durability: Durability = Durability.replicated;
   /** How many times a second `tick` is called. With 0, the match runs only on events. */
   tickHz: u32 = 0;
   minPlayers: u32 = 1;

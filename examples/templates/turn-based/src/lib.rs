@@ -63,7 +63,6 @@ impl Match for Game {
             .spectators(20)
             .quick_play()
             // While nobody is connected the match sleeps in the database. Its timer wakes it, and so does a player.
-            .durability(Durability::Stored)
             .grace_ms(10 * TURN_MS)
             .sleep_after_ms(30_000)
     }

@@ -27,7 +27,7 @@ struct Params {
     exits: Vec<String>,
 }
 
-/// The state of the zone. It is `Stored`: its serialized form survives a restart of all nodes.
+/// The state of the zone. It survives a restart of all nodes.
 #[derive(Debug, Synced, Serialize, Deserialize)]
 struct Game {
     #[sync(skip)]
@@ -82,7 +82,6 @@ impl Match for Game {
             .version(env!("CARGO_PKG_VERSION"))
             .players(1..=100)
             .grace_ms(30_000)
-            .durability(Durability::Stored)
             .sleep_after_ms(30_000)
     }
 

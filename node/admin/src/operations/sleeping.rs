@@ -65,11 +65,13 @@ impl Operator {
         {
             metrics.matches_sleeping.set(count.all as i64);
             metrics.matches_unwakeable.set(count.troubled as i64);
+            metrics.matches_overslept.set(count.late as i64);
         }
         let view = RestingView {
             parked: metrics.matches_parked.get().max(0) as u64,
             sleeping: metrics.matches_sleeping.get() as u64,
             unwakeable: metrics.matches_unwakeable.get() as u64,
+            overslept: metrics.matches_overslept.get() as u64,
         };
         (view != RestingView::default()).then_some(view)
     }

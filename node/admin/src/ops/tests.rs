@@ -53,7 +53,6 @@ fn known_match() -> MatchView {
         players: 2,
         durability: "replicated".into(),
         unsaved: None,
-        saved_as_images: None,
         state_hash: None,
         outcome: None,
         reason: None,

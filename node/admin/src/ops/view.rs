@@ -147,12 +147,9 @@ pub struct NodeView {
     /// Matches that have been over for 5 s or more, and whose result and prizes are not written; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_overdue: Option<u64>,
-    /// The node's zones and `stored` matches that are not being saved.
+    /// The node's matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,
-    /// The node's zones and `stored` matches that are saved as memory snapshots in place of states.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub saved_as_images: Vec<AffectedMatches>,
     /// The node's matches whose mail, transfers or entering players have waited for over 10 s, or whose `leave` keeps failing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<AffectedMatches>,
@@ -278,12 +275,9 @@ pub struct MatchView {
     pub players: u32,
     /// `memory`, `replicated` or `stored`.
     pub durability: String,
-    /// Why a zone or a `stored` match is not being saved.
+    /// Why the match is not being saved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsaved: Option<String>,
-    /// Why the match is saved as a memory snapshot in place of its state.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub saved_as_images: Option<String>,
     /// The hash of the match's state, in hexadecimal. None if the match's owner could not be asked.
     pub state_hash: Option<String>,
     /// The result of an ended match, as the module wrote it.
@@ -353,6 +347,9 @@ pub struct RestingView {
     pub sleeping: u64,
     /// How many sleeping matches failed to wake at the last attempt.
     pub unwakeable: u64,
+    /// How many sleeping matches should have woken over 30 s ago, for a timer or a deadline.
+    #[serde(default)]
+    pub overslept: u64,
 }
 
 /// `POST /v1/matches/{target}/sleep`.

@@ -138,7 +138,6 @@ function overview(match) {
     lacksBackup && callout("warn", "No other node has a copy of this match."),
     match.sleep?.trouble && callout("bad", `It cannot be woken: ${match.sleep.trouble}`),
     match.unsaved && callout("bad", `It is not being saved: ${match.unsaved}`),
-    match.saved_as_images && callout("warn", `It is saved only as images: ${match.saved_as_images}`),
     match.trouble && card("Trouble", h("div.stack.tight", {}, match.trouble.map(trouble)), quiet("each with its first example")),
     failures.length > 0 && card("Failed calls", h("div.stack.tight", {}, failures), quiet("the newest first")),
     h("div.columns", {}, card("About", about), usage && card("Budgets", usage.budgets.map(budget))),

@@ -248,7 +248,7 @@ impl Leader {
             return Ok(true);
         }
         if store.sweep_images(IMAGES_SWEPT_AT_ONCE).await? == IMAGES_SWEPT_AT_ONCE as usize
-            || store.sweep_journal().await?
+            || store.sweep_journals().await?
         {
             return Ok(true);
         }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::peer::{Down, MailMessage, MatchFailure, Receipt};
 use rookery_protocol::trouble::Occurrence;
@@ -12,7 +11,7 @@ use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::recording_buffer::RecordingPiece;
-use rookery_runtime::wasm::{Image, Module};
+use rookery_runtime::wasm::Module;
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
@@ -37,13 +36,11 @@ pub trait Callbacks: Send + Sync + 'static {
     fn perform(&self, wanted: EffectOf);
     /// Reports that the match's effects before `before` can never be repeated, so their idempotency records may be deleted.
     fn forget_effects(&self, match_id: MatchId, before: EffectId);
-    /// Writes a match's state to the database. The result arrives through [`Executor::saved`](super::Executor::saved). Returns false if too
-    /// many saves are queued.
-    fn save(&self, save: Save) -> bool;
-    /// Writes a snapshot of a match's guest memory to the database, as [`Callbacks::save`] does for its state.
-    fn save_image(&self, image: ImageToSave) -> bool;
-    /// Writes a match's state in addition to a memory snapshot of the same moment, if the queue has room. No result is reported.
-    fn save_beside(&self, save: Save);
+    /// Performs one write of a match's write log, which has only one in flight. The result arrives through
+    /// [`Executor::log_written`](super::Executor::log_written).
+    fn write_log(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>);
+    /// Reserves so many bytes of the node's rate for images, and returns how long they must wait.
+    fn image_turn(&self, bytes: usize) -> Duration;
     /// Reports that a match that is being saved may have no event until a timer that is due at this time. The database's record of match
     /// time must be kept current until then.
     fn keep_time_until(&self, unix_ms: u64);
@@ -51,9 +48,6 @@ pub trait Callbacks: Send + Sync + 'static {
     fn find_match(&self, sender: MatchId, name: String);
     /// Like [`Callbacks::find_match`], for the zone that a transfer names. An on-demand zone is created.
     fn summon_zone(&self, sender: MatchId, name: String);
-    /// Performs one write of a zone's write log. The result arrives through [`Executor::zone_written`](super::Executor::zone_written). A
-    /// zone has only one write in flight.
-    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>);
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
     /// [`Executor::target_gone`](super::Executor::target_gone) is called.
     fn send_mail(&self, message: MailMessage) -> bool;
@@ -63,8 +57,8 @@ pub trait Callbacks: Send + Sync + 'static {
     fn send_receipt(&self, to: &NodeLife, receipt: Receipt);
     /// Reports that a player who was not in the match before has taken a seat.
     fn player_seated(&self, match_id: MatchId, player: PlayerId);
-    /// Reports that a match is over and its effects are answered, except for its last commits. The implementation must write the last state
-    /// if the database does not have it yet, and write the end together with these commits. It then calls
+    /// Reports that a match is over and its effects are answered, except for its last commits. The implementation must write the last state,
+    /// if there is one, and then the end together with these commits. It then calls
     /// [`Executor::end_written`](super::Executor::end_written).
     fn match_over(
         &self,
@@ -124,15 +118,4 @@ pub struct RecordedPiece {
     /// The epoch under which the match came to this node.
     pub epoch: u64,
     pub pieces: Vec<RecordingPiece>,
-}
-
-/// A snapshot of guest memory queued for the database. It shares its pages with the match, and is encoded only just before the write.
-#[derive(Debug, Clone)]
-pub struct ImageToSave {
-    pub id: MatchId,
-    pub epoch: u64,
-    pub event: u64,
-    pub image: Image,
-    /// The host's part of the match's state (seats, timers and the like), encoded.
-    pub part: Bytes,
 }

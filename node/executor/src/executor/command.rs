@@ -88,7 +88,7 @@ pub(super) enum EachMatch {
     },
     /// Resend all mail that has not been acknowledged.
     ResendMail,
-    /// Save the match if it changed since its last save, and report that on `begun`. Each match reports once, which bounds the channel.
+    /// Save the match, and report on `begun` if the database lacks any of it. Each match reports once, which bounds the channel.
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
@@ -104,6 +104,8 @@ pub(super) enum EachMatch {
     },
     /// Save the match again, because the database may have lost its last save.
     DoubtSaves,
+    /// Keep no stored event of this player.
+    Erase(PlayerId),
     /// The current settings of the worlds, for zones to apply.
     Worlds(Arc<WorldRules>),
     /// Store a snapshot of guest memory, unless the receiver is gone. Nothing is sent on `wanted`: it closes when all matches are done.
@@ -241,16 +243,11 @@ pub(super) enum ControlCommand {
         cause: MoveCause,
         reply: oneshot::Sender<Duration>,
     },
-    /// The database has answered a write of a zone's write log. `lost` lists the players that the zone failed to claim, and is `None` if
+    /// The database has answered a write of the match's write log. `lost` lists the players that a zone failed to claim, and is `None` if
     /// the write failed.
     LogWritten {
         epoch: u64,
         lost: Option<Vec<PlayerId>>,
-    },
-    /// A save of the match has finished. `written` says whether it was stored.
-    Saved {
-        epoch: u64,
-        written: bool,
     },
     /// Stop the match at an event boundary, and answer with its state. Commands for its room are queued from then on.
     Freeze {

@@ -21,7 +21,7 @@ use rookery_test_guest::Guest;
 use super::*;
 use crate::primary::{BackupChoice, KnownPages, PrimaryIo};
 use crate::room::tests::terms;
-use crate::room::{CapturedRoom, MatchEnd, RoomConfig};
+use crate::room::{CapturedRoom, LogWrite, MatchEnd, RoomConfig};
 
 /// The number of matches whose calls all loop until their CPU budget runs out, at the same time.
 const LOOPERS: u64 = 30;
@@ -35,6 +35,7 @@ pub(super) struct Recorder {
     /// Each match in which a player was seated, and how many messages had been sent by then.
     pub(super) seated: Mutex<Vec<(MatchId, usize)>>,
     pub(super) effects: Mutex<Vec<EffectOf>>,
+    pub(super) writes: Mutex<Vec<Arc<LogWrite>>>,
     pub(super) ends: Mutex<Vec<(u64, Option<Save>)>>,
 }
 
@@ -46,6 +47,7 @@ impl Recorder {
             sent: Mutex::default(),
             seated: Mutex::default(),
             effects: Mutex::default(),
+            writes: Mutex::default(),
             ends: Mutex::default(),
         })
     }
@@ -83,15 +85,6 @@ impl Callbacks for Recorder {
         self.effects.lock().push(wanted);
     }
     fn forget_effects(&self, _: MatchId, _: EffectId) {}
-    fn save_image(&self, _: ImageToSave) -> bool {
-        true
-    }
-
-    fn save_beside(&self, _: Save) {}
-
-    fn save(&self, _: Save) -> bool {
-        true
-    }
     fn find_match(&self, _: MatchId, _: String) {}
     fn send_mail(&self, _: MailMessage) -> bool {
         true
@@ -118,7 +111,13 @@ impl Callbacks for Recorder {
 
     fn summon_zone(&self, _: MatchId, _: String) {}
 
-    fn write_zone(&self, _: MatchId, _: u64, _: Arc<crate::room::LogWrite>) {}
+    fn write_log(&self, _: MatchId, _: u64, write: Arc<LogWrite>) {
+        self.writes.lock().push(write);
+    }
+
+    fn image_turn(&self, _: usize) -> Duration {
+        Duration::ZERO
+    }
 
     fn log_for(&self, _: MatchId, _: Option<PlayerId>) {}
 

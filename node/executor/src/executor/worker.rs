@@ -44,7 +44,7 @@ use self::owned::Owned;
 use self::tallies::Tallies;
 use self::wakes::Wakes;
 use self::worker_cell::WorkerCell;
-use super::callbacks::{Callbacks, ImageToSave};
+use super::callbacks::Callbacks;
 use super::command::{Command, ControlCommand, EachMatch};
 use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
@@ -447,45 +447,16 @@ impl Worker {
         };
         let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
         for effect in effects.drain(..) {
-            if matches!(effect, RoomEffect::Save(_) | RoomEffect::SaveImage(_))
+            if matches!(effect, RoomEffect::WriteLog(_))
                 && let Some(unix_ms) = owned.room.quiet_until_unix_ms()
             {
                 self.callbacks.keep_time_until(unix_ms);
             }
             match effect {
                 RoomEffect::Perform { id, effect } => owned.writes.push(id, effect),
-                // A node that stops may have two saves of a match under way, and cannot tell which one is in the store.
-                RoomEffect::Forget { .. } if owned.is_paused(|| self.fence.holds()) => {}
                 RoomEffect::Forget { before } => self.callbacks.forget_effects(match_id, before),
-                RoomEffect::SaveBeside(saved) => self.callbacks.save_beside(owned.save_of(*saved)),
-                RoomEffect::SaveImage(saved) => {
-                    let image = ImageToSave {
-                        id: match_id,
-                        epoch,
-                        event: saved.event,
-                        image: saved.image,
-                        part: saved.part,
-                    };
-                    if !self.callbacks.save_image(image) {
-                        let written = false;
-                        self.threads
-                            .home_of(match_id)
-                            .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
-                    }
-                }
-                RoomEffect::Save(saved) => {
-                    let save = owned.save_of(*saved);
-                    if owned.room.match_end().is_some() {
-                        owned.writes.save_last(save.clone());
-                    }
-                    if !self.callbacks.save(save) {
-                        let written = false;
-                        self.threads
-                            .home_of(match_id)
-                            .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
-                    }
-                }
-                RoomEffect::WriteLog(write) => self.callbacks.write_zone(match_id, epoch, write),
+                RoomEffect::FinalState(saved) => owned.writes.save_last(saved),
+                RoomEffect::WriteLog(write) => self.callbacks.write_log(match_id, epoch, write),
                 RoomEffect::GiveUp => {
                     // Under any epoch that this room may get meanwhile.
                     let command = Command::Control(match_id, ControlCommand::Drop { epoch: u64::MAX });
@@ -593,7 +564,7 @@ impl Worker {
         {
             self.threads.seats.lock().set(owned.room.id(), holds);
         }
-        self.write_zone_log(slot);
+        self.write_log(slot);
         self.flush_replicated(slot);
         self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {

@@ -13,7 +13,7 @@ use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{PlayerId, Seat};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{Amendment, EndReason, Event, Outcome, Topic};
-use rookery_runtime::matches::machine::{Applied, Ending};
+use rookery_runtime::matches::machine::Ending;
 
 use super::admission::fail_with_start;
 use super::blame::Penalty;
@@ -103,8 +103,9 @@ impl Room {
         if self.give_up_zone(now_ms, out) {
             return;
         }
-        if let Some(zone) = &mut self.zone {
-            zone.write_log.played(self.applied.cpu);
+        if let Some(write_log) = &mut self.write_log {
+            let joiner = self.applied.record.event.joiner();
+            write_log.played(self.applied.cpu, joiner.map(|(player, ..)| player));
         }
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
@@ -139,8 +140,8 @@ impl Room {
                 writes |= matches!(effect, Effect::StorageWrite { .. } | Effect::Say { .. }) || is_commit(&effect);
                 self.dispatch(id, effect, out);
             }
-            if writes {
-                self.saving.forget_effects(self.game.part(), out);
+            if writes && let Some(before) = self.repeats.take_forgettable(self.game.part()) {
+                out.push(RoomEffect::Forget { before });
             }
         }
         if self.applied.failure.is_some() {
@@ -249,6 +250,7 @@ impl Room {
         out: &mut Vec<RoomEffect>,
     ) -> MatchEnd {
         let reason = match (&self.applied.given_up, ending) {
+            _ if self.has_had_last_call => return match_end,
             (Some(given_up), _) if self.game.prepare_last_call(given_up) => "failed",
             (Some(_), _) | (None, None) => return match_end,
             (None, Some(Ending::Finished { .. })) => "finished",
@@ -274,8 +276,7 @@ impl Room {
             return;
         }
         match end {
-            MatchEnd::Ended { .. } if self.saving.schedule().is_some() => self.save_final(now_ms, out),
-            MatchEnd::Ended { .. } => {}
+            MatchEnd::Ended { .. } => self.save_final(now_ms, out),
             MatchEnd::Failed { .. } => out.extend(self.game.capture().map(Box::new).map(RoomEffect::Keep)),
         }
         if (self.life).finish(now_ms, end, self.game.part(), self.config.store_distance_ms) {
@@ -283,20 +284,6 @@ impl Room {
         }
         self.note_ended();
         self.copying.mark_changed();
-    }
-
-    /// Saves the state in which the match has ended. If the match logic fails here, the match has ended all the same.
-    fn save_final(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        // The caller still needs the results of the event that ended the match, so this event gets its own.
-        let mut applied = Applied::default();
-        self.game.apply(now_ms, Event::Save, &mut applied);
-        if let Some(failure) = &applied.failure {
-            let example = format!("the last `save` failed: {}{}", failure.message, failure.frames());
-            out.push(RoomEffect::trouble(TroubleKind::SaveFailed, example));
-        }
-        if let Some(state) = applied.saved {
-            self.saving.store_final(now_ms, &mut self.game, state, out);
-        }
     }
 
     /// Handles the database's confirmation of the match's end and its last commits, and notifies the players if that was held back.

@@ -17,7 +17,6 @@ pub struct Kin {
 /// The world settings that apply to one zone.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ZoneRules {
-    pub is_consistent: bool,
     /// How long an on-demand zone may stay empty before it ends. `None` for other zones.
     pub empty_after_ms: Option<u64>,
     /// Whether the zone's pattern sets no `empty_after`. If its module can sleep, an empty zone then sleeps instead of ending.
@@ -45,7 +44,6 @@ impl WorldRules {
         let world = self.settings.worlds.get(world)?;
         let empty_after = world.pattern_of(zone).map(|(_, pattern)| pattern.empty_after);
         Some(ZoneRules {
-            is_consistent: world.consistent,
             may_stay_empty: empty_after == Some(None),
             empty_after_ms: empty_after
                 .map(|after| after.map_or(self.empty_after_ms, |after| after.as_millis() as u64)),
@@ -79,6 +77,8 @@ pub struct RoomConfig {
     pub leased: bool,
     /// How often the match is saved; none if it is never saved.
     pub save_every_ms: Option<u64>,
+    /// Whether the match's row says that it has a write log.
+    pub is_logged: bool,
     /// The rate limit for writing snapshots of the guest's memory to the database. Large snapshots are taken less often.
     pub image_bytes_per_s: u64,
     /// How long seats stay reserved for invited players, counted from when the match starts running.
@@ -120,6 +120,7 @@ impl RoomConfig {
             version: "1.0.0".into(),
             leased: false,
             save_every_ms: None,
+            is_logged: true,
             image_bytes_per_s: 1 << 20,
             reserve_ms: 30_000,
             far_home: None,

@@ -43,6 +43,21 @@ impl CapturedRoom {
         })
     }
 
+    /// Wraps the history of a fresh instance.
+    pub(super) fn of_history(now_ms: u64, history: History, room: Arc<RoomState>) -> Self {
+        Self {
+            bytes: history.journal().len(),
+            history,
+            now_ms,
+            room,
+        }
+    }
+
+    /// Whether the snapshot has the guest's memory. Otherwise it begins with a fresh instance.
+    pub fn has_image(&self) -> bool {
+        self.history.image().is_some()
+    }
+
     /// The snapshot's approximate size in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
@@ -184,8 +199,9 @@ impl Rebuilt {
     }
 
     /// Marks the match as restored, under a new incarnation, after a rebuild from a stored journal, which may lack the last events.
-    pub fn restored(mut self, incarnation: u32, unix_now_ms: u64) -> Self {
-        self.game.reincarnate(incarnation, unix_now_ms);
+    /// Its last owner is known to have run until the Unix time `ran_until_ms`.
+    pub fn restored(mut self, incarnation: u32, ran_until_ms: u64, unix_now_ms: u64) -> Self {
+        self.game.reincarnate(incarnation, ran_until_ms, unix_now_ms);
         self.resumption = Resumption::Restored;
         self
     }

@@ -27,10 +27,9 @@ pub(super) struct Copying {
     is_piece_due: bool,
 }
 
-/// The room state that a backup gets besides the match and its streams: the last save and upgrade, the end, and until when seats are held.
+/// The room state that a backup gets besides the match and its streams: the last upgrade, the end, and until when seats are held.
 #[derive(Clone, Copy)]
 pub(super) struct Progress<'a> {
-    pub(super) saved_event: u64,
     pub(super) end: Option<&'a MatchEnd>,
     pub(super) upgrade: Option<&'a LastUpgrade>,
     pub(super) seats_held_until_ms: Option<u64>,
@@ -132,7 +131,7 @@ fn state_of(part: &HostPart, streams: &Streams, progress: Progress<'_>) -> Arc<R
     Arc::new(RoomState {
         digest: part.start().digest,
         streams: streams.iter().map(stream).collect(),
-        saved_event: progress.saved_event,
+        saved_event: 0,
         over: progress.end.map(MatchEnd::over),
         newest: newest_players(part),
         seats_held_until_ms: progress.seats_held_until_ms,

@@ -57,7 +57,7 @@ impl fmt::Display for Awake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NeverSleeps => f.write_str("its manifest has no `sleepAfterMs`"),
-            Self::NotStored => f.write_str("`sleepAfterMs` needs the durability `stored`, or a zone"),
+            Self::NotStored => f.write_str("`sleepAfterMs` does not go with the durability `memory`"),
             Self::Connected(1) => f.write_str("a player is connected"),
             Self::Connected(count) => write!(f, "{count} players are connected"),
             Self::Watched => f.write_str("it has watchers"),

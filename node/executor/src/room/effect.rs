@@ -8,13 +8,12 @@ use rookery_protocol::peer::replication::Changes;
 use rookery_protocol::peer::{HandedStream, MailMessage, MatchFailure, Over, Receipt};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, SessionId};
-use rookery_store::PlaceChanges;
+use rookery_store::{PlaceChanges, Save};
 use tokio::sync::oneshot;
 
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::matches::recording::MatchCapture;
-use rookery_runtime::wasm::Image;
 
 use super::copy::CapturedRoom;
 
@@ -29,7 +28,7 @@ pub enum RoomEffect {
     Find { name: String },
     /// Look up the zone with this name in this zone's world, and create it if it is an on-demand zone.
     Summon { name: String },
-    /// Perform this database write of a zone. The result goes to [`Room::written`](super::Room::written).
+    /// Perform this database write. The result goes to [`Room::written`](super::Room::written).
     WriteLog(Arc<LogWrite>),
     /// Drop the room. Its match is then restored from the store.
     GiveUp,
@@ -37,12 +36,8 @@ pub enum RoomEffect {
     Mail(Box<MailMessage>),
     /// Send a receipt for mail to the sender's node.
     Receipt { to: NodeLife, receipt: Receipt },
-    /// Write this saved state to the database.
-    Save(Box<SavedState>),
-    /// Write this snapshot of guest memory to the database.
-    SaveImage(Box<SavedImage>),
-    /// Write this saved state in addition to a memory snapshot of the same moment. The room needs no answer.
-    SaveBeside(Box<SavedState>),
+    /// Write this state of a match that has ended, together with its end.
+    FinalState(Box<SavedState>),
     /// The match is over. Write its end to its database row once all its effects are answered.
     Over(MatchEnd),
     /// Tell the node `to`, which has this session, that the session's player has arrived here by transfer from the match `from`.
@@ -78,7 +73,7 @@ impl RoomEffect {
     }
 }
 
-/// One database write of a zone: part of its journal, changes to the rows that name each player's zone, and its final mail receipts.
+/// One database write of a match: its latest events and, of a zone, changes to the rows that name each player's zone and its final receipts.
 #[derive(Debug)]
 pub struct LogWrite {
     pub world: String,
@@ -88,11 +83,29 @@ pub struct LogWrite {
     pub receipts: Option<Vec<Receipt>>,
 }
 
-/// A part of a zone's journal, with the last event that it includes.
+impl LogWrite {
+    /// Whether the write changes nothing that another match or a gateway reads.
+    pub(crate) fn has_only_events(&self) -> bool {
+        self.places.is_empty() && self.receipts.is_none()
+    }
+}
+
+/// The events that a write carries, up to event `last`.
 #[derive(Debug, Clone)]
 pub enum JournalWrite {
-    Base { last: u64, room: Box<CapturedRoom> },
-    Records { after: u64, last: u64, changes: Changes },
+    /// Replaces all that the database has of the match. `is_first` says that it has nothing.
+    Base {
+        last: u64,
+        room: Box<CapturedRoom>,
+        is_first: bool,
+    },
+    Records {
+        after: u64,
+        last: u64,
+        changes: Changes,
+    },
+    /// The base of a guest whose memory cannot be captured. No records follow it.
+    State(Box<SavedState>),
 }
 
 /// The state of a match that is handed over to another node.
@@ -107,21 +120,29 @@ pub struct HandedRoom {
 /// A state to be saved in the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedState {
+    pub incarnation: u32,
     /// The last event that the state includes.
     pub event: u64,
+    /// The version of the module.
+    pub saved_by: Arc<str>,
     pub state: Bytes,
     /// The encoded host-side state (`HostPart`), without its ring buffer of outputs.
     pub part: Bytes,
 }
 
-/// A snapshot of guest memory to be stored in the database.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SavedImage {
-    /// The last event that the image includes.
-    pub event: u64,
-    pub image: Image,
-    /// The encoded host-side state (`HostPart`), without its ring buffer of outputs.
-    pub part: Bytes,
+impl SavedState {
+    /// The row that an owner with this epoch writes.
+    pub(crate) fn into_save(self, id: MatchId, epoch: u64) -> Save {
+        Save {
+            id,
+            epoch,
+            incarnation: self.incarnation.into(),
+            event: self.event,
+            saved_by: self.saved_by.to_string(),
+            state: self.state,
+            part: self.part,
+        }
+    }
 }
 
 /// How a match ended, as written to its database row and reported to its players.

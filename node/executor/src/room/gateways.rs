@@ -48,7 +48,7 @@ impl Room {
             UpBody::Input { .. } | UpBody::FrameInput { .. } | UpBody::Join(_) | UpBody::Leave { .. }
         );
         if is_move && self.zone.is_none() && manifest.tick_hz == 0 && self.head.keeps_seats {
-            self.saving.hurry();
+            self.hurry_save();
         }
         let number = up.stream;
         match up.body {

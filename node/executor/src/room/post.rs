@@ -161,8 +161,8 @@ impl Room {
                 self.apply(now_ms, mail::event_of(&self.game, message), out);
                 let is_seated = self.applied.refused.take().is_none();
                 match (&mut self.zone, arrival) {
-                    (Some(zone), TransferVerdict::Claimed) => zone.write_log.places.use_claim(player, self.game.part()),
-                    (Some(zone), _) if is_seated => zone.write_log.places.arrive(player, Some(from), self.game.part()),
+                    (Some(zone), TransferVerdict::Claimed) => zone.places.use_claim(player, self.game.part()),
+                    (Some(zone), _) if is_seated => zone.places.arrive(player, Some(from), self.game.part()),
                     _ => {}
                 }
                 (self.transfers).expect_connection(now_ms, self.game.part(), player, Some(from));

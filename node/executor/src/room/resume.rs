@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rookery_ownership::save_schedule::SaveSchedule;
 use rookery_protocol::client::Role;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::replication::Changes;
@@ -24,7 +23,6 @@ use super::copying::Progress;
 use super::grace::{Grace, SEATS_HELD_MS};
 use super::lifecycle::Lifecycle;
 use super::retries::Retries;
-use super::saving::Saving;
 use super::upgrade_watch::UpgradeWatch;
 use super::{CapturedRoom, HandedRoom, MatchEnd, Rebuilt, Resumption, Room, RoomConfig, RoomEffect, head_of};
 use crate::rollback::{Rollback, RollbackPlan};
@@ -56,13 +54,13 @@ impl Room {
 
     /// Takes the room's changes since the last call, with their number of events.
     pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
-        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch, self.lasting_hold_ms());
+        let progress = progress_of(&self.life, &self.upgrade_watch, self.lasting_hold_ms());
         (self.copying).take_changes(now_ms, &mut self.game, &mut self.streams, progress)
     }
 
     /// Takes a snapshot of the whole room. Returns `None` if the match keeps no history (a base snapshot and the events since).
     pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
-        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch, self.lasting_hold_ms());
+        let progress = progress_of(&self.life, &self.upgrade_watch, self.lasting_hold_ms());
         self.copying.capture(now_ms, &mut self.game, &self.streams, progress)
     }
 
@@ -96,15 +94,9 @@ impl Room {
                 .filter_map(|(_, seated)| seated.player)
                 .map(|player| RoomEffect::Seated { player }),
         );
-        // A match that waits for a timer is saved again, since its time is kept by the node that saved it.
-        let saved_event = match game.part().quiet_until_unix_ms() {
-            Some(_) => 0,
-            None => state.saved_event,
-        };
         let mut room = Self {
             streams,
             grace: Grace::copied(now_ms, &game, &config),
-            saving: Saving::new(game.part(), &config, saved_event),
             upgrade_watch: (state.upgrade.as_deref().cloned().map(UpgradeWatch::elsewhere)).unwrap_or_default(),
             ..Self::new(game, config)
         };
@@ -132,6 +124,7 @@ impl Room {
         out: &mut Vec<RoomEffect>,
     ) -> Result<(), Refusal> {
         self.life.resume(why);
+        self.has_had_last_call = self.game.part().is_done();
         self.apply(now_ms, Event::Load { saved_by, state }, out);
         if let Some(reason) = self.applied.refused.take() {
             let message = "the module does not go on from what was saved";
@@ -156,10 +149,10 @@ impl Room {
 
     /// Saves the match's complete current state for its next owner. From then on, the match must neither send nor take events on this node.
     ///
-    /// Returns `None`, and the match stays here, if it is over, if its `save` failed, or if it is a consistent zone. Such a zone's saved
-    /// state would lack the code that is suspended at an `await`.
+    /// Returns `None`, and the match stays here, if it is over, if its `save` failed, or if it is a zone that can be captured.
+    /// Such a zone's saved state would lack the code that is suspended at an `await`.
     pub(crate) fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
-        if !self.life.is_running() || self.game.part().is_consistent() {
+        if !self.life.is_running() || self.zone.is_some() && self.game.history().is_some() {
             return None;
         }
         self.apply(now_ms, Event::Save, out);
@@ -225,7 +218,6 @@ impl Room {
         };
         self.grace.hold_lastingly(until_ms);
         self.streams.keep_outputs_until(until_ms);
-        self.saving.note_seat_hold(until_ms);
     }
 
     pub(super) fn lasting_hold_ms(&self) -> Option<u64> {
@@ -235,7 +227,7 @@ impl Room {
     /// Continues a parked match with the inputs that waited, in place of [`Room::open`].
     pub(crate) fn unpark(&mut self, now_ms: u64, inputs: &[UpBody], out: &mut Vec<RoomEffect>) {
         self.continue_hold(now_ms, Some(now_ms + SEATS_HELD_MS));
-        if self.saving.schedule().is_some() {
+        if self.write_log.is_some() {
             // The logic of a saved match may rely on this signal to notice that the wall clock has run on.
             self.life.resume(Resumption::Restored);
         }
@@ -249,9 +241,6 @@ impl Room {
     /// [`proceed`](Room::proceed).
     pub(crate) fn wake_up(&mut self, now_ms: u64, upgrade_within: Duration, out: &mut Vec<RoomEffect>) {
         self.drowsiness.woken(now_ms);
-        // The store has all that has happened so far.
-        self.saving
-            .postpone_until(now_ms + self.config.save_every_ms.unwrap_or_default());
         self.open(now_ms, out);
         // An upgrade would wait for these answers.
         if !self.game.part().outbox().values().any(Effect::is_awaited) {
@@ -285,10 +274,6 @@ impl Room {
         self.switch(now_ms, module, before.saved.clone())?;
         self.keep_version(self.game.part().now_ms());
         self.upgrade_watch = UpgradeWatch::begin(self.game.part(), &self.applied, old, before);
-        if self.game.part().is_consistent() {
-            // A rollback may return to the state before the upgrade, and drops the code that waits at an `await`.
-            self.keep_version(now_ms);
-        }
         self.handle_results(now_ms, None, out);
         self.run_follow_ups(now_ms, out);
         Ok(())
@@ -331,6 +316,10 @@ impl Room {
         }
         self.config.version = module.manifest().version.as_str().into();
         self.copying.mark_changed();
+        if self.write_log.is_some() {
+            self.game.begin_storing_from_instance();
+            self.hurry_save();
+        }
         let before = std::mem::replace(&mut self.head, head_of(&self.game, &self.config));
         if (self.head.synced, self.head.keeps_seats) != (before.synced, before.keeps_seats) {
             self.streams.iter_mut().for_each(Stream::renew_head);
@@ -349,14 +338,19 @@ impl Room {
         self.end_watch(now_ms, UpgradeState::Kept, None);
     }
 
-    /// Collects the data from which a rollback is planned. `None` if the match is not waiting for a rollback.
+    /// Collects the data from which a rollback is planned. `None` if the match is not waiting for a rollback, or if code waits for
+    /// an answer, which the old version could not take.
     pub(crate) fn rollback(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<Rollback> {
-        if !self.upgrade_watch.has_failed() {
+        if !self.upgrade_watch.has_failed() || self.game.part().outbox().values().any(Effect::is_awaited) {
             return None;
         }
         let module = self.game.module().clone();
         let saved = self.save_for(now_ms, &module, out).map(|portable| portable.saved);
         (self.upgrade_watch).rollback(saved, self.game.encode_part(IncludeRing::No))
+    }
+
+    pub(crate) fn awaits_rollback(&self) -> bool {
+        self.upgrade_watch.has_failed()
     }
 
     /// Whether a rollback plan is still valid, because nothing has happened since it was made.
@@ -392,8 +386,6 @@ impl Room {
         self.retries = Retries::default();
         self.handle_results(now_ms, None, out);
         self.run_follow_ups(now_ms, out);
-        // The store has a state of the new version, which the old one may not load after a restart.
-        self.save_last(now_ms, out);
         Ok(())
     }
 
@@ -409,15 +401,9 @@ impl Room {
     }
 }
 
-fn progress_of<'a>(
-    life: &'a Lifecycle,
-    saving: &Saving,
-    watch: &'a UpgradeWatch,
-    seats_held_until_ms: Option<u64>,
-) -> Progress<'a> {
+fn progress_of<'a>(life: &'a Lifecycle, watch: &'a UpgradeWatch, seats_held_until_ms: Option<u64>) -> Progress<'a> {
     Progress {
         seats_held_until_ms,
-        saved_event: saving.schedule().map_or(0, SaveSchedule::saved_event),
         end: life.end(),
         upgrade: watch.last(),
     }

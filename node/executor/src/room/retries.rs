@@ -31,6 +31,21 @@ const TRIES_MAX: u32 = 10;
 pub(super) struct Retries(BTreeMap<u32, u32>);
 
 impl Retries {
+    /// The failures that a match had counted when it fell asleep, if it has just woken.
+    pub(super) fn after_sleep(part: &HostPart) -> Self {
+        Self(
+            part.nap()
+                .into_iter()
+                .flat_map(|nap| nap.failing.iter().copied())
+                .collect(),
+        )
+    }
+
+    pub(super) fn for_sleep(&self, part: &HostPart) -> Vec<(u32, u32)> {
+        let failing = self.0.iter().filter(|(id, _)| part.has_timer(**id));
+        failing.map(|(id, failures)| (*id, *failures)).collect()
+    }
+
     /// Notes an event. If its call failed, returns the amendment that sets its timer again and skips its random numbers.
     pub(super) fn prepare(
         &mut self,

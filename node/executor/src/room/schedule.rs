@@ -1,20 +1,17 @@
 //! Computes a room's next wake-up, and runs what is due then: deadlines, timers, the tick with its paced inputs, and saves.
 //!
-//! Pure as the room is, except that it reads the CPU time of `save`. That decides no event's outcome.
+//! Pure, as the room is.
 
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::LeaveReason;
-use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::event::{EndReason, Event, Topic};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::prefetch::Region;
-use rookery_runtime::wasm::thread_cpu_time;
 
-use super::saving::{self, SaveCall, SaveHealth};
-use super::{Room, RoomEffect};
+use super::{Room, RoomEffect, Writing};
 use crate::stream::Stream;
 
 /// How long a periodic save is postponed when the match is about to fall asleep, which saves it anyway.
@@ -49,20 +46,21 @@ impl Room {
                 true => self.post_due_ms(),
                 false => self.life.lingers_until_ms().filter(|_| !self.is_holding()),
             };
-            return [next_ms, self.life.due_ms(part), self.zone_due_ms()]
-                .into_iter()
-                .flatten()
-                .min();
+            return [
+                next_ms,
+                self.life.due_ms(part),
+                self.zone_due_ms(),
+                self.saving_due_ms(),
+            ]
+            .into_iter()
+            .flatten()
+            .min();
         }
         let tick_ms = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
         let play_ms = part.next_timer_ms().into_iter().chain(tick_ms).min();
-        let save_ms = self
-            .saving
-            .running_schedule(part)
-            .and_then(|saves| saves.due_ms(part.event_no()));
         let due = [
             play_ms.filter(|_| !part.is_finishing()),
-            save_ms.filter(|_| !self.is_starting()),
+            self.saving_due_ms(),
             self.grace.due_ms(part),
             self.reservations.due_ms(part),
             self.post_due_ms(),
@@ -80,7 +78,18 @@ impl Room {
     /// Work that concerns players comes before timers and the tick. The save comes last. It also runs after a tick that got the match
     /// throttled, since that may happen on every tick.
     pub fn wake(&mut self, now_ms: u64, has_time: impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
-        if !self.life.is_open() || self.is_throttled(now_ms) || !self.drain_follow_ups(now_ms, &has_time, out) {
+        if !self.life.is_open() || self.is_throttled(now_ms) {
+            return;
+        }
+        self.run_due(now_ms, has_time, out);
+        self.write_state(now_ms, Writing::All, out);
+        if let Some(write_log) = &mut self.write_log {
+            write_log.check_health(now_ms);
+        }
+    }
+
+    fn run_due(&mut self, now_ms: u64, has_time: impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
+        if !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
         let is_due = |due_ms: Option<u64>| due_ms.is_some_and(|due_ms| now_ms >= due_ms);
@@ -135,15 +144,7 @@ impl Room {
         self.play_due(now_ms, &has_time, out);
         if self.look_for_sleep(now_ms, out) {
             // It is about to be saved anyway.
-            self.saving.postpone_until(now_ms + SLEEPS_WITHIN_MS);
-        }
-        let event_no = self.game.part().event_no();
-        if self.life.is_running()
-            && !self.is_busy()
-            && !self.is_starting()
-            && (self.saving.running_schedule(self.game.part())).is_some_and(|saves| saves.is_due(now_ms, event_no))
-        {
-            self.save_now(now_ms, out);
+            self.postpone_save(now_ms + SLEEPS_WITHIN_MS);
         }
     }
 
@@ -251,96 +252,6 @@ impl Room {
                 self.is_busy() || self.mail.has_mail(self.game.part()) || self.life.is_end_held() || self.is_holding();
             !waits && (now_ms >= until_ms || self.streams.iter().all(Stream::is_settled))
         })
-    }
-
-    /// Saves the match before its node stops, if it has changed since the last save.
-    pub(crate) fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let event_no = self.game.part().event_no();
-        if let Some(zone) = &mut self.zone {
-            zone.write_log.hurry();
-            out.extend(self.take_write(now_ms).map(RoomEffect::WriteLog));
-        }
-        let saves = self.saving.running_schedule(self.game.part());
-        if self.life.is_running() && saves.is_some_and(|saves| saves.lacks(event_no)) {
-            self.save_now(now_ms, out);
-        }
-    }
-
-    /// Whether the match uses saves, and the database has not confirmed its latest event.
-    pub(crate) fn has_unsaved_events(&self) -> bool {
-        let (part, zone) = (self.game.part(), self.zone.as_ref());
-        let saves = self.saving.running_schedule(part);
-        saves.is_some_and(|saves| saves.saved_event() < part.event_no())
-            || zone.is_some_and(|zone| zone.write_log.lacks_events(&self.game))
-    }
-
-    /// Stores a snapshot of guest memory before the node stops, unless the last save was one. It includes what `save` leaves out.
-    pub(crate) fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {
-            self.save_image(now_ms, out);
-        }
-    }
-
-    pub(super) fn save_now(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        // A state would not hold the rest of `start`.
-        let wants_image = self.is_starting() || self.saving.skips_call(now_ms, self.game.part());
-        if wants_image && self.save_image(now_ms, out) {
-            return;
-        }
-        let call = self.call_save(now_ms, out);
-        (self.saving).store(now_ms, &mut self.game, &self.config, self.life.is_running(), call, out);
-    }
-
-    /// Stores a snapshot of guest memory. Returns false if none can be taken.
-    fn save_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
-        let image = self.life.is_running().then(|| saving::take_image(&mut self.game));
-        let Some(image) = image.flatten() else { return false };
-        (self.saving).store_image(now_ms, &mut self.game, &self.config, image, out);
-        true
-    }
-
-    pub(super) fn call_save(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> SaveCall {
-        let (before, cut_cost, began) = (out.len(), self.counts.cut_cost, thread_cpu_time());
-        self.apply(now_ms, Event::Save, out);
-        let took = thread_cpu_time().saturating_sub(began);
-        let state = self.applied.saved.take().ok_or_else(|| {
-            let failure = self.applied.failure.as_ref();
-            // A trap is how `save` refuses. That is rare by now, and must not send an honest match to the slow thread.
-            if failure.is_some_and(|failure| failure.kind == TrapKind::Trap) {
-                self.counts.cut_cost = cut_cost;
-            }
-            saving::why_unsaved(&out[before..], failure)
-        });
-        SaveCall { state, took }
-    }
-
-    /// Records that the current save has finished. `written` is whether the database accepted it.
-    pub(crate) fn saved(&mut self, written: bool) {
-        self.saving.ended(written);
-    }
-
-    /// Updates the save health that operators see, from the result of the current save.
-    pub(crate) fn note_saved(&mut self, now_ms: u64, written: bool) {
-        self.saving.note_health(now_ms, written);
-    }
-
-    /// Forces another save because the database has lost writes, even if nothing has happened in the match.
-    pub(crate) fn doubt_saves(&mut self) {
-        self.saving.doubt();
-        self.renew_write_log(self.game.part().is_consistent());
-    }
-
-    /// Whether the match is being saved, and how.
-    pub(crate) fn save_health(&self) -> SaveHealth {
-        SaveHealth {
-            waiting: self.waiting.why(),
-            ..self.saving.health()
-        }
-    }
-
-    /// Whether [`Room::save_health`] has changed since the last call.
-    pub(crate) fn take_save_health_changed(&mut self) -> bool {
-        self.saving.take_health_changed() | self.waiting.take_changed()
     }
 
     /// When the next timer of a match without ticks is due.

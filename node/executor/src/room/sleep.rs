@@ -9,10 +9,11 @@ use bytes::Bytes;
 use rookery_protocol::PlayerId;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{HostPart, Nap};
 use rookery_runtime::wasm::Image;
 
-use super::{Awake, Room, RoomEffect, admission, saving};
+use super::{Awake, Room, RoomEffect, admission, repeats};
 
 /// A match stays awake if something is due within its `sleepAfterMs`, clamped between this and `SOON_MAX_MS`. This lower bound exceeds the
 /// lead time with which a sleeping match is woken.
@@ -111,6 +112,7 @@ impl Room {
             () if has_requests || self.waiting_inputs().next().is_some() => Awake::Requests,
             () if !part.reservations().is_empty() || self.backfill_seats().is_some() => Awake::Invited,
             () if self.zone.as_ref().is_some_and(|zone| !zone.is_settled(part)) => Awake::Writing,
+            () if self.write_log.as_ref().is_some_and(|write_log| !write_log.is_settled()) => Awake::Writing,
             () if self.upgrade_watch.has_failures() => Awake::Upgraded,
             () => return None,
         })
@@ -118,7 +120,7 @@ impl Room {
 
     /// The id before which no effect can be repeated, once the database has stored this match as sleeping.
     pub(crate) fn first_effect_after_sleep(&self) -> EffectId {
-        saving::repeats::first_open(self.game.part())
+        repeats::first_open(self.game.part())
     }
 
     /// Captures the state that is stored while the match sleeps. From then on the match must take no event on this node, unless the sleep
@@ -149,7 +151,7 @@ impl Room {
         if deadline_ms.is_some_and(|deadline_ms| deadline_ms < soon_ms) {
             return Err(self.drowsiness.refuse(now_ms, Awake::Deadline));
         }
-        let state = self.call_save(now_ms, out).state;
+        let state = self.call_save(now_ms, out);
         let notes = std::mem::take(&mut self.applied.timer_notes);
         debug_assert!(self.applied.record.event == Event::Save || !self.life.is_running());
         if let Some(why) = self.what_is_under_way() {
@@ -161,10 +163,10 @@ impl Room {
             return Err(self.drowsiness.refuse(now_ms, Awake::Timer { id, in_ms }));
         }
         let content = match state {
-            Ok(state) if !state.is_empty() && !notes.has_unsaved && !bedtime.needs_image => {
+            Some(state) if !state.is_empty() && !notes.has_unsaved && !bedtime.needs_image => {
                 SleeperContent::State(state)
             }
-            Ok(_) | Err(_) => match saving::take_image(&mut self.game) {
+            Some(_) | None => match take_image(&mut self.game) {
                 Some(image) => SleeperContent::Image(Box::new(image)),
                 None => return Err(self.drowsiness.refuse(now_ms, Awake::Unstorable)),
             },
@@ -178,6 +180,7 @@ impl Room {
             pausing: notes.pausing,
             empty_since_ms: self.grace.empty_since_ms(),
             upgrade: self.upgrade_watch.for_sleep(),
+            failing: self.retries.for_sleep(part),
         };
         Ok(Sleeper {
             content,
@@ -187,4 +190,13 @@ impl Room {
                 .map(|due_ms| due_ms.saturating_sub(now_ms + bedtime.skip_ms)),
         })
     }
+}
+
+/// Snapshots the guest's memory, unless the match is over. The snapshot also becomes the base of the match's history, sharing its pages.
+fn take_image(game: &mut Match) -> Option<Image> {
+    if !game.is_running() {
+        return None;
+    }
+    game.renew_base();
+    game.history()?.image().cloned()
 }

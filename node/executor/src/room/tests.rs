@@ -1,17 +1,17 @@
-//! Tests of a room that resumes from a saved or handed-over state: who is seated, which requests are repeated, and when it is
-//! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
+//! Tests of a room that resumes from a saved or handed-over state: who is seated, and which requests are repeated.
+//! The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod backfill;
 mod blame;
 mod effects;
 mod ending;
-mod images;
 mod invited;
 mod mail;
 mod paced;
 mod parts;
 mod replicated;
 mod returning;
+mod saving;
 mod senders;
 mod sleep;
 mod versions;
@@ -32,6 +32,7 @@ use rookery_test_guest::Guest;
 use super::admission::holds_seat;
 use super::grace::RECLAIMED_WITHIN_MS;
 use super::*;
+use crate::saver::pieces;
 
 fn keeper() -> &'static Module {
     static KEEPER: OnceLock<Module> = OnceLock::new();
@@ -54,8 +55,15 @@ fn life(name: &str) -> NodeLife {
 fn config(epoch: u64) -> RoomConfig {
     RoomConfig {
         leased: true,
-        save_every_ms: Some(1_000),
         ..RoomConfig::of_tests(life("owner").name, epoch)
+    }
+}
+
+/// A room with this has writes due until its test takes them.
+fn saved_config(epoch: u64) -> RoomConfig {
+    RoomConfig {
+        save_every_ms: Some(1_000),
+        ..config(epoch)
     }
 }
 
@@ -88,8 +96,19 @@ fn room_of(module: &Module) -> Room {
 }
 
 fn room_with(module: &Module, start: StartRecord) -> Room {
-    let game = Match::create(module, start).unwrap();
-    let mut room = Room::new(game, config(1));
+    opened(module, start, config(1))
+}
+
+fn saved_room_of(module: &Module) -> Room {
+    opened(
+        module,
+        StartRecord::new(MatchId::from_u128(7), module, 1, 0),
+        saved_config(1),
+    )
+}
+
+fn opened(module: &Module, start: StartRecord, config: RoomConfig) -> Room {
+    let mut room = Room::new(Match::create(module, start).unwrap(), config);
     let mut out = Vec::new();
     room.start(0, &mut out).unwrap();
     room.open(0, &mut out);
@@ -169,34 +188,43 @@ fn frames(room: &mut Room) -> Vec<(NodeName, DownFrame)> {
     frames
 }
 
-fn saved(out: &[RoomEffect]) -> Option<SavedState> {
-    out.iter().find_map(|effect| match effect {
-        RoomEffect::Save(saved) => Some((**saved).clone()),
-        _ => None,
-    })
+/// Lets the room make its next write at once, and returns it.
+fn written(room: &mut Room, now_ms: u64) -> Arc<LogWrite> {
+    room.hurry_save();
+    let write = room.take_write(now_ms, Writing::All, &|_| Duration::ZERO);
+    room.written(now_ms, Some(&[]));
+    write.expect("it has changed")
 }
 
-/// Saves the room now, and restores it from that state as the next owner would. Returns the new room and its effects.
-fn restored(room: &mut Room) -> (Room, Vec<RoomEffect>) {
-    let mut out = Vec::new();
-    room.save_now(0, &mut out);
-    let saved = saved(&out).expect("it is saved");
-    let part = HostPart::decode(&saved.part).unwrap().resumed(1, 0);
-    let mut next = Room::new(Match::restore(keeper(), part).unwrap(), config(2));
-    let mut out = Vec::new();
-    next.load(0, Resumption::Restored, "1.0.0".into(), saved.state, &mut out)
-        .unwrap();
+/// Restores a room from these writes as the next owner would. Returns the new room and its effects.
+fn restored_from(module: &Module, writes: &[Arc<LogWrite>]) -> (Room, Vec<RoomEffect>) {
+    let stored = writes
+        .iter()
+        .filter_map(|write| pieces::encode(MatchId::from_u128(7), 1, write).piece);
+    let stored = Vec::from_iter(stored);
+    let base = stored.iter().rposition(|piece| piece.after == 0).unwrap();
+    let (snapshot, changes) = pieces::decode(&stored[base..]).unwrap();
+    let rebuilt = Rebuilt::new(&snapshot, &changes, &[(module.digest(), module.clone())].into()).unwrap();
+    let (now_ms, mut out) = (rebuilt.part().now_ms(), Vec::new());
+    let mut next = Room::rebuilt(now_ms, rebuilt.restored(1, 0, 0), config(2), &mut out);
+    let is_quiet = out.iter().all(|effect| matches!(effect, RoomEffect::Seated { .. }));
     assert!(
-        frames(&mut next).is_empty() && out.is_empty(),
+        frames(&mut next).is_empty() && is_quiet,
         "nothing is said before the row is ours"
     );
-    next.open(0, &mut out);
+    next.open(now_ms, &mut out);
     (next, out)
+}
+
+/// Saves a room for the first time, and restores it.
+fn restored(room: &mut Room) -> (Room, Vec<RoomEffect>) {
+    let write = written(room, 0);
+    restored_from(room.game().module(), &[write])
 }
 
 #[test]
 fn a_gateway_that_says_who_sits_there_is_told_where_they_go_on() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let seat = join(&mut room, "a", 1);
     let (mut room, _) = restored(&mut room);
     here(&mut room, "a", seat, 1, 1);
@@ -209,7 +237,7 @@ fn a_gateway_that_says_who_sits_there_is_told_where_they_go_on() {
 
 #[test]
 fn a_connection_that_took_the_seat_after_the_save_has_it() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let seat = join(&mut room, "a", 1);
     let (mut room, _) = restored(&mut room);
     here(&mut room, "b", seat, 9, 1);
@@ -232,7 +260,7 @@ fn a_connection_that_took_the_seat_after_the_save_has_it() {
 
 #[test]
 fn a_seat_that_the_state_does_not_know_is_gone_and_whoever_sits_there_now_is_not_disturbed() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let (mut room, _) = restored(&mut room);
     let seat = join(&mut room, "b", 2);
     here(&mut room, "a", seat, 1, 1);
@@ -248,7 +276,7 @@ fn a_seat_that_the_state_does_not_know_is_gone_and_whoever_sits_there_now_is_not
 
 #[test]
 fn a_seat_of_which_nobody_says_anything_is_away_after_ten_seconds() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let (heard, silent) = (join(&mut room, "a", 1), join(&mut room, "b", 2));
     let (mut room, _) = restored(&mut room);
     here(&mut room, "a", heard, 1, 1);
@@ -290,7 +318,7 @@ fn a_parked_room_takes_each_input_once_and_holds_its_seats_whatever_the_grace_pe
 
 #[test]
 fn a_request_without_an_answer_is_made_again_under_its_id() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let seat = join(&mut room, "a", 1);
     let body = UpBody::Input {
         seat,
@@ -311,26 +339,6 @@ fn a_request_without_an_answer_is_made_again_under_its_id() {
     assert_eq!(first.len(), 1);
     let (_, out) = restored(&mut room);
     assert_eq!(asked(&out), first);
-}
-
-#[test]
-fn a_room_is_saved_when_it_is_due_and_its_last_state_is_kept() {
-    let mut room = room();
-    let mut out = Vec::new();
-    room.wake(10, || true, &mut out);
-    let first = saved(&out).expect("the start is an event");
-    room.wake(5_000, || true, &mut out);
-    out.clear();
-    room.saved(true);
-    room.wake(6_000, || true, &mut out);
-    assert_eq!(saved(&out), None, "nothing happened since");
-    join(&mut room, "a", 1);
-    room.end(6_500, EndReason::Operator, &mut out);
-    let last = saved(&out).expect("the state of the record");
-    assert!(last.event > first.event);
-    let over = out.iter().position(|effect| matches!(effect, RoomEffect::Over(_)));
-    let save = out.iter().position(|effect| matches!(effect, RoomEffect::Save(_)));
-    assert!(save < over, "the state goes before the end");
 }
 
 #[test]
@@ -368,7 +376,7 @@ fn a_room_that_is_handed_over_goes_on_in_its_streams_where_they_were() {
 
 #[test]
 fn an_upgraded_room_goes_on_in_its_streams_and_is_saved_by_the_new_version() {
-    let mut room = room();
+    let mut room = saved_room_of(keeper());
     let seat = join(&mut room, "a", 1);
     let said = frames(&mut room).remove(0).1;
     let mut newer = Guest::new("keeper")
@@ -386,8 +394,11 @@ fn an_upgraded_room_goes_on_in_its_streams_and_is_saved_by_the_new_version() {
     }));
     assert!(holds_seat(room.game().part(), seat, 1));
     assert_eq!(&*room.config().version, "2.0.0");
-    room.wake(6_000, || true, &mut out);
-    assert_eq!(saved(&out).expect("an upgrade is an event").state, "newer");
+    let write = room
+        .take_write(5_000, Writing::All, &|_| Duration::ZERO)
+        .expect("it is saved at once");
+    let (restored, _) = restored_from(&newer, &[write]);
+    assert_eq!(restored.game().part().start().digest, newer.digest());
 }
 
 #[test]
@@ -511,22 +522,6 @@ fn a_join_on_which_the_match_logic_fails_is_refused_and_the_seat_is_free() {
     }
     assert_eq!(room.game().part().last_seq(), before);
     assert_eq!(join(&mut room, "a", 1), 1);
-}
-
-#[test]
-fn a_room_whose_save_fails_plays_on_and_is_not_asked_again_at_once() {
-    let mut room = room_of(fragile());
-    let seat = join(&mut room, "a", 1);
-    let mut out = Vec::new();
-    room.wake(10, || true, &mut out);
-    assert_eq!(failures(&out)[0].call, "save");
-    assert!(saved(&out).is_none());
-    out.clear();
-    room.wake(5_000, || true, &mut out);
-    assert!(failures(&out).is_empty());
-    frames(&mut room);
-    input(&mut room, "a", seat, 1, None, b".");
-    assert_eq!(data(&items(&frames(&mut room), "a")), [&[1][..]]);
 }
 
 #[test]

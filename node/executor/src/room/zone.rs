@@ -1,12 +1,10 @@
-//! Connects a zone to its world: seats players once the database assigns them to the zone, drives the writes of `write_log`, and retries
-//! `leave` calls that trapped.
+//! Connects a zone to its world: seats players once the database assigns them to the zone, and retries `leave` calls that trapped.
 //!
 //! Pure, as the room is. None of this applies to a match that is not a zone.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_protocol::client::JoinRole;
@@ -21,8 +19,8 @@ use rookery_runtime::matches::machine::{GivenUp, LogLevel};
 use rookery_store::Title;
 
 use super::config::ZoneRules;
-use super::write_log::{Claimed, Waiter, WriteLog};
-use super::{LogWrite, Room, RoomEffect, mail};
+use super::write_log::{Claimed, Places, Waiter, WriteLog};
+use super::{Room, RoomEffect, mail};
 
 /// The kick reason that makes a zone stop retrying a player's `leave` call that keeps trapping.
 pub(super) const ABANDON: &str = "abandon";
@@ -42,7 +40,7 @@ const DOUBTED_MAX: usize = 1_024;
 /// The extra state of a room whose match is a zone.
 #[derive(Debug, Default)]
 pub(super) struct Zone {
-    pub(super) write_log: WriteLog,
+    pub(super) places: Places,
     leave_again_ms: Option<u64>,
     /// The seat whose trapped `leave` call was retried last. Seats are retried in round-robin order.
     left_again: Seat,
@@ -57,14 +55,18 @@ pub(super) struct Zone {
 }
 
 impl Zone {
-    /// Whether the zone has no database write in flight or due, apart from its journal.
+    pub(super) fn is_given_up(&self) -> bool {
+        self.is_given_up
+    }
+
+    /// Whether the rows that say which players the zone holds are up to date.
     pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
-        !self.is_given_up && self.write_log.is_settled(part)
+        !self.is_given_up && self.places.is_settled(part)
     }
 
     fn may_address(&self) -> bool {
         let mut players = self.unaddressed.iter().filter_map(|(player, _)| *player);
-        !self.unaddressed.is_empty() && !players.any(|player| self.write_log.places.is_arriving(player))
+        !self.unaddressed.is_empty() && !players.any(|player| self.places.is_arriving(player))
     }
 }
 
@@ -80,23 +82,9 @@ pub(super) enum TransferVerdict {
 }
 
 impl Room {
-    /// Removes from a step's `effects` those that must wait for a database write, and adds earlier ones whose write is confirmed. Every
-    /// step's effects pass through here.
-    pub(crate) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
-        self.note_company(now_ms);
-        if self.mail.has_mail(self.game.part()) {
-            self.waiting.watch(now_ms);
-        }
-        if self.give_up_zone(now_ms, effects) {
-            return effects.retain(|effect| {
-                matches!(
-                    effect,
-                    RoomEffect::GiveUp | RoomEffect::Log { .. } | RoomEffect::Trouble(_)
-                )
-            });
-        }
+    /// Schedules the next try of a `leave` call that has trapped, after a step.
+    pub(super) fn watch_leaves(&mut self, now_ms: u64) {
         let Some(zone) = &mut self.zone else { return };
-        zone.write_log.hold(&mut self.game, effects);
         let part = self.game.part();
         if part.owed_leaves().next().is_some() {
             self.waiting.watch(now_ms);
@@ -107,59 +95,39 @@ impl Room {
         }
     }
 
-    /// Takes a zone's next database write, if one is due. Its result goes to [`Room::written`].
-    pub(crate) fn take_write(&mut self, now_ms: u64) -> Option<Arc<LogWrite>> {
-        let held_until_ms = self.lasting_hold_ms();
-        let zone = self
-            .zone
-            .as_mut()
-            .filter(|zone| self.life.is_open() && !zone.is_given_up)?;
-        let write =
-            (zone.write_log).take_write(now_ms, &mut self.game, &self.config, self.life.end(), held_until_ms)?;
-        self.waiting.watch(now_ms);
-        Some(write)
-    }
-
-    /// Handles the database's answer to a zone's write. `lost` has the players that the zone failed to claim; `None` if the write failed.
-    pub(crate) fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
-        if let Some(zone) = &mut self.zone {
-            zone.write_log.written(now_ms, lost);
-        }
-    }
-
     /// Applies the current settings of the zone's world.
-    pub(crate) fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn follow_world(&mut self, rules: ZoneRules) {
         (self.config.empty_after_ms, self.config.may_stay_empty) = (rules.empty_after_ms, rules.may_stay_empty);
         self.grace.follow(&self.game, &self.config);
-        let may_become = self.life.is_running() && self.game.history().is_some();
-        if rules.is_consistent && may_become && !self.game.part().is_consistent() {
-            let amendment = Amendment {
-                becomes_consistent: true,
-                ..Amendment::default()
-            };
-            self.keep_version(now_ms);
-            self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
-        }
     }
 
     /// Whether [`Room::follow_world`] has anything to do.
     pub(crate) fn differs_from(&self, rules: ZoneRules) -> bool {
         (rules.empty_after_ms, rules.may_stay_empty) != (self.config.empty_after_ms, self.config.may_stay_empty)
-            || rules.is_consistent && !self.game.part().is_consistent()
     }
 
-    /// Schedules a rewrite of the zone's base snapshot, and of the rows that assign players to it.
-    pub(super) fn renew_write_log(&mut self, is_certain: bool) {
-        if let Some(zone) = &mut self.zone {
-            self.game.end_storing();
-            zone.write_log.places.renew(self.game.part(), is_certain);
+    /// Makes a zone that an earlier release has started hold its players as every other one does.
+    pub(super) fn make_consistent(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        if self.zone.is_some() && self.life.is_running() && !self.game.part().is_consistent() {
+            let amendment = Amendment {
+                becomes_consistent: true,
+                ..Amendment::default()
+            };
+            self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
         }
     }
 
-    /// Gives up a consistent zone whose memory cannot be captured or rebuilt any more, since its journal would end here. Returns whether the
+    /// Schedules a rewrite of the rows that assign players to a zone.
+    pub(super) fn renew_places(&mut self, is_certain: bool) {
+        if let Some(zone) = &mut self.zone {
+            zone.places.renew(self.game.part(), is_certain);
+        }
+    }
+
+    /// Gives up a zone whose memory cannot be captured or rebuilt any more, since its journal would end here. Returns whether the
     /// room is given up.
     pub(super) fn give_up_zone(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
-        let Some(zone) = self.zone.as_mut().filter(|_| self.game.part().is_consistent()) else {
+        let Some(zone) = self.zone.as_mut().filter(|_| self.game.module().captures().is_ok()) else {
             return false;
         };
         let has_diverged = matches!(self.applied.given_up, Some(GivenUp::Diverged(_)));
@@ -181,14 +149,13 @@ impl Room {
 
     /// Returns a refusal if a join to this zone must first go through the world's entry, which checks where the player is.
     pub(super) fn check_ticket(&mut self, request: &JoinRequest) -> Option<Refusal> {
-        let (places, part) = (&mut self.zone.as_mut()?.write_log.places, self.game.part());
+        let (places, part) = (&mut self.zone.as_mut()?.places, self.game.part());
         let player = request.player;
         let passes = match request.terms.place {
             _ if request.terms.is_aborted => true,
             _ if part.seat_of(player).is_some() => !places.is_contested(player),
             _ if request.returning.is_some_and(|returning| returning.keeps_seat) => true,
-            PlaceTicket::Unread => false,
-            PlaceTicket::Waived => !part.is_consistent() && !part.is_finishing(),
+            PlaceTicket::Unread | PlaceTicket::Waived => false,
             PlaceTicket::Free { .. } => !places.is_leaving(player, part) && !part.is_finishing(),
         };
         (!passes).then(|| self.needs_place())
@@ -206,10 +173,7 @@ impl Room {
             stream: stream.number(),
             req,
         };
-        let claimed = zone
-            .write_log
-            .places
-            .claim(request.player, Title::Version(version), waiter);
+        let claimed = zone.places.claim(request.player, Title::Version(version), waiter);
         if claimed == Claimed::No {
             let refusal = self.needs_place();
             self.streams[index].item(Item::Refused { req, refusal });
@@ -221,10 +185,8 @@ impl Room {
     pub(super) fn note_joined(&mut self, request: &JoinRequest) {
         let Some(zone) = &mut self.zone else { return };
         match request.terms.place {
-            PlaceTicket::Free { .. } => zone.write_log.places.use_claim(request.player, self.game.part()),
-            _ if request.role == JoinRole::Player => {
-                zone.write_log.places.arrive(request.player, None, self.game.part())
-            }
+            PlaceTicket::Free { .. } => zone.places.use_claim(request.player, self.game.part()),
+            _ if request.role == JoinRole::Player => zone.places.arrive(request.player, None, self.game.part()),
             _ => {}
         }
     }
@@ -264,7 +226,7 @@ impl Room {
             from: from.clone(),
             message: Box::new(message.clone()),
         };
-        match zone.write_log.places.claim(player, Title::SentBy(None), waiter) {
+        match zone.places.claim(player, Title::SentBy(None), waiter) {
             Claimed::Yes => {
                 zone.doubted.remove(&player);
                 TransferVerdict::Claimed
@@ -300,8 +262,7 @@ impl Room {
             .transfer_of(player)
             .and_then(|effect| part.outbox()[&effect].mail_target());
         let world = target.and_then(|target| Some(target.split_once('/')?.0));
-        zone.write_log
-            .places
+        zone.places
             .left(player, part, world != self.config.kin.world.as_deref());
     }
 
@@ -311,7 +272,7 @@ impl Room {
         let part = self.game.part();
         if let Some(zone) = self.zone.as_mut().filter(|_| part.have_all_left()) {
             let players = part.seats().filter_map(|(_, seated)| seated.player);
-            players.for_each(|player| zone.write_log.places.left(player, part, true));
+            players.for_each(|player| zone.places.left(player, part, true));
         }
     }
 
@@ -320,14 +281,14 @@ impl Room {
     /// other player's arrival is written.
     pub(super) fn postpone_address(&mut self, effect: EffectId, event: &Event) -> bool {
         let part = self.game.part();
-        let Some(zone) = self.zone.as_mut().filter(|_| part.is_consistent()) else {
+        let Some(zone) = self.zone.as_mut() else {
             return false;
         };
         let player = part
             .outbox()
             .get(&effect)
             .and_then(|effect| Some(effect.traveller()?.player));
-        let player = player.filter(|player| zone.write_log.places.is_arriving(*player));
+        let player = player.filter(|player| zone.places.is_arriving(*player));
         let waits = player.is_some() || !zone.unaddressed.is_empty();
         zone.unaddressed.extend(waits.then(|| (player, event.clone())));
         waits
@@ -346,20 +307,14 @@ impl Room {
         true
     }
 
-    /// Whether any outputs are held back for a zone's database write.
-    pub(crate) fn is_holding(&self) -> bool {
-        self.zone.as_ref().is_some_and(|zone| zone.write_log.is_holding())
-    }
-
-    /// When [`Room::wake_zone`] or [`Room::take_write`] has something to do.
+    /// When [`Room::wake_zone`] has something to do.
     pub(super) fn zone_due_ms(&self) -> Option<u64> {
         let Some(zone) = &self.zone else {
             return self.waiting.due_ms();
         };
         let due = [
             self.waiting.due_ms(),
-            zone.write_log.due_ms(&self.game, &self.config),
-            zone.write_log.places.due_ms(),
+            zone.places.due_ms(),
             zone.leave_again_ms,
             zone.may_address().then_some(0),
         ];
@@ -369,10 +324,8 @@ impl Room {
     /// Runs a zone's due work: answers joins and transfers whose claims are decided, removes players who belong to another zone, and
     /// retries trapped `leave` calls.
     pub(super) fn wake_zone(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let writing_since_ms = self
-            .zone
-            .as_ref()
-            .and_then(|zone| zone.write_log.unconfirmed_since_ms());
+        let write_log = self.write_log.as_deref().filter(|_| self.zone.is_some());
+        let writing_since_ms = write_log.and_then(WriteLog::unconfirmed_since_ms);
         if let Some(why) = self.waiting.look(now_ms, self.game.part(), writing_since_ms) {
             self.log.warn(now_ms, why.to_string(), out);
         }
@@ -384,7 +337,7 @@ impl Room {
             self.follow_ups
                 .extend(zone.unaddressed.drain(..).map(|(_, event)| event));
         }
-        let (part, places) = (self.game.part(), &mut zone.write_log.places);
+        let (part, places) = (self.game.part(), &mut zone.places);
         if zone.leave_again_ms.take_if(|at_ms| now_ms >= *at_ms).is_some() {
             let owed = part.owed_leaves().filter_map(|(seat, _, again)| Some((seat, again?)));
             if let Some((seat, again)) = owed.min_by_key(|(seat, _)| (*seat <= zone.left_again, *seat)) {

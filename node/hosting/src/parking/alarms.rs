@@ -117,6 +117,7 @@ pub async fn count_sleepers(matches: Arc<Matches>) {
             let metrics = matches.context.metrics();
             metrics.matches_sleeping.set(count.all as i64);
             metrics.matches_unwakeable.set(count.troubled as i64);
+            metrics.matches_overslept.set(count.late as i64);
             if count.pending_upgrades > 0 {
                 super::pending_upgrade::make_up_for_upgrades(&matches).await;
                 matches.waking.note_change();

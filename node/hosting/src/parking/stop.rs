@@ -286,6 +286,10 @@ impl Stop {
             .matches
             .executor
             .ids(None, usize::MAX, |listing| !self.survives(listing));
+        // A save that has nothing in it continues nothing.
+        rest.extend(Vec::from_iter(self.stateless.iter().filter(|id| {
+            !rest.contains(id) && self.matches.executor.listing_of(**id).is_some()
+        })));
         rest.retain(|id| !self.in_doubt.contains(id));
         for id in &rest {
             let reason = if self.parks && !self.stateless.contains(id) {

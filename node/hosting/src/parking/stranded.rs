@@ -132,7 +132,7 @@ impl Matches {
                 return Ok(Some(Portable { by, state, part, risk }));
             }
         }
-        // A zone that has a journal never goes back to a save.
+        // A match that has a journal never goes back to a save.
         let journal = store.read_journal(row.id).await.map_err(|error| unavailable(&error))?;
         let saved = store.read_save(row.id).await.map_err(|error| unavailable(&error))?;
         Ok(saved

@@ -40,7 +40,7 @@ const WOKEN_THERE_WITHIN: Duration = Duration::from_secs(2);
 const TRIES: u32 = 3;
 
 /// How long the timers and requests of a match wait for its upgrade, whose version may have to be compiled.
-const UPGRADED_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const UPGRADED_WITHIN: Duration = Duration::from_secs(10);
 
 /// How many times the upgrade of a woken match is tried. It can fail while the match is getting its backup or the database is down. The
 /// pauses grow, and add up to a minute.
@@ -220,7 +220,11 @@ impl Matches {
     }
 
     /// Kicks a banned or erased player from this node's matches that keep seats across sessions. Other seats end with their sessions.
+    /// The journals of an erased player's matches are replaced.
     pub async fn unseat_barred(&self, change: &PlayerAccess) {
+        if matches!(change.access, Access::Erased) {
+            self.executor.erase(change.player);
+        }
         for seat in self.executor.seats_of(&[change.player]).seats {
             if self
                 .executor
@@ -467,30 +471,8 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, ref
 /// Applies what was deferred while a match slept: its upgrade, and its players' bans and erasures. It cannot fall asleep meanwhile.
 async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
     let (matches, id) = (&turn.matches, turn.id);
-    if let Some((digest, is_forced)) = upgrade {
-        let mut has_outcome = true;
-        for tries in 1..=UPGRADE_TRIES {
-            match upgrading::upgrade(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
-                PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable && tries < UPGRADE_TRIES => {
-                    tokio::time::sleep(AGAIN_AFTER * tries).await;
-                    continue;
-                }
-                PeerAnswer::Refused(refusal) => {
-                    has_outcome = refusal.code != ErrorCode::Unavailable;
-                    tracing::warn!(target = %id, %refusal, "a match that has woken keeps its version")
-                }
-                PeerAnswer::NotHere => {
-                    has_outcome = false;
-                    tracing::warn!(target = %id, "a match that has woken has left before its upgrade")
-                }
-                _ => {}
-            }
-            break;
-        }
-        matches.executor.proceed(id);
-        if has_outcome {
-            settle_upgrade(matches, id).await;
-        }
+    if let Some(upgrade) = upgrade {
+        upgrade_first(matches, id, upgrade).await;
     }
     if !players.is_empty() {
         let barred =
@@ -498,6 +480,35 @@ async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<Play
         for change in barred.unwrap_or_default() {
             matches.kick_if_barred(id, &change).await;
         }
+    }
+}
+
+/// Upgrades a match that waits for that, and then lets it play.
+#[boxed]
+pub(crate) async fn upgrade_first(matches: &Arc<Matches>, id: MatchId, upgrade: (Digest, bool)) {
+    let (digest, is_forced) = upgrade;
+    let mut has_outcome = true;
+    for tries in 1..=UPGRADE_TRIES {
+        match upgrading::upgrade(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
+            PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable && tries < UPGRADE_TRIES => {
+                tokio::time::sleep(AGAIN_AFTER * tries).await;
+                continue;
+            }
+            PeerAnswer::Refused(refusal) => {
+                has_outcome = refusal.code != ErrorCode::Unavailable;
+                tracing::warn!(target = %id, %refusal, "a match that has woken keeps its version")
+            }
+            PeerAnswer::NotHere => {
+                has_outcome = false;
+                tracing::warn!(target = %id, "a match that has woken has left before its upgrade")
+            }
+            _ => {}
+        }
+        break;
+    }
+    matches.executor.proceed(id);
+    if has_outcome {
+        settle_upgrade(matches, id).await;
     }
 }
 

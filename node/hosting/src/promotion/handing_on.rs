@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rand::seq::IteratorRandom;
 use rookery_base::clock::boot_ms;
-use rookery_cluster::facts::{self, Headroom};
+use rookery_cluster::facts::Headroom;
 use rookery_cluster::member::life_of;
 use rookery_executor::primary::{OwnerInput, PrimaryIo};
 use rookery_ownership::lease::Moment;
@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::matches::Matches;
-use crate::replication::{CopyImage, Promotion};
+use crate::replication::{CopyImage, Promotion, can_back_up};
 
 /// How often the node checks for room to run a held copy, and rereads the match's row. `MOVING_EVERY` is the shorter interval while the
 /// copy is moving to another node.
@@ -112,7 +112,7 @@ impl Unstarted<'_> {
         let members = context.cluster().members().borrow().clone();
         let fit = members.ready().filter(|member| {
             let headroom = Headroom::of(member);
-            facts::has_room_for_copies(member) && headroom.matches > 0 && headroom.memory_mib > needed_mib
+            can_back_up(member) && headroom.matches > 0 && headroom.memory_mib > needed_mib
         });
         let lives = fit.filter_map(|member| life_of(&member.peer));
         let others = lives.filter(|life| life.name != context.local().name && replicator.can_copy_to(&life.name));

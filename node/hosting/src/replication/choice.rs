@@ -9,7 +9,7 @@ use rookery_executor::primary::{BackupChoice, OwnerInput};
 use rookery_gossip::{Member, MemberState};
 use rookery_protocol::{Digest, NodeLife};
 
-use super::{Replicator, takes_copies};
+use super::{Replicator, can_back_up};
 
 /// How many badly placed backups (in this node's own availability zone, or in another region) are replaced at a time.
 const REPLACED_AT_ONCE: usize = 8;
@@ -109,7 +109,7 @@ impl Replicator {
         let members = self.parts.context.cluster().members().borrow().clone();
         let able = members
             .iter()
-            .filter(|member| member.state == state && takes_copies(member) && facts::has_room_for_copies(member));
+            .filter(|member| member.state == state && can_back_up(member));
         let candidate = |member: &Member| {
             let fitness = Fitness {
                 is_in_other_zone: !self.is_in_own_zone(member),

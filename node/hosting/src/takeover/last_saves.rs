@@ -10,7 +10,7 @@ use crate::matches::Matches;
 /// The backoff between attempts at the final saves while the database is down. A state that is not written in time is lost.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 
-/// The time limit for also storing memory snapshots of matches that have a saved state. No node can take them over meanwhile.
+/// The time limit for replacing the journals of matches that were not parked by images. No node can take them over meanwhile.
 const IMAGES_WITHIN: Duration = Duration::from_secs(3);
 
 /// How long the final saves wait for matches that have just begun to move here. `ARRIVED_SAVES_WITHIN` is the least time for saving those.
@@ -79,13 +79,11 @@ pub(crate) async fn write(matches: &Matches, until: Instant) -> LastSaves {
 /// matches meanwhile.
 async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     let (mut changed, mut missing, mut backoff) = (None, 0, RETRY);
-    matches.saver.hurry();
     let writing = async {
         loop {
             // Matches that were written do not count in the next round.
             missing = matches.executor.save_all().await;
-            // Saves that were under way before the first round are waited for, and repeated if they fail.
-            if missing == 0 && changed.is_some() {
+            if missing == 0 {
                 return;
             }
             let is_first = changed.replace(missing.max(changed.unwrap_or_default())).is_none();
@@ -106,7 +104,7 @@ async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     }
 }
 
-/// Stores memory snapshots of matches that have saved states, as time allows. A match without a snapshot resumes from its saved state.
+/// Replaces the matches' journals by images, as time allows, so that their next owner has no event to replay.
 pub(super) async fn add_images(matches: &Matches, until: Instant) {
     let writing = async {
         matches.executor.save_all_images().await;
@@ -114,6 +112,6 @@ pub(super) async fn add_images(matches: &Matches, until: Instant) {
     };
     let until = until.min(Instant::now() + IMAGES_WITHIN);
     if tokio::time::timeout_at(until, writing).await.is_err() {
-        tracing::info!("there was no time for an image of every match: the others go on from their saved states");
+        tracing::info!("there was no time for an image of every match: the others go on from their journals");
     }
 }

@@ -99,7 +99,6 @@ mod world {
     use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
     use super::super::*;
-    use crate::save_schedule::SaveSchedule;
 
     const SEEDS: u64 = 60;
     const NODES: usize = 3;
@@ -171,7 +170,8 @@ mod world {
     struct Owned {
         epoch: u64,
         event: u64,
-        saving: SaveSchedule,
+        /// When the next save is due. `None` while one is under way.
+        save_at_ms: Option<u64>,
     }
 
     struct Node {
@@ -350,11 +350,10 @@ mod world {
                         saved,
                         swapped,
                     } if swapped => {
-                        let saving = SaveSchedule::new(SAVE_EVERY_MS, 0);
                         let owned = Owned {
                             epoch,
                             event: saved,
-                            saving,
+                            save_at_ms: Some(0),
                         };
                         self.nodes[node].owned.insert(game, owned);
                     }
@@ -363,7 +362,7 @@ mod world {
                         if let Some(owned) = self.nodes[node].owned.get_mut(&game)
                             && owned.epoch == epoch
                         {
-                            owned.saving.ended(written);
+                            owned.save_at_ms = Some(self.now + if written { SAVE_EVERY_MS } else { 100 });
                         }
                     }
                 }
@@ -507,8 +506,7 @@ mod world {
                     "one epoch speaks with one voice, and goes forward"
                 );
                 self.spoken[*game] = (owned.epoch, node, owned.event, self.now);
-                if owned.saving.is_due(self.now, owned.event) {
-                    owned.saving.began(self.now, owned.event);
+                if owned.save_at_ms.take_if(|at_ms| self.now >= *at_ms).is_some() {
                     saves.push((*game, owned.epoch, owned.event));
                 }
             }

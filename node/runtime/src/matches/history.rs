@@ -66,9 +66,15 @@ pub struct History {
 impl History {
     /// The history of a match that has not started.
     pub(super) fn new(part: HostPart) -> History {
+        let journal = Journal::after(part.event_no(), part.now_ms());
+        Self::of_instance(part, journal)
+    }
+
+    /// The history of a fresh instance that began with `part`.
+    pub(super) fn of_instance(part: HostPart, journal: Journal) -> History {
         History {
             image: None,
-            journal: Journal::after(part.event_no(), part.now_ms()),
+            journal,
             part: Box::new(part),
             event_time: Duration::ZERO,
             base_time: Duration::ZERO,

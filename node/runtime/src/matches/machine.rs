@@ -77,6 +77,8 @@ pub struct Match {
     uncopied: Option<Box<Journal>>,
     /// The records that have not been taken for the database's journal yet. `None` unless the database has all records before them.
     unstored: Option<Box<Journal>>,
+    /// The `HostPart` of the fresh instance that `unstored` continues, until that is taken for the database too.
+    unstored_base: Option<Box<HostPart>>,
     /// The events that wait to be stored in the match's recording. `None` unless the whole match is recorded.
     recording_buffer: Option<Box<RecordingBuffer>>,
 }
@@ -145,6 +147,7 @@ impl Match {
             history: Err("nothing is kept of this match".into()),
             uncopied: None,
             unstored: None,
+            unstored_base: None,
             recording_buffer: None,
         })
     }
@@ -227,6 +230,11 @@ impl Match {
     /// Whether the match still takes events.
     pub fn is_running(&self) -> bool {
         self.state == State::Running
+    }
+
+    /// Whether a call was aborted and not undone, so that the guest cannot be called again.
+    pub fn has_failed(&self) -> bool {
+        self.state == State::Failed
     }
 
     /// Like [`Match::encode_part`], but also encodes the match time until which no seat's grace period ends. [`HostPart::take_seat_hold`]

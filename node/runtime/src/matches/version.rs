@@ -23,6 +23,7 @@ impl StartRecord {
             self.unix_start_ms,
         );
         StartRecord {
+            durability: self.durability,
             name: self.name,
             params: self.params,
             limits: self.limits,

@@ -286,9 +286,8 @@ impl DryRun<'_> {
             // `save` refuses by a trap with a reason. Where images can be taken, only an upgrade needs it.
             let has_reason = failure.kind == TrapKind::Trap && matches!(applied.log.last(), Some((LogLevel::Error, _)));
             if name == "save" && has_reason && self.has_images {
-                let text = format!(
-                    "save failed, {failure}; such a match cannot be upgraded, and is stored as an image{frames}"
-                );
+                let text =
+                    format!("save failed, {failure}; such a match cannot be upgraded, and sleeps as an image{frames}");
                 self.add_finding(Severity::Warning, text);
                 return None;
             }

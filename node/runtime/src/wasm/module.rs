@@ -244,13 +244,9 @@ impl Module {
     /// A warning about node failures, if the module's durability calls for a backup but its memory cannot be snapshotted.
     pub fn without_backup(&self) -> Option<&'static str> {
         self.captures().err()?;
-        match self.manifest().durability {
-            Durability::Memory => None,
-            Durability::Replicated => Some("without images its matches get no backup: they are lost with their node"),
-            Durability::Stored => Some(
-                "without images its matches get no backup: when their node dies they continue from their last save",
-            ),
-        }
+        (self.manifest().durability != Durability::Memory).then_some(
+            "without images its matches get no backup: when their node dies they continue from their last save",
+        )
     }
 
     /// Whether somebody else, such as a match, uses the module.

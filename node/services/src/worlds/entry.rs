@@ -156,8 +156,7 @@ impl Worlds {
         let (settings, removed) = (self.context.game_settings(), World::default());
         let rules = settings.worlds.get(entry.world).unwrap_or(&removed);
         let gate = self.gate_of(rules).await?;
-        let is_strict = rules.consistent || gate.is_some();
-        let ticket = match self.whereabouts(entry, is_strict).await? {
+        let ticket = match self.whereabouts(entry).await? {
             Whereabouts::Nowhere(ticket) => ticket,
             Whereabouts::Seated(match_id, zone) => {
                 // A client that comes back to a zone has not chosen it.
@@ -195,19 +194,11 @@ impl Worlds {
         Ok((published.manifest.has_gate("enter")).then(|| (zone.module.clone(), published.manifest.codec)))
     }
 
-    /// Looks up whether the player already has a seat in this world, from the database row that says which zone holds them. If the world
-    /// `is_strict`, nobody enters without that look-up. Otherwise spectators skip it, and so does everybody during a database outage.
-    async fn whereabouts(&self, entry: &Entry<'_>, is_strict: bool) -> Result<Whereabouts, Unseated> {
+    /// Looks up whether the player already has a seat in this world, from the database row that says which zone holds them.
+    async fn whereabouts(&self, entry: &Entry<'_>) -> Result<Whereabouts, Unseated> {
         let (store, player) = (self.context.store(), entry.session.player());
-        let waived = Whereabouts::Nowhere(PlaceTicket::Waived);
-        if !is_strict && (entry.options.role == JoinRole::Spectator || !*store.up().borrow()) {
-            return Ok(waived);
-        }
-        let place = match store.place_of(player, entry.world).await {
-            Ok(place) => place,
-            Err(_) if !is_strict && share::refusal().is_none() => return Ok(waived),
-            Err(error) => return Err(unavailable(&error).into()),
-        };
+        let place = store.place_of(player, entry.world).await;
+        let place = place.map_err(|error| unavailable(&error))?;
         let version = place.as_ref().map_or(0, |place| place.version);
         let Some(holder) = place.and_then(|place| place.holder).filter(|holder| holder.is_live) else {
             return Ok(Whereabouts::Nowhere(PlaceTicket::Free { version }));

@@ -61,7 +61,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     let mut owned_mark = None;
     let mut changes = worlds.context.watch_game_settings();
     let mut settings = worlds.wanted().settings;
-    warn_of_strangers(&settings);
+    warn_of_settings(&settings);
     let mut next_round_at = None;
     let step = |placement: &mut Placement, input| {
         let mut orders = Vec::new();
@@ -82,7 +82,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
         tokio::select! {
             Ok(()) = changes.changed() => {
                 (settings, rows) = (worlds.wanted().settings, None);
-                warn_of_strangers(&settings);
+                warn_of_settings(&settings);
             }
             Some(input) = outcomes.recv() => {
                 rows = None;
@@ -93,11 +93,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             is_unchanged = next_round(&worlds, &settings, at, rows.as_ref(), &mut owned_mark) => rows = rows.filter(|_| is_unchanged),
         }
         next_round_at = None;
-        if settings
-            .worlds
-            .values()
-            .any(|world| world.consistent || world.has_patterns())
-        {
+        if settings.worlds.values().any(|world| world.has_patterns()) {
             worlds.matches.executor().follow_worlds(worlds.matches.world_rules());
         }
         if let Some(digest) = &digest {
@@ -244,8 +240,14 @@ async fn unready(worlds: &Worlds, settings: &GameSettings) -> BTreeMap<String, S
     unready
 }
 
-fn warn_of_strangers(settings: &GameSettings) {
+fn warn_of_settings(settings: &GameSettings) {
     for (world, rules) in &settings.worlds {
+        if rules.consistent == Some(false) {
+            tracing::warn!(
+                world,
+                "`consistent = false` has no effect, since every world is restored as a whole"
+            );
+        }
         for zone in rules.strangers() {
             tracing::warn!(world, zone, "neighbours name a zone that this world does not have");
         }

@@ -212,11 +212,11 @@ impl Hub {
                     return link.lock().parked(row.configuration.epoch);
                 }
                 MatchStatus::Running => {
-                    let (is_leased, incarnation) = (row.is_leased(), row.incarnation);
+                    let (may_return, incarnation) = (row.is_leased() || row.is_saved(), row.incarnation);
                     let Configuration { epoch, owner, backup } = row.configuration;
                     let is_gone = self.member().is_gone(&owner);
                     // Such a match is lost as soon as its owner has missed its renewals, and its players need to hear only that.
-                    let is_doomed = is_gone && !is_leased && backup.is_none() && self.member().trusts_view();
+                    let is_doomed = is_gone && !may_return && backup.is_none() && self.member().trusts_view();
                     let verdict_within = Duration::from_millis(self.context().config().timing().stopped_after_ms());
                     if is_doomed && began.elapsed() < verdict_within {
                         while !self.member().may_have_stopped(&owner) && began.elapsed() < verdict_within {

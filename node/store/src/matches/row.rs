@@ -99,6 +99,9 @@ pub struct MatchRow {
     pub private: bool,
     pub configuration: Configuration,
     pub incarnation: u64,
+    /// Whether nothing has left the match that its write log lacks. False for a match that 0.5.0 has run, until its first write.
+    #[serde(default)]
+    pub is_logged: bool,
     pub status: MatchStatus,
     pub outcome: Option<Bytes>,
     pub reason: Option<String>,
@@ -137,6 +140,7 @@ impl MatchRow {
                 backup: None,
             },
             incarnation: 0,
+            is_logged: false,
             status: MatchStatus::Running,
             outcome: None,
             reason: None,
@@ -149,9 +153,9 @@ impl MatchRow {
     }
 
     /// Whether the match is held under its node's lease: its owner may send output only while the lease lasts, and
-    /// no other node takes the match over before that.
+    /// no other node takes the match over before that. Any other match plays on without the database.
     pub fn is_leased(&self) -> bool {
-        self.is_saved() || self.name.is_some()
+        self.is_stored() || self.name.is_some()
     }
 
     /// Whether the match waits in the store for any node to resume it. Its owner's name is that of the node that parked it.
@@ -164,13 +168,17 @@ impl MatchRow {
         self.status.is_live() && is_nobody(&self.configuration.owner)
     }
 
-    /// Whether the match should have a backup.
+    /// Whether the match should have a backup and a write log.
     pub fn is_replicated(&self) -> bool {
         self.kind == MatchKind::Zone || self.durability != Durability::Memory
     }
 
     /// Whether the match is saved, so that another node can continue it.
     pub fn is_saved(&self) -> bool {
+        self.is_logged || self.is_stored()
+    }
+
+    pub fn is_stored(&self) -> bool {
         self.kind == MatchKind::Zone || self.durability == Durability::Stored
     }
 }

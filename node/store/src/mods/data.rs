@@ -27,6 +27,7 @@ const MEASURE: Sql = Sql::both(
          + (select coalesce(sum(256 + coalesce(length(data), 0)), 0) from board_scores where namespace = $1)
          + (select coalesce(sum(128 + length(key) + length(answer)), 0) from commit_keys where namespace = $1)
          + (select coalesce(sum((select sum(128 + length(n.name)) from names n where n.match_id = m.id)), 0)
+                + coalesce(sum((select sum(128 + length(j.bytes)) from journals j where j.match_id = m.id)), 0)
             from modules v join matches m on m.digest = v.digest and m.ended_at is null where v.name = $1)
          + (select coalesce(sum(512 + length(params) + coalesce(length(outcome), 0)), 0) from matches
             where module = $1 and ended_at is not null) as bigint) as stored,

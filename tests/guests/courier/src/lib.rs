@@ -76,7 +76,10 @@ struct Order {
 
 impl Match for Courier {
     fn manifest() -> Manifest {
-        let manifest = Manifest::json("courier").players(1..=60).spectators(5);
+        let manifest = Manifest::json("courier")
+            .durability(Durability::Memory)
+            .players(1..=60)
+            .spectators(5);
         manifest.grace_ms(20_000).readable(&[COLLECTION])
     }
 

@@ -75,7 +75,11 @@ enum Call {
 
 impl Match for Hostile {
     fn manifest() -> Manifest {
-        Manifest::json("hostile").players(1..=100).spectators(10).tick_hz(20)
+        Manifest::json("hostile")
+            .durability(Durability::Memory)
+            .players(1..=100)
+            .spectators(10)
+            .tick_hz(20)
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

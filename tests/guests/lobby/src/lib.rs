@@ -14,7 +14,10 @@ struct Params {
 
 impl Match for Lobby {
     fn manifest() -> Manifest {
-        Manifest::json("lobby").players(1..=100).quick_play()
+        Manifest::json("lobby")
+            .durability(Durability::Memory)
+            .players(1..=100)
+            .quick_play()
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

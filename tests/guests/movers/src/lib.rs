@@ -9,7 +9,10 @@ struct Movers(Vec<[(f64, f64); 2]>);
 
 impl Match for Movers {
     fn manifest() -> Manifest {
-        Manifest::json("movers").players(1..=10).tick_hz(10)
+        Manifest::json("movers")
+            .durability(Durability::Memory)
+            .players(1..=10)
+            .tick_hz(10)
     }
 
     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

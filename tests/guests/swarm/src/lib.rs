@@ -55,7 +55,10 @@ struct Swarm {
 
 impl Match for Swarm {
     fn manifest() -> Manifest {
-        Manifest::binary("swarm").players(1..=500).tick_hz(20)
+        Manifest::binary("swarm")
+            .durability(Durability::Memory)
+            .players(1..=500)
+            .tick_hz(20)
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

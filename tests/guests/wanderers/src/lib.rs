@@ -44,7 +44,10 @@ struct Wanderers {
 
 impl Match for Wanderers {
     fn manifest() -> Manifest {
-        Manifest::binary("wanderers").players(1..=10).tick_hz(20)
+        Manifest::binary("wanderers")
+            .durability(Durability::Memory)
+            .players(1..=10)
+            .tick_hz(20)
     }
 
     fn start(ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

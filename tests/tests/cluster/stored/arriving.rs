@@ -22,11 +22,8 @@ async fn check_arrival_is_saved(has_backups: bool, parked_for: &str, takes: Dura
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let game_match = ledger_on(&cluster, &ana, 0).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
-    eventually("its first save is over, and it has its backup", async || {
-        // That save is refused if the backup's epoch reaches the store before it.
-        let refused = ops.metric("rookery_match_saves_total{outcome=\"refused\"}").await;
-        saves(&cluster, 0).await + refused.unwrap() > 0.0
-            && (!has_backups || ops.match_view(&game_match).await["backup"] == next)
+    eventually("it has its backup", async || {
+        !has_backups || ops.match_view(&game_match).await["backup"] == next
     })
     .await;
     ana.join(&game_match).await.unwrap();

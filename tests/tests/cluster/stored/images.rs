@@ -1,11 +1,11 @@
-//! Tests `stored` matches that are restored from a snapshot of their memory, in cases where `save` or `load` could not restore them.
+//! Tests `stored` matches that are restored from their journals, in cases where `save` or `load` could not restore them.
 
 use std::time::Duration;
 
 use rookery_tests::harness::{Encoding, TestCluster, eventually, rookery_binary, until, until_within};
 use serde_json::json;
 
-use super::{BACK_WITHIN, add, ledger_cluster};
+use super::{BACK_WITHIN, add, ledger_cluster, saved_after};
 
 const TERRAIN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/terrain/match.ts");
 
@@ -51,16 +51,8 @@ async fn a_match_whose_save_refuses_survives_the_loss_of_owner_and_backup_and_a_
     ana.join(&game_match).await.unwrap();
     add(&ana, &game_match, 1, 40).await;
 
-    let figure = async |name: &str| cluster.ops(owner).metric(name).await.unwrap_or_default();
-    eventually("an image is stored", async || {
-        figure("rookery_match_image_bytes_total").await > 0.0 && figure("rookery_matches_saved_as_images").await == 1.0
-    })
-    .await;
-    let why = "its `save` fails: TypeError: cannot save this.tools.add, which holds a function";
-    for command in [&["status"][..], &["match", "show", &game_match]] {
-        let said = printed(&cluster, third, command).await;
-        assert!(said.contains("saved only as images") && said.contains(why), "{said}");
-    }
+    tokio::time::sleep(Duration::from_millis(2_500)).await;
+    saved_after(&cluster, owner, 1.0).await;
 
     for node in [owner, backup] {
         cluster.node_mut(node).kill();
@@ -113,7 +105,7 @@ async fn a_match_that_the_database_does_not_take_shows_as_not_being_saved() {
         eventually("the metric follows", counts).await;
     };
 
-    let refuse = "create trigger no_saves before insert on saves begin select raise(abort, 'no'); end";
+    let refuse = "create trigger no_saves before insert on journals begin select raise(abort, 'no'); end";
     sqlx::raw_sql(refuse).execute(&database).await.unwrap();
     unsaved(1.0).await;
     for command in [&["status"][..], &["match", "show", &game_match]] {

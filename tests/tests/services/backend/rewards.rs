@@ -106,10 +106,8 @@ async fn a_stored_match_that_is_restored_from_its_save_does_not_pay_twice() {
         let id = id.as_deref().unwrap();
         until("the match plays", async || player.join(id).await.ok()).await;
         player.send_unnumbered(id, reward.clone()).await;
-        assert_eq!(
-            player.push_of("match.data").await["data"],
-            json!({"repeat": repeat, "gold": 10})
-        );
+        let answer = json!({"repeat": repeat, "gold": 10});
+        player.push_where("the answer", |push| push["data"] == answer).await;
         assert_eq!(ledger(&cluster, player.player()).await, [10]);
         if !repeat {
             cluster.node_mut(0).kill();

@@ -482,10 +482,19 @@ impl<'a> Scene<'a> {
             }
             Variant::Erasure => {
                 let path = format!("/v1/players/{}", ana.id());
+                let base = format!(
+                    "select cast(last_event as text) from journals where match_id = '{}' and after_event = 0",
+                    self.room
+                );
+                self.stage.until_stored(base.clone()).await;
+                let before = self.stage.select(&base).await.unwrap();
                 eventually("Ana is erased", async || {
                     self.ops().delete(&path).await.1["done"] == true
                 })
                 .await;
+                self.stage
+                    .until_stored(format!("{base} and last_event > {before}"))
+                    .await;
             }
         }
         ana.client.closed().await;

@@ -20,8 +20,10 @@ use super::{BOTH, crowded, duels, hears, queue, sessions};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
-    let mut cluster = duels(3).without_backups().start().await;
-    cluster.publish("duel").await;
+    let mut cluster = duels(3).set("queues.duel.module", "fragile").start().await;
+    let mut fragile = rookery_test_guest::Guest::new("fragile").json();
+    (fragile.min_players, fragile.max_players) = (2, 2);
+    cluster.ops(0).publish(&fragile.component()).await;
     let mut clients = [
         cluster.node(0).guest(Encoding::Json).await,
         cluster.node(1).guest(Encoding::MsgPack).await,

@@ -208,13 +208,12 @@ async fn the_repeat_of_a_write_that_was_applied_is_refused_by_no_quota() {
         .tell(json!([["storage", "bag"], ["write", 7, "k", "y".repeat(5_000)]]))
         .await;
     seated.tell(commit("second")).await;
-    let waiting = "select count(*) from saves where position('second'::bytea in part) > 0";
+    let waiting = "select count(*) from journals where position('second'::bytea in bytes) > 0";
     eventually("both are saved", async || database.number(waiting).await == 1).await;
     database
         .run(
             "create function keep() returns trigger language plpgsql as 'begin return null; end';
-             create trigger keep before insert or update on saves for each row execute function keep();
-             create trigger keep before insert or update on images for each row execute function keep()",
+             create trigger keep before insert or update on journals for each row execute function keep()",
         )
         .await;
     lock.run("create trigger keep before delete on applied_effects for each row execute function keep(); commit")
@@ -222,6 +221,7 @@ async fn the_repeat_of_a_write_that_was_applied_is_refused_by_no_quota() {
     assert_eq!(seated.next(|data| data["ok"].is_object()).await["ok"]["repeat"], false);
     set(&cluster, "stored=1KiB").await;
     cluster.node_mut(0).kill();
+    database.run("drop trigger keep on journals").await;
     cluster.restart(0).await;
 
     let player = cluster.node(0).guest(Encoding::Json).await;

@@ -46,7 +46,6 @@ export default class Arena implements Match<Types> {
     watchDelayMs: 2000,
     comeBack: true,
     joinsAwait: "start",
-    durability: "replicated",
     failingPlayers: "remove",
     extra: { "for-modders": FOR_MODDERS },
   };

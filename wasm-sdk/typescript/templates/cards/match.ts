@@ -41,7 +41,6 @@ export default class Eights implements Match<Types> {
     maxSpectators: 20,
     // A phone that was locked for a moment keeps its seat.
     graceMs: 60_000,
-    durability: "stored",
   };
   static schema = State;
   static inputs = Inputs;

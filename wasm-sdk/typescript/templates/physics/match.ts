@@ -44,7 +44,6 @@ export default class Football implements Match<Types> {
     pace: true,
     maxPlayers: 8,
     joinsAwait: "start",
-    durability: "replicated",
     failingPlayers: "remove",
   };
   static schema = State;

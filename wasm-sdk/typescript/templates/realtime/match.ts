@@ -21,7 +21,6 @@ export default class Race implements Match<Types> {
     maxPlayers: 8,
     comeBack: true,
     joinsAwait: "start",
-    durability: "replicated",
     failingPlayers: "remove",
   };
   static schema = State;

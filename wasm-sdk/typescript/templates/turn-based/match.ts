@@ -18,7 +18,6 @@ export default class Boxes implements Match<Types> {
     graceMs: 3 * 24 * 3_600_000,
     sleepAfterMs: 30_000,
     joinsAwait: "start",
-    durability: "stored",
   };
   static schema = State;
   static inputs = Inputs;

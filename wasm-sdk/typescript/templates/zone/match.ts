@@ -1,5 +1,5 @@
-// One zone of a world. A hero's bag travels in the transfer, is written in `leave`, and is loaded by the gate `enter`. With
-// `consistent = true` in world.toml, that is enough to ensure that no item is duplicated or lost, whichever node fails.
+// One zone of a world. A hero's bag travels in the transfer, is written in `leave`, and is loaded by the gate `enter`.
+// That is enough to ensure that no item is duplicated or lost, whichever node fails.
 
 import type { Context, Gates, Manifest, Match, Outcome, Player, Seat, Setup } from "rookery";
 import { type Offer, State, type Thing, Walker } from "./shared/state.ts";
@@ -38,7 +38,6 @@ export default class Zone implements Match<Types> {
   static manifest: Manifest = {
     name: "template-game",
     maxPlayers: 100,
-    durability: "stored",
     sleepAfterMs: 30_000,
   };
   static schema = State;

@@ -21,7 +21,7 @@ use super::versions::cannot_upgrade;
 use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
 use crate::executor::new_match::{NewMatch, Origin, Restored};
 use crate::primary::Primary;
-use crate::room::{Room, RoomEffect};
+use crate::room::{Room, RoomEffect, Writing};
 
 /// The most commands queued for one room. Beyond this, messages that their senders will resend are dropped.
 pub(super) const WAITING_MAX: usize = 4_096;
@@ -142,13 +142,18 @@ impl Worker {
                         .and_then(|name| worlds.of(name))
                     && room.differs_from(rules)
                 {
-                    self.finish_and_step(slot, |room, now_ms, out| room.follow_world(now_ms, rules, out));
+                    self.finish_and_step(slot, |room, _, _| room.follow_world(rules));
                 }
             }
             EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
+            EachMatch::Erase(player) => {
+                if self.rooms[slot].as_deref().is_some_and(Owned::is_saved) {
+                    self.step_room(slot, |room, _, _| room.erase(*player));
+                }
+            }
             EachMatch::SaveImage { wanted } => {
-                if !wanted.is_closed() {
-                    self.finish_and_step(slot, |room, now_ms, out| room.save_last_image(now_ms, out));
+                if let Some(writing) = self.prepare_last_save(slot).filter(|_| !wanted.is_closed()) {
+                    self.finish_and_step(slot, |room, now_ms, out| room.save_last_image(now_ms, writing, out));
                 }
             }
             EachMatch::NotifyPaused { why } => self.notify_paused(slot, why),
@@ -261,7 +266,7 @@ impl Worker {
         }
     }
 
-    fn apply(&mut self, slot: usize, command: RoomCommand) {
+    pub(super) fn apply(&mut self, slot: usize, command: RoomCommand) {
         match command {
             RoomCommand::Up { from, up } => self.apply_up(slot, &from, up, None),
             RoomCommand::Answer { id, answer, .. } => {
@@ -345,22 +350,6 @@ impl Worker {
             ControlCommand::Open => {
                 if let Some(slot) = slot {
                     self.open(slot);
-                }
-            }
-            ControlCommand::Saved { epoch, written } => {
-                let is_its = |slot: &usize| {
-                    self.rooms[*slot]
-                        .as_ref()
-                        .is_some_and(|owned| owned.first_epoch <= epoch)
-                };
-                if let Some(slot) = slot.filter(is_its) {
-                    if let Some(owned) = &mut self.rooms[slot] {
-                        owned.writes.saved(written);
-                    }
-                    self.step_room(slot, |room, now_ms, _| {
-                        room.saved(written);
-                        room.note_saved(now_ms, written);
-                    });
                 }
             }
             ControlCommand::LogWritten { epoch, lost } => {
@@ -625,20 +614,25 @@ impl Worker {
         }
     }
 
-    /// Starts saving a match if it has changed since its last save. Returns whether a save was started.
+    /// Starts saving a match if it has changed since its last save. Returns whether the database lacks any of its events.
     fn save_last(&mut self, slot: usize) -> bool {
-        let saved = self.finish_and_step(slot, |room, now_ms, out| {
-            let before = out.len();
-            room.save_last(now_ms, out);
-            let is_save = |effect: &RoomEffect| {
-                matches!(
-                    effect,
-                    RoomEffect::Save(_) | RoomEffect::SaveImage(_) | RoomEffect::WriteLog(_)
-                )
-            };
-            out[before..].iter().any(is_save)
-        });
-        saved.unwrap_or(false)
+        if let Some(writing) = self.prepare_last_save(slot) {
+            self.finish_and_step(slot, |room, now_ms, out| room.save_last(now_ms, writing, out));
+        }
+        self.open_room(slot).is_some_and(Room::has_unsaved_events)
+    }
+
+    /// Halts a saved match that needs no lease, if the node's lease is over for good. Returns what its last write may carry, or `None` if
+    /// it can make none now.
+    fn prepare_last_save(&mut self, slot: usize) -> Option<Writing> {
+        let owned = self.rooms[slot]
+            .as_ref()
+            .filter(|owned| owned.is_saved() && owned.frozen.is_none())?;
+        let writing = owned.writing(&self.fence);
+        if !owned.room.config().leased && self.fence.is_sealed() {
+            self.suspend(slot);
+        }
+        Some(writing)
     }
 
     /// Removes a match that this node no longer owns. Sends `NotHere` to the gateways that subscribe to it or have messages queued for it.

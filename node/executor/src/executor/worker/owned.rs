@@ -9,7 +9,6 @@ use rookery_mods::Tenancy;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::MatchView;
-use rookery_store::Save;
 
 use super::groups::Phase;
 use super::replica_state::Replicating;
@@ -20,9 +19,9 @@ use crate::executor::command::Footing;
 use crate::executor::command::{RoomCommand, Step};
 use crate::executor::shard::{Listing, Shard};
 use crate::executor::waiting::Waiting;
-use crate::fence::Holds;
+use crate::fence::{Fence, Holds};
 use crate::primary::Primary;
-use crate::room::{BackupRule, Room, RoomEffect, SavedState};
+use crate::room::{BackupRule, Room, RoomEffect, Writing};
 use crate::throttle::Work;
 
 /// One match on a worker: its room, and the worker's bookkeeping for it.
@@ -41,6 +40,8 @@ pub(super) struct Owned {
     /// The previous owner, if it has become the backup. `None` once the match has opened.
     pub(super) first_backup: Option<Box<NodeLife>>,
     pub(super) writes: Writes,
+    /// Whether the match is to be upgraded before it plays on. It gets no backup until then, since a backup would not know that.
+    pub(super) awaits_upgrade: bool,
     /// The epoch under which the ended match was removed from the match lists and the directory.
     unlisted_under: Option<u64>,
     /// Commands that came since the match was frozen; none while it is not frozen.
@@ -85,6 +86,7 @@ impl Owned {
             first_epoch: room.epoch(),
             first_backup: None,
             writes: Writes::default(),
+            awaits_upgrade: false,
             unlisted_under: None,
             phase: Phase::new(now_us, began_ms, room.game().part().start().tick_hz),
             announced: None,
@@ -141,7 +143,7 @@ impl Owned {
     pub(super) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
         self.room.hold(now_ms, effects);
         if let Some(replicating) = &mut self.replicating {
-            replicating.primary.hold(&self.room, effects);
+            replicating.primary.hold(effects);
         }
     }
 
@@ -212,16 +214,15 @@ impl Owned {
         self.phase.thread_us(match_ms)
     }
 
-    /// Wraps a saved state of this match in the `Save` record that is written to the database.
-    pub(super) fn save_of(&self, saved: SavedState) -> Save {
-        Save {
-            id: self.room.id(),
-            epoch: self.room.epoch(),
-            incarnation: self.room.game().part().start().incarnation.into(),
-            event: saved.event,
-            saved_by: self.room.config().version.to_string(),
-            state: saved.state,
-            part: saved.part,
+    pub(super) fn is_saved(&self) -> bool {
+        self.room.config().save_every_ms.is_some()
+    }
+
+    /// What the match's next database write may carry.
+    pub(super) fn writing(&self, fence: &Fence) -> Writing {
+        match self.room.config().leased && fence.is_sealed() {
+            true => Writing::OnlyEvents,
+            false => Writing::All,
         }
     }
 
@@ -257,7 +258,7 @@ impl Owned {
             quick: start.quick_play && !start.is_locked,
             is_zone: self.room.config().empty_after_ms.is_none(),
             leased: self.room.config().leased,
-            is_saved: self.room.config().save_every_ms.is_some(),
+            is_saved: self.is_saved(),
             saves: self.room.save_health(),
             is_capturable: self.room.game().history().is_some(),
             backup: self.backup().cloned(),

@@ -54,7 +54,11 @@ impl Worker {
                 self.drop_room(slot);
             }
             ParkingCommand::Asleep { .. } => {}
-            ParkingCommand::Proceed => _ = self.step_room(slot, |room, now_ms, _| room.proceed(now_ms)),
+            ParkingCommand::Proceed => {
+                self.await_upgrade(slot, false);
+                self.step_room(slot, |room, now_ms, _| room.proceed(now_ms));
+                self.begin_replicating(slot);
+            }
             // The task that has frozen a match is changing its row.
             _ if owned.frozen.is_some() => {}
             ParkingCommand::Sleep { reply, .. } if reply.is_closed() => {}
@@ -64,10 +68,11 @@ impl Worker {
                 }
             }
             ParkingCommand::Wake { upgrade_within, rules } => {
+                self.await_upgrade(slot, !upgrade_within.is_zero());
                 self.finish_and_step(slot, |room, now_ms, out| {
                     room.wake_up(now_ms, upgrade_within, out);
                     if let Some(rules) = rules.filter(|rules| room.differs_from(*rules)) {
-                        room.follow_world(now_ms, rules, out);
+                        room.follow_world(rules);
                     }
                 });
                 self.begin_replicating(slot);
@@ -88,6 +93,12 @@ impl Worker {
                 });
                 self.begin_replicating(slot);
             }
+        }
+    }
+
+    fn await_upgrade(&mut self, slot: usize, awaits_upgrade: bool) {
+        if let Some(owned) = &mut self.rooms[slot] {
+            owned.awaits_upgrade = awaits_upgrade;
         }
     }
 

@@ -47,7 +47,7 @@ impl Worker {
     pub(super) fn begin_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let is_wanted = owned.room.config().backups == BackupRule::Wanted && owned.room.match_end().is_none();
-        if !is_wanted || owned.replicating.is_some() {
+        if !is_wanted || owned.awaits_upgrade || owned.replicating.is_some() {
             return;
         }
         let mut replicating = Replicating::new(&mut owned.room, None);

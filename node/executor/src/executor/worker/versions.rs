@@ -1,12 +1,14 @@
 //! The worker's side of changing a match's module version: saving its state for a trial run, upgrading, and rolling back.
 
+use std::collections::VecDeque;
+
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::wasm::Module;
 
 use super::Worker;
-use crate::executor::command::Switch;
+use crate::executor::command::{RoomCommand, Switch};
 use crate::rollback::Rollback;
 use crate::trial::{Portable, stays};
 
@@ -22,6 +24,17 @@ impl Worker {
     pub(super) fn rollback(&mut self, slot: usize) -> Option<Box<Rollback>> {
         if self.stands_still(slot) {
             return None;
+        }
+        // The rollback waits for the answers that the match awaits, while all else waits for the rollback.
+        if let Some(owned) = self.rooms[slot]
+            .as_mut()
+            .filter(|owned| owned.room.awaits_rollback() && !owned.is_blocked())
+        {
+            let is_answer = |command: &RoomCommand| matches!(command, RoomCommand::Answer { .. });
+            let (answers, others): (VecDeque<_>, _) =
+                std::mem::take(&mut owned.deferred).into_iter().partition(is_answer);
+            owned.deferred = others;
+            answers.into_iter().for_each(|answer| self.apply(slot, answer));
         }
         let rollback = self.finish_and_step(slot, |room, now_ms, out| room.rollback(now_ms, out));
         rollback.flatten().map(Box::new)

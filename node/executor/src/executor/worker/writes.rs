@@ -11,10 +11,9 @@ mod handing_on;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_runtime::matches::effect::{Effect, EffectId};
-use rookery_store::Save;
 
 use crate::executor::callbacks::{Callbacks, EffectOf};
-use crate::room::{MatchEnd, Room, is_commit, is_http};
+use crate::room::{MatchEnd, Room, SavedState, is_commit, is_http};
 
 /// One room's outstanding writes: its effects, its final state and its end.
 #[derive(Debug, Default)]
@@ -33,9 +32,7 @@ pub(super) struct Writes {
 
 #[derive(Debug, Default)]
 struct Ending {
-    /// The match's final state, kept until the database has confirmed it.
-    save: Option<Save>,
-    is_saving: bool,
+    save: Option<Box<SavedState>>,
     /// The match's end, kept from when the room reports it until it is submitted to the database.
     end: Option<MatchEnd>,
     commits: BTreeMap<EffectId, EffectOf>,
@@ -68,17 +65,9 @@ impl Writes {
         self.ending.as_ref().is_some_and(|ending| ending.is_written)
     }
 
-    /// Records that an ended match's final save has begun. The save is kept for retries, since no later save would replace a failed one.
-    pub(super) fn save_last(&mut self, save: Save) {
-        let ending = self.ending.get_or_insert_default();
-        (ending.save, ending.is_saving) = (Some(save), true);
-    }
-
-    pub(super) fn saved(&mut self, written: bool) {
-        if let Some(ending) = &mut self.ending {
-            ending.is_saving = false;
-            ending.save.take_if(|_| written);
-        }
+    /// Keeps an ended match's final state, which is submitted with its end.
+    pub(super) fn save_last(&mut self, save: Box<SavedState>) {
+        self.ending.get_or_insert_default().save = Some(save);
     }
 
     pub(super) fn end(&mut self, match_end: MatchEnd) {

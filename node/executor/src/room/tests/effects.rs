@@ -4,7 +4,7 @@ use rookery_protocol::peer::Receipt;
 
 use super::*;
 use crate::room::lifecycle::MAIL_BEFORE_END_MS;
-use crate::room::saving::repeats::FORGET_EVERY_MS;
+use crate::room::repeats::FORGET_EVERY_MS;
 
 /// A test module that claims a name when it is loaded, and posts a chat line for each message. On a non-empty message it also sends mail to
 /// the match `post`, and finishes.
@@ -25,7 +25,7 @@ fn clerk() -> &'static Module {
 }
 
 fn seated() -> Room {
-    let mut room = room_of(clerk());
+    let mut room = saved_room_of(clerk());
     join(&mut room, "a", 1);
     room
 }
@@ -60,24 +60,18 @@ fn has_end(out: &[RoomEffect]) -> bool {
     out.iter().any(|effect| matches!(effect, RoomEffect::Over(_)))
 }
 
-/// Restores a room from `saved`, opens it, and returns its effects.
-fn continued(saved: SavedState) -> Vec<RoomEffect> {
+#[test]
+fn what_load_asks_for_is_performed_once_and_after_what_was_saved() {
+    let mut room = seated();
+    let first = performed(&input(&mut room, 0, ""))[0];
+    let saved = room.hand_over(0, &mut Vec::new()).unwrap();
     let part = HostPart::decode(&saved.part).unwrap().resumed(1, 0);
     let (mut next, mut out) = (Room::new(Match::restore(clerk(), part).unwrap(), config(2)), Vec::new());
     next.load(0, Resumption::Restored, "1.0.0".into(), saved.state, &mut out)
         .unwrap();
     assert!(performed(&out).is_empty(), "the row may have another epoch still");
     next.open(0, &mut out);
-    out
-}
-
-#[test]
-fn what_load_asks_for_is_performed_once_and_after_what_was_saved() {
-    let mut room = seated();
-    let first = performed(&input(&mut room, 0, ""))[0];
-    let mut out = Vec::new();
-    room.save_now(0, &mut out);
-    let again = performed(&continued(saved(&out).unwrap()));
+    let again = performed(&out);
     assert!(
         matches!(again[..], [old, new] if old == first && new.incarnation == 1),
         "{again:?}"
@@ -85,40 +79,57 @@ fn what_load_asks_for_is_performed_once_and_after_what_was_saved() {
 }
 
 #[test]
-fn a_match_that_is_restored_from_its_last_state_repeats_its_last_effects() {
-    let out = input(&mut seated(), 0, "last");
-    let again = continued(saved(&out).unwrap());
+fn a_match_that_is_restored_after_its_end_repeats_its_last_effects() {
+    let mut room = seated();
+    let out = input(&mut room, 0, "last");
+    let (_, again) = restored(&mut room);
     assert_eq!(performed(&again)[0], performed(&out)[0]);
     assert!(again.iter().any(|effect| matches!(effect, RoomEffect::Find { .. })));
     assert!(!has_end(&again), "its mail has not arrived");
 }
 
 #[test]
-fn nothing_is_forgotten_that_the_save_in_the_store_would_repeat() {
-    let (mut room, mut out) = (seated(), Vec::new());
-    let first = input(&mut room, FORGET_EVERY_MS, "");
-    assert_eq!(forgotten(&first), None, "an earlier owner's save may be in the store");
-    let first = performed(&first)[0];
-    room.save_now(FORGET_EVERY_MS, &mut out);
-    room.saved(true);
-    room.answer(FORGET_EVERY_MS, first, None, &mut out);
-    for (round, written) in [(2, false), (3, true)] {
-        room.save_now(round * FORGET_EVERY_MS, &mut out);
-        assert_eq!(forgotten(&input(&mut room, round * FORGET_EVERY_MS, "")), Some(first));
-        room.saved(written);
-    }
-    let open = *room.game().part().outbox().keys().next().unwrap();
-    assert_eq!(forgotten(&input(&mut room, 4 * FORGET_EVERY_MS - 1, "")), None);
-    assert_eq!(forgotten(&input(&mut room, 4 * FORGET_EVERY_MS, "")), Some(open));
+fn a_match_that_is_loaded_from_its_last_state_gets_no_second_last_call() {
+    let guest = Guest::new("payer")
+        .on("message", "(call $finish @'')")
+        .on("load", "(call $ok)");
+    let module = versions::compiled(
+        &guest
+            .on("signal", "(call $say @'room:hall' @'prize')")
+            .declining_images(),
+    );
+    let mut room = saved_room_of(&module);
+    join(&mut room, "a", 1);
+    let mut out = input(&mut room, 0, "");
+    let paid = performed(&out);
+    room.hold(0, &mut out);
+    room.wake(0, || true, &mut out);
+    let Some(RoomEffect::WriteLog(write)) = out.last() else {
+        panic!("{out:?}")
+    };
+    let Some(JournalWrite::State(saved)) = write.journal.clone() else {
+        panic!("{write:?}")
+    };
+
+    let part = HostPart::decode(&saved.part).unwrap().resumed(1, 0);
+    let (mut next, mut out) = (Room::new(Match::restore(&module, part).unwrap(), config(2)), Vec::new());
+    next.load(0, Resumption::Restored, "1.0.0".into(), saved.state, &mut out)
+        .unwrap();
+    next.open(0, &mut out);
+    assert_eq!((paid.len(), performed(&out)), (1, paid));
 }
 
 #[test]
-fn a_match_that_is_never_saved_has_all_before_its_outbox_forgotten() {
+fn all_before_the_outbox_is_forgotten_once_a_restore_would_not_repeat_it() {
     let mut room = seated();
-    room.saving = Saving::new(room.game.part(), &RoomConfig::of_tests(life("owner").name, 1), 0);
     let [answered, open] = [0, 1].map(|now_ms| performed(&input(&mut room, now_ms, ""))[0]);
     room.answer(1, answered, None, &mut Vec::new());
-    assert_eq!(forgotten(&input(&mut room, FORGET_EVERY_MS, "")), Some(open));
+    let mut out = input(&mut room, FORGET_EVERY_MS, "");
+    room.hold(FORGET_EVERY_MS, &mut out);
+    assert_eq!(forgotten(&out), None);
+    written(&mut room, FORGET_EVERY_MS);
+    room.hold(FORGET_EVERY_MS, &mut out);
+    assert_eq!(forgotten(&out), Some(open));
 }
 
 /// Returns a finished room whose last mail to the match `post` is still in flight, and the receipt for that mail.

@@ -57,7 +57,6 @@ fn a_last_call_that_fails_changes_nothing_of_the_end() {
     let mut played = Played::of(&compiled(&scribe().on("signal", format!("{STORE_SIGNAL} unreachable"))));
     played.send("1");
     assert_eq!(written(&played.out), ["ended 1"]);
-    assert!(saved(&played.out).is_some());
     assert_eq!(played.room.view().failures[0].input, "match.ending finished");
     played.copy();
 }

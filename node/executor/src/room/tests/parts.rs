@@ -9,7 +9,6 @@ use crate::room::admission::{Seating, occupant};
 use crate::room::copying::Progress;
 use crate::room::inputs::input_of;
 use crate::room::mail::Fate;
-use crate::room::saving::SaveCall;
 use crate::stream::Stream;
 
 fn apply(game: &mut Match, event: Event) -> Applied {
@@ -113,28 +112,10 @@ fn mail_that_may_have_arrived_gets_no_error() {
 }
 
 #[test]
-fn saving_stores_images_for_a_minute_after_a_save_has_failed() {
-    let (mut game, _) = seated();
-    let (mut saving, mut out) = (Saving::new(game.part(), &config(1), 0), Vec::new());
-    let call = |state| SaveCall {
-        state,
-        took: Duration::ZERO,
-    };
-    saving.store(0, &mut game, &config(1), true, call(Err("no".into())), &mut out);
-    assert!(saving.skips_call(59_999, game.part()) && !saving.skips_call(60_000, game.part()));
-    assert_eq!(saving.health().as_images.as_deref(), Some("its `save` fails: no"));
-    saving.ended(true);
-    saving.store(60_000, &mut game, &config(1), true, call(Ok("state".into())), &mut out);
-    assert!(matches!(out[..], [RoomEffect::SaveImage(_), RoomEffect::Save(_)]));
-    assert_eq!(saving.health(), SaveHealth::default());
-}
-
-#[test]
 fn copying_sends_the_rooms_state_only_after_a_change() {
     let ((mut game, mut streams), mut copying) = (seated(), Copying::new());
     game.begin_copying();
     let progress = Progress {
-        saved_event: 0,
         end: None,
         upgrade: None,
         seats_held_until_ms: None,

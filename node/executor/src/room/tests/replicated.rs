@@ -109,7 +109,7 @@ impl Owning {
     /// Sends an input on which the match claims a name, and asserts that this effect is held back.
     fn claim(&mut self, n: u64) {
         let mut effects = numbered(&mut self.room, n, "x");
-        self.primary.hold(&self.room, &mut effects);
+        self.primary.hold(&mut effects);
         assert!(effects.is_empty(), "{effects:?}");
     }
 }

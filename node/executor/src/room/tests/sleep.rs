@@ -38,7 +38,7 @@ fn compiled(guest: &Guest) -> Module {
 
 fn woken(module: &Module, sleeper: Sleeper, now_ms: u64) -> Room {
     let part = HostPart::decode(&sleeper.part.encode()).unwrap().resumed(0, now_ms);
-    let mut room = WokenRoom::new(module, sleeper.content, part, config(2))
+    let mut room = WokenRoom::new(module, sleeper.content, part, saved_config(2))
         .unwrap()
         .into_room();
     room.wake_up(now_ms, Duration::ZERO, &mut Vec::new());
@@ -86,7 +86,7 @@ fn visit(room: &mut Room, now_ms: u64, number: u64, timer: u8) {
 /// Runs one seed. Returns how often the room slept as a saved state, and how often as a memory snapshot.
 fn play(module: &Module, seed: u64) -> [u32; 2] {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
-    let (mut room, mut now_ms, mut sleeps) = (room_of(module), 0, [0, 0]);
+    let (mut room, mut now_ms, mut sleeps) = (saved_room_of(module), 0, [0, 0]);
     let (mut timers, mut rung, mut left_ms) = (BTreeMap::<u8, u64>::new(), Vec::new(), None);
     room.hold(0, &mut Vec::new());
     for number in 1..=12 {
@@ -96,7 +96,8 @@ fn play(module: &Module, seed: u64) -> [u32; 2] {
             now_ms = room.next_wake_ms().unwrap().clamp(now_ms, visit_ms);
             room.wake(now_ms, || true, &mut out);
             room.hold(now_ms, &mut out);
-            room.saved(true);
+            room.take_write(now_ms, Writing::All, &|_| Duration::ZERO);
+            room.written(now_ms, Some(&[]));
             assert!(failures(&out).is_empty(), "seed {seed}");
             timers.retain(|id, due_ms| {
                 assert!(*due_ms >= now_ms, "seed {seed}: timer {id} was slept through");
@@ -128,11 +129,7 @@ fn play(module: &Module, seed: u64) -> [u32; 2] {
         room.hold(now_ms, &mut Vec::new());
         timers.insert(timer, now_ms + u64::from(timer) * STEP_MS);
         left_ms = Some(now_ms);
-        assert_eq!(
-            room.call_save(now_ms, &mut Vec::new()).state.unwrap(),
-            rung,
-            "seed {seed}"
-        );
+        assert_eq!(room.call_save(now_ms, &mut Vec::new()).unwrap(), rung, "seed {seed}");
     }
     sleeps
 }
@@ -155,7 +152,7 @@ fn an_order_waits_for_a_join_at_the_password_and_not_for_one_that_was_refused() 
     for (password, awake) in [(Some("hash".into()), Some(Awake::Requests)), (None, None)] {
         let mut start = StartRecord::new(MatchId::from_u128(7), &module, 1, 0);
         start.is_locked = true;
-        let mut room = room_with(&module, start);
+        let mut room = opened(&module, start, saved_config(1));
         room.config.password = password;
         say(&mut room, 2_000, "a", UpBody::Join(Box::new(join_request("a", 1))));
         assert_eq!(room.fall_asleep(2_000, ordered, &mut Vec::new()).err(), awake);
@@ -166,7 +163,7 @@ fn an_order_waits_for_a_join_at_the_password_and_not_for_one_that_was_refused() 
 fn a_new_match_waits_for_its_creator_from_the_end_of_its_start() {
     let guest = tape("1.0.0").extra("start-timer", "9").on("timer", "");
     let module = compiled(&guest.on("start", "(call $set_timer (i32.const 9) (i32.const 3000)) (call $ok)"));
-    let mut room = room_of(&module);
+    let mut room = saved_room_of(&module);
     room.drowsiness.after_ms = Some(SLEEP_AFTER_MS);
     room.hold(0, &mut Vec::new());
     let mut refusal_at = |now_ms| {
@@ -197,7 +194,7 @@ fn a_room_says_what_keeps_it_awake() {
     );
     assert_eq!(unsaved.why_awake(0), Some(Awake::NotStored));
 
-    let mut room = room_of(&module);
+    let mut room = saved_room_of(&module);
     assert_eq!(
         refusal(&mut room, ordered),
         Some(Awake::Requests),
@@ -214,4 +211,26 @@ fn a_room_says_what_keeps_it_awake() {
     );
     input(&mut room, "a", seat, 1, None, b".");
     assert_eq!(refusal(&mut room, ordered), Some(Awake::Requests));
+}
+
+#[test]
+fn a_failing_timer_is_retried_ten_times_however_often_the_room_sleeps() {
+    let module = compiled(&guest().on("timer", "unreachable"));
+    let (mut room, mut now_ms, mut failed, mut sleeps) = (saved_room_of(&module), 0, 0, 0);
+    visit(&mut room, 0, 1, 1);
+    while now_ms < 3_600_000 {
+        let mut out = Vec::new();
+        now_ms = room.next_wake_ms().unwrap().max(now_ms);
+        room.wake(now_ms, || true, &mut out);
+        room.hold(now_ms, &mut out);
+        room.take_write(now_ms, Writing::All, &|_| Duration::ZERO);
+        room.written(now_ms, Some(&[]));
+        failed += failures(&out).len();
+        if let Ok(sleeper) = room.fall_asleep(now_ms, Bedtime::default(), &mut out) {
+            let Some(wakes_in_ms) = sleeper.wakes_in_ms else { break };
+            (now_ms, sleeps) = (now_ms + wakes_in_ms, sleeps + 1);
+            room = woken(&module, sleeper, now_ms);
+        }
+    }
+    assert!(failed == 1 + 10 && sleeps > 2, "{failed} tries and {sleeps} sleeps");
 }

@@ -20,15 +20,15 @@ use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Entry, Event};
 use rookery_runtime::matches::machine::Match;
-use rookery_runtime::matches::part::{HostPart, StartRecord, seed_of};
+use rookery_runtime::matches::part::{StartRecord, seed_of};
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_script::{ENGINE, Project};
 
 use self::store::Store;
-use super::{config, join_request, life, player, terms};
-use crate::room::{Absence, Kin, LogWrite, Rebuilt, Resumption, Room, RoomConfig, RoomEffect};
-use crate::saver::zones::encode;
+use super::{join_request, life, player, saved_config, terms};
+use crate::room::{Absence, Kin, LogWrite, Rebuilt, Room, RoomConfig, RoomEffect, Writing};
+use crate::saver::pieces::{decode, encode};
 
 const NAMES: [&str; 3] = ["w/a", "w/b", "w/c"];
 const PLAYERS: u64 = 8;
@@ -92,7 +92,6 @@ struct Device {
 
 struct World {
     rng: Xoshiro256PlusPlus,
-    is_consistent: bool,
     /// How many of 10,000 steps are followed by a crash.
     crashes: u64,
     now_ms: u64,
@@ -109,10 +108,9 @@ struct World {
 }
 
 impl World {
-    fn new(seed: u64, is_consistent: bool) -> Self {
+    fn new(seed: u64) -> Self {
         let mut world = Self {
             rng: Xoshiro256PlusPlus::seed_from_u64(seed),
-            is_consistent,
             crashes: 0,
             now_ms: 0,
             zones: Vec::new(),
@@ -158,7 +156,7 @@ impl World {
         let (modules, world) = (Vec::new(), Some("w".into()));
         RoomConfig {
             kin: Kin { modules, world },
-            ..config(self.zones[at].epoch)
+            ..saved_config(self.zones[at].epoch)
         }
     }
 
@@ -166,24 +164,13 @@ impl World {
     fn restore(&mut self, at: usize) {
         let (Zone { id, incarnation, .. }, mut out) = (&self.zones[at], Vec::new());
         let room = if let Some(journal) = self.store.journals.get(id) {
-            let snapshot: Snapshot = peer::decode(&journal[&0].bytes).unwrap();
-            let changes = Vec::from_iter(
-                journal
-                    .values()
-                    .skip(1)
-                    .map(|piece| peer::decode::<Changes>(&piece.bytes).unwrap()),
-            );
-            let rebuilt = rebuild(&snapshot, &changes).restored(*incarnation, 0);
+            let (snapshot, changes) = decode(&Vec::from_iter(journal.values().cloned())).unwrap();
+            let rebuilt = rebuild(&snapshot, &changes).restored(*incarnation, 0, 0);
             Room::rebuilt(rebuilt.part().now_ms(), rebuilt, self.config(at), &mut out)
-        } else if let Some(saved) = self.store.saves.get(id) {
-            let part = HostPart::decode(&saved.part).unwrap().resumed(*incarnation, 0);
-            let mut room = Room::new(Match::restore(land(), part).unwrap(), self.config(at));
-            (room.load(0, Resumption::Restored, "1".into(), saved.state.clone(), &mut out)).unwrap();
-            room
         } else {
             let mut start = StartRecord::new(*id, land(), seed_of(self.zones[at].epoch, *incarnation), 0);
             (start.name, start.incarnation) = (Some(NAMES[at].into()), *incarnation);
-            (start.is_consistent, start.limits.call_cpu_us) = (self.is_consistent, 5_000_000);
+            (start.is_consistent, start.limits.call_cpu_us) = (true, 5_000_000);
             let mut room = Room::new(Match::create(land(), start).unwrap(), self.config(at));
             room.start(0, &mut out).unwrap();
             room
@@ -225,16 +212,17 @@ impl World {
 
     /// Runs one step of a zone's room, as the executor thread does.
     fn step(&mut self, at: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>)) {
-        let Zone {
-            id, room, behind_ms, ..
-        } = &mut self.zones[at];
-        let (Some(room), id, now_ms, mut out) = (room, *id, self.now_ms - *behind_ms, Vec::new()) else {
+        let Zone { room, behind_ms, .. } = &mut self.zones[at];
+        let (Some(room), now_ms, mut out) = (room, self.now_ms - *behind_ms, Vec::new()) else {
             return;
         };
         room.finish_busy(now_ms, &mut out);
         step(room, now_ms, &mut out);
         room.hold(now_ms, &mut out);
-        out.extend(room.take_write(now_ms).map(RoomEffect::WriteLog));
+        out.extend(
+            room.take_write(now_ms, Writing::All, &|_| Duration::ZERO)
+                .map(RoomEffect::WriteLog),
+        );
         room.flush(|_, _| true);
         for effect in room
             .game()
@@ -259,10 +247,6 @@ impl World {
                 RoomEffect::WriteLog(write) => self.send(at, Word::Write(write)),
                 RoomEffect::Perform { id, effect } => self.zones[at].requests.push_back(Word::Perform(id, effect)),
                 RoomEffect::Over(_) => self.zones[at].requests.push_back(Word::End),
-                RoomEffect::Save(saved) => {
-                    self.store.saves.insert(id, *saved);
-                    self.zones[at].room.as_mut().unwrap().saved(true);
-                }
                 RoomEffect::Failure(_) => self.count("traps"),
                 RoomEffect::GiveUp => panic!("a call could not be undone"),
                 _ => {}
@@ -362,7 +346,7 @@ impl World {
     }
 
     fn check_seats(&self) {
-        for who in (1..=PLAYERS).filter(|_| self.is_consistent) {
+        for who in 1..=PLAYERS {
             let rooms = self.zones.iter().filter_map(|zone| zone.room.as_ref());
             let seats =
                 rooms.filter(|room| room.match_end().is_none() && room.game().part().seat_of(player(who)).is_some());
@@ -417,7 +401,7 @@ impl World {
         }
     }
 
-    fn act(&mut self, may_break: bool) {
+    fn act(&mut self) {
         let (who, target) = (1 + self.below(PLAYERS), self.below(3) as usize);
         let seat_in = |zone: &Zone| {
             zone.room
@@ -445,7 +429,7 @@ impl World {
             "drop", "take", "take", "post", "buy", "go", "go", "go", "leave", "break",
         ][self.below(10) as usize];
         let event = match what {
-            "break" if !may_break || self.below(4) > 0 => return,
+            "break" if self.below(4) > 0 => return,
             "leave" => Event::Leave {
                 seat,
                 reason: LeaveReason::Left,
@@ -474,14 +458,12 @@ impl World {
         for _ in 0..for_ms / STEP_MS {
             self.pass();
             self.enter();
-            self.act(self.is_consistent);
+            self.act();
             let at = self.below(3) as usize;
             match self.below(400) {
                 0 => (0..NAMES.len()).for_each(|at| self.crash(at)),
                 1..=3 => self.take_over(at),
-                4 if self.is_consistent => {
-                    self.step(at, |room, now_ms, out| room.end(now_ms, EndReason::Operator, out))
-                }
+                4 => self.step(at, |room, now_ms, out| room.end(now_ms, EndReason::Operator, out)),
                 _ => {}
             }
         }
@@ -549,10 +531,10 @@ fn seeds(count: u64) -> impl Iterator<Item = u64> {
 }
 
 #[test]
-fn in_a_consistent_world_each_thing_exists_once_whatever_crashes() {
+fn in_a_world_each_thing_exists_once_whatever_crashes() {
     let mut all = BTreeMap::new();
     for seed in seeds(scaled(15, 1_000)) {
-        let mut world = World::new(seed, true);
+        let mut world = World::new(seed);
         world.play(20_000);
         let mut wrong = world.count_things();
         wrong.retain(|thing, count| *count > 1 || *count == 0 && !world.last_parcels.contains(thing));
@@ -566,19 +548,9 @@ fn in_a_consistent_world_each_thing_exists_once_whatever_crashes() {
 }
 
 #[test]
-fn in_an_ordinary_world_crashes_double_things() {
-    let is_doubled = |seed| {
-        let mut world = World::new(seed, false);
-        world.play(20_000);
-        world.count_things().values().any(|count| *count > 1)
-    };
-    assert!(seeds(10).any(is_doubled));
-}
-
-#[test]
 fn steady_mail_does_not_put_off_the_resending_of_what_was_lost() {
     for seed in seeds(scaled(3, 40)) {
-        let (mut world, mut seen) = (World::new(seed, seed % 2 == 0), BTreeMap::new());
+        let (mut world, mut seen) = (World::new(seed), BTreeMap::new());
         for pass in 0..1_500 {
             world.pass();
             for at in 0..NAMES.len() {

@@ -225,7 +225,7 @@ impl Places {
             || self.gone.values().any(|gone| gone.is_urgent) && self.free(part).any(|(_, gone)| gone.is_urgent)
     }
 
-    pub(super) fn is_settled(&self, part: &HostPart) -> bool {
+    pub(in crate::room) fn is_settled(&self, part: &HostPart) -> bool {
         self.claims.is_empty() && self.contested.is_empty() && self.answered.is_empty() && !self.has_changes(part)
     }
 
@@ -325,8 +325,7 @@ impl Places {
     }
 }
 
-/// Whether a seat with this role needs the row that assigns its player to this zone. In a world that is not consistent, spectators need
-/// none, so a player may watch other zones.
+/// Whether a seat with this role needs the row that assigns its player to this zone. Spectators whom an earlier release has seated may have none.
 fn has_place(part: &HostPart, role: Role) -> bool {
     role == Role::Player || part.is_consistent()
 }

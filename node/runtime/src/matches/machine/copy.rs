@@ -8,6 +8,7 @@ use rookery_state::Replica;
 
 use super::{Applied, Diverged, Divergence, Failure, Match};
 use crate::matches::event::Event;
+use crate::matches::history::History;
 use crate::matches::journal::{Journal, Recorded};
 use crate::matches::part::HostPart;
 use crate::wasm::{Image, Module};
@@ -40,10 +41,32 @@ impl Match {
     /// Starts buffering all event records for the database, discarding any buffered before. An upgrade ends the buffering.
     pub fn begin_storing(&mut self) {
         self.unstored = Some(Box::new(Journal::after(self.part().event_no(), self.part().now_ms())));
+        self.unstored_base = None;
+    }
+
+    /// Starts buffering for the database from the guest's instantiation on, if the history still reaches back to that. The database then
+    /// needs no image: a restore repeats the `start`, `load` or upgrade.
+    pub fn begin_storing_from_instance(&mut self) {
+        if let Some(history) = self.history.as_ref().ok().filter(|history| history.image().is_none()) {
+            self.unstored = Some(Box::new(history.journal().clone()));
+            self.unstored_base = Some(Box::new(history.part().clone()));
+        }
     }
 
     pub fn end_storing(&mut self) {
-        self.unstored = None;
+        (self.unstored, self.unstored_base) = (None, None);
+    }
+
+    /// The `HostPart` of the fresh instance that the buffered records continue, if the database lacks that too.
+    pub fn unstored_base(&self) -> Option<&HostPart> {
+        self.unstored_base.as_deref()
+    }
+
+    /// Takes [`Match::unstored_base`] and the records since.
+    pub fn take_unstored_history(&mut self) -> Option<History> {
+        let history = History::of_instance(*self.unstored_base.take()?, *self.unstored.take()?);
+        self.begin_storing();
+        Some(history)
     }
 
     /// The records that have not been taken for the database yet.
@@ -56,9 +79,11 @@ impl Match {
         Some(take(self.unstored.as_mut()?, &self.instance.state().part))
     }
 
-    /// Turns a copy that may lack the original's last events into a new incarnation, unless the match is over and has no more outputs.
-    pub fn reincarnate(&mut self, incarnation: u32, unix_now_ms: u64) {
+    /// Turns a copy that may lack the original's last events into a new incarnation, unless the match is over and has no more outputs. The
+    /// original is known to have run until the Unix time `ran_until_ms`.
+    pub fn reincarnate(&mut self, incarnation: u32, ran_until_ms: u64, unix_now_ms: u64) {
         if self.is_running() {
+            self.host().part.ran_until(ran_until_ms);
             self.host().part = self.part().clone().resumed(incarnation, unix_now_ms);
             self.keep_history();
             self.renew_base();

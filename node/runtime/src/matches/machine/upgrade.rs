@@ -21,8 +21,8 @@ pub enum NotUpgraded {
     Over,
     #[error("the match runs {ours}, and this is a version of {theirs}")]
     OtherModule { ours: String, theirs: String },
-    /// The new version changes the named property, which must stay the same. Clients learnt the codec when they joined, and the match's row
-    /// in the database states its durability.
+    /// The new version changes the named property, which must stay the same. Clients learnt the codec when they joined, and a backup needs
+    /// images.
     #[error("the new version says another {0}: that is for new matches only")]
     OtherPromise(&'static str),
     #[error("the new version does not go on from what this one saved: {0}")]
@@ -93,10 +93,7 @@ impl Match {
         if start.codec != manifest.codec {
             return Err(NotUpgraded::OtherPromise("codec"));
         }
-        if start.durability != manifest.durability {
-            return Err(NotUpgraded::OtherPromise("durability"));
-        }
-        if (self.uncopied.is_some() || start.is_consistent) && module.captures().is_err() {
+        if (self.uncopied.is_some() || start.is_consistent && self.history.is_ok()) && module.captures().is_err() {
             return Err(NotUpgraded::OtherPromise("image"));
         }
         Ok(())

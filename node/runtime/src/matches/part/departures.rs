@@ -83,7 +83,7 @@ impl HostPart {
         self.start.name.as_ref().is_some_and(|name| name.contains('/'))
     }
 
-    /// Whether the match is a zone of a consistent world, which is restored together with that world.
+    /// See [`StartRecord::is_consistent`](super::StartRecord::is_consistent).
     pub fn is_consistent(&self) -> bool {
         self.start.is_consistent
     }
@@ -108,7 +108,12 @@ impl HostPart {
 
     /// Whether the match is a consistent zone that has ended. Its seats hold nobody, since each has had its `leave`.
     pub fn have_all_left(&self) -> bool {
-        self.is_consistent() && self.is_finishing() && !self.has_open_departures() && !self.has_open_transfers()
+        self.is_consistent() && self.is_done()
+    }
+
+    /// Whether the match has been told to end, and waits for nothing.
+    pub fn is_done(&self) -> bool {
+        self.is_finishing() && !self.has_open_departures() && !self.has_open_transfers()
     }
 
     /// Removes and returns the player whose `leave` is continued by the answer to this request.

@@ -28,6 +28,9 @@ pub struct Nap {
     /// try the new version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<LastUpgrade>,
+    /// The ids of the timers whose last calls have failed, each with the number of failures in a row.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failing: Vec<(u32, u32)>,
 }
 
 /// What a call of `save` has reported about the match's timers, by cancelling and setting them. Neither action takes effect.

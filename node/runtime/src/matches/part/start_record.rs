@@ -10,7 +10,7 @@ use crate::wasm::limits::Limits;
 use crate::wasm::manifest::{Durability, Manifest};
 
 /// What a match is started with. It is constant, except for the fields that come from the module's manifest: an upgrade
-/// replaces them by those of the new version.
+/// replaces them by those of the new version, but for the durability.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct StartRecord {
     pub match_id: MatchId,
@@ -40,7 +40,8 @@ pub struct StartRecord {
     /// Whether the match has a password. Its hash is only in the match's database row, so no backup copy or recording has it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_locked: bool,
-    /// Whether the match is a zone of a consistent world. A running zone becomes one through `Event::Amend`, and then stays one.
+    /// Whether the match is a zone that holds each player until their `leave` has succeeded. Every zone is, but one that an earlier release
+    /// has started may become so only through `Event::Amend`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_consistent: bool,
 }

@@ -155,6 +155,7 @@ impl Triplets {
             if let Origin::Start(start) = &mut new.origin {
                 start.name = Some(format!("w/dungeon-{number}"));
             }
+            new.config.save_every_ms = Some(60_000);
             Command::Create { new, reply }
         });
         assert!(created.await.iter().all(Result::is_ok));
@@ -215,8 +216,9 @@ impl Triplets {
         let rules = WorldRules::new(&Default::default(), settings);
         self.push([Command::Every(EachMatch::Worlds(Arc::new(rules)))]);
         self.tell(|_| RoomCommand::Mail(MailCommand::Resend));
-        let (epoch, written) = (1, true);
-        self.order(|| ControlCommand::Saved { epoch, written });
+        self.push([Command::Every(EachMatch::Erase(PlayerId::from_u128(9)))]);
+        let epoch = 1;
+        self.order(|| ControlCommand::LogWritten { epoch, lost: None });
         self.order(|| ControlCommand::Stay { why: data() });
         self.order(|| {
             let (inputs, is_expired) = (Vec::new(), false);

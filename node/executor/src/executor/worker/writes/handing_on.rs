@@ -21,31 +21,38 @@ impl Worker {
         }
         if !owned.writes.has_effects()
             && let Some(ending) = &mut owned.writes.ending
-            && !ending.is_saving
             && owned.frozen.is_none()
             && let Some(match_end) = ending.end.take()
         {
             let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
             let commits = std::mem::take(&mut ending.commits).into_values().collect();
-            self.callbacks
-                .match_over(match_id, epoch, match_end, ending.save.take(), commits);
+            let save = ending.save.take().map(|saved| saved.into_save(match_id, epoch));
+            self.callbacks.match_over(match_id, epoch, match_end, save, commits);
         }
     }
 
-    /// Starts a zone's next database write if one is due. One write covers all events of a worker's loop iteration.
-    pub(in crate::executor::worker) fn write_zone_log(&mut self, slot: usize) {
-        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+    /// Starts a match's next database write if one is due. One write covers all events of a worker's loop iteration.
+    pub(in crate::executor::worker) fn write_log(&mut self, slot: usize) {
+        // The row of a frozen match may not name the version that it runs yet.
+        let Some(owned) = self.rooms[slot]
+            .as_mut()
+            .filter(|owned| owned.is_saved() && owned.frozen.is_none())
+        else {
             return;
         };
-        let now_ms = owned.match_ms(self.clock.as_micros() as u64);
-        if let Some(write) = owned.room.take_write(now_ms) {
+        let (now_ms, writing) = (
+            owned.match_ms(self.clock.as_micros() as u64),
+            owned.writing(&self.fence),
+        );
+        owned.room.set_backup(owned.backup().is_some());
+        if let Some(write) = (owned.room).take_write(now_ms, writing, &|bytes| self.callbacks.image_turn(bytes)) {
             let mut effects = vec![RoomEffect::WriteLog(write)];
             owned.hold(now_ms, &mut effects);
             self.perform(slot, &mut effects);
         }
     }
 
-    /// Handles the database's answer to a zone's write under `epoch`, and sends the output that was waiting for it.
+    /// Handles the database's answer to a match's write under `epoch`, and sends the output that was waiting for it.
     pub(in crate::executor::worker) fn log_written(&mut self, slot: usize, epoch: u64, lost: Option<&[PlayerId]>) {
         let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.first_epoch <= epoch) else {
             return;

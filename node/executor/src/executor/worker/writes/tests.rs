@@ -30,7 +30,13 @@ struct Thread {
 
 impl Thread {
     /// Creates a worker whose match runs under the node's lease and has requested its effect. Also returns the effect's id.
-    fn new(save_every_ms: Option<u64>) -> (Self, EffectId) {
+    fn new() -> (Self, EffectId) {
+        let mut thread = Self::joined(None);
+        let (_, effect) = thread.performed()[0];
+        (thread, effect)
+    }
+
+    fn joined(save_every_ms: Option<u64>) -> Self {
         let guest = Guest::new("clerk")
             .on("join", "(call $claim (i32.const 1) @'desk') (call $ok)")
             .on(
@@ -52,15 +58,13 @@ impl Thread {
         worker.shard.push_always(Command::Create { new, reply });
         executor.open(id);
         assert!(executor.up(life(), join(1)));
-        let mut thread = Self {
+        Self {
             id,
             executor,
             worker,
             recorder,
             fence,
-        };
-        let (_, effect) = thread.performed()[0];
-        (thread, effect)
+        }
     }
 
     /// Runs the thread, and returns the effects that it has handed on since the last call, with their epochs.
@@ -89,7 +93,7 @@ impl Thread {
 
 #[test]
 fn the_end_waits_for_the_effects_and_the_match_is_ending_until_it_is_written() {
-    let (mut thread, effect) = Thread::new(None);
+    let (mut thread, effect) = Thread::new();
     thread.end();
     assert_eq!(thread.ends(), []);
     assert!(thread.executor.leased().is_empty());
@@ -102,7 +106,7 @@ fn the_end_waits_for_the_effects_and_the_match_is_ending_until_it_is_written() {
 
 #[test]
 fn the_end_does_not_pass_effects_that_wait_for_the_lease() {
-    let (mut thread, effect) = Thread::new(None);
+    let (mut thread, effect) = Thread::new();
     thread.fence.open_until(1);
     thread
         .executor
@@ -118,21 +122,16 @@ fn the_end_does_not_pass_effects_that_wait_for_the_lease() {
 }
 
 #[test]
-fn a_last_state_that_was_not_written_goes_with_the_end() {
-    for written in [false, true] {
-        let (mut thread, effect) = Thread::new(Some(60_000));
-        thread.executor.saved(thread.id, 1, true);
-        thread.answer(1, effect);
-        thread.end();
-        assert_eq!(thread.ends(), []);
-        thread.executor.saved(thread.id, 1, written);
-        assert_eq!(thread.ends(), [(1, !written)]);
-    }
+fn an_effect_is_handed_on_once_the_database_has_its_event() {
+    let mut thread = Thread::joined(Some(60_000));
+    assert_eq!((thread.performed(), thread.recorder.writes.lock().len()), (vec![], 1));
+    thread.executor.log_written(thread.id, 1, Some(Vec::new()));
+    assert_eq!(thread.performed().len(), 1);
 }
 
 #[test]
 fn effects_are_repeated_under_the_epoch_that_a_failed_move_leaves() {
-    let (mut thread, effect) = Thread::new(None);
+    let (mut thread, effect) = Thread::new();
     let reply = oneshot::channel().0;
     thread.executor.control(thread.id, ControlCommand::Freeze { reply });
     thread.executor.fenced(thread.id, 1);
@@ -148,7 +147,7 @@ fn effects_are_repeated_under_the_epoch_that_a_failed_move_leaves() {
 
 #[test]
 fn a_match_whose_effects_are_fenced_is_dropped_without_an_end() {
-    let (mut thread, _) = Thread::new(None);
+    let (mut thread, _) = Thread::new();
     thread.end();
     thread.executor.fenced(thread.id, 1);
     assert_eq!(thread.ends(), []);

@@ -6,17 +6,14 @@ use bytes::Bytes;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::Entry;
-use rookery_store::{JournalPiece, Title, ZoneWrite};
+use rookery_store::{JournalPiece, MatchWrite, Title};
 use serde_json::Value;
-
-use crate::room::SavedState;
 
 #[derive(Default)]
 pub(super) struct Store {
     /// The current epoch of each live zone.
     pub(super) epochs: BTreeMap<MatchId, u64>,
     pub(super) journals: BTreeMap<MatchId, BTreeMap<u64, JournalPiece>>,
-    pub(super) saves: BTreeMap<MatchId, SavedState>,
     pub(super) receipts: BTreeMap<MatchId, Bytes>,
     pub(super) places: BTreeMap<PlayerId, (Option<MatchId>, u64)>,
     pub(super) bags: BTreeMap<PlayerId, Bytes>,
@@ -34,7 +31,7 @@ impl Store {
             .then_some(version)
     }
 
-    pub(super) fn write(&mut self, write: ZoneWrite) -> Option<Vec<PlayerId>> {
+    pub(super) fn write(&mut self, write: MatchWrite) -> Option<Vec<PlayerId>> {
         self.epochs.get(&write.id).filter(|epoch| **epoch == write.epoch)?;
         let (own, mut lost) = (Some(write.id), Vec::new());
         if let Some(piece) = write.piece {

@@ -159,10 +159,9 @@ fn only_a_version_of_the_same_module_that_promises_the_same_takes_over() {
     );
     let mut stored = second();
     stored.durability = 2;
-    check(
-        stored,
-        "the new version says another durability: that is for new matches only",
-    );
+    let mut stage = Stage::started(&first());
+    upgrade(&mut stage, &stored).unwrap();
+    assert_eq!(stage.game.part().start().durability, crate::wasm::Durability::Memory);
 }
 
 #[test]
