@@ -6,7 +6,7 @@ import { openCluster } from "../realm/stage.mjs";
 import { openDatabase } from "./databases.mjs";
 import { Desk, probe } from "./desk.mjs";
 import { Director } from "./director.mjs";
-import { NAME, Project } from "./game.mjs";
+import { Project } from "./game.mjs";
 import { closingScenes, drawScenes } from "./plan.mjs";
 import { Player } from "./player.mjs";
 import { Prometheus } from "./prometheus.mjs";

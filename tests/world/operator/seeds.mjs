@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { loadClient } from "../../launch/client.mjs";
 import { faultLines, machine, table, verdict } from "../../launch/report.mjs";
 import { SETUPS } from "../realm/stage.mjs";
-import { command } from "../rig/games.mjs";
 import { readOptions } from "../rig/options.mjs";
 import { Site, say } from "../rig/site.mjs";
 import { cases, judge, needs } from "./judge.mjs";
