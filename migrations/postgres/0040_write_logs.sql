@@ -6,7 +6,7 @@ alter table matches add column is_logged bigint not null default 0;
 -- The node process that wrote the piece, as in `saves`.
 alter table journals add column life text;
 
--- A node of 0.5.0 reads journals only for zones. It would start such a match anew, or mark it as lost.
+-- A node of 0.5.0 reads journals only for zones. It would start any other such match anew, or mark it as lost.
 create function keep_log_known() returns trigger language plpgsql as $$
 begin
     if new.status = 'lost'
@@ -18,6 +18,6 @@ begin
 end $$;
 
 create trigger log_stays_known before update of owner, backup, status on matches for each row
-    when (old.is_logged = 1 and (new.status = 'lost'
+    when (old.is_logged = 1 and old.kind = 'match' and (new.status = 'lost'
         or (new.owner, new.owner_generation, new.backup) is distinct from (old.owner, old.owner_generation, old.backup)))
     execute function keep_log_known();

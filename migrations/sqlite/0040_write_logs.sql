@@ -6,9 +6,9 @@ alter table matches add column is_logged integer not null default 0;
 -- The node process that wrote the piece, as in `saves`.
 alter table journals add column life text;
 
--- A node of 0.5.0 reads journals only for zones. It would start such a match anew, or mark it as lost.
+-- A node of 0.5.0 reads journals only for zones. It would start any other such match anew, or mark it as lost.
 create trigger log_stays_known before update of owner, backup, status on matches
-    when old.is_logged = 1 and (new.status = 'lost'
+    when old.is_logged = 1 and old.kind = 'match' and (new.status = 'lost'
         or (new.owner, new.owner_generation, new.backup) is not (old.owner, old.owner_generation, old.backup)
             and exists (select 1 from nodes n where substr(n.version, 1, 4) = '0.5.'
                             and (n.name = new.owner and n.generation = new.owner_generation

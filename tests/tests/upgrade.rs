@@ -25,7 +25,6 @@ mod upgrade {
     mod recordings;
     mod released;
     mod rolling;
-    mod rolling_back;
     mod scripts;
     mod secrets;
     mod sign_ins;

@@ -448,14 +448,17 @@ impl Matches {
             .or_else(|| self.place_among(is_able))
     }
 
-    /// Whether a node can continue this match. One of the previous release cannot restore it from its write log.
+    /// Whether a node can continue this match. One of the previous release restores only zones from their write logs.
     pub(super) fn may_own(&self, node: &NodeName, row: &MatchRow) -> bool {
         let is_older = |name| {
             self.member
                 .find(name)
                 .is_some_and(|member| Release::of(&member) < Release::CURRENT)
         };
-        !row.is_replicated() || !is_older(node) || !row.is_logged && is_older(&row.configuration.owner.name)
+        row.kind == MatchKind::Zone
+            || !row.is_replicated()
+            || !is_older(node)
+            || !row.is_logged && is_older(&row.configuration.owner.name)
     }
 
     fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {

@@ -56,7 +56,7 @@ const FENCE: Sql = Sql {
                where m.epoch = (r.v ->> 1)::bigint and m.ended_at is null",
 };
 
-pub(super) const MARK_LOGGED: Sql = in_list!("update matches set is_logged = 1 where id", "and is_logged = 0");
+const MARK_LOGGED: Sql = in_list!("update matches set is_logged = 1 where id", "and is_logged = 0");
 
 /// Appends pieces to journals, with each match's row locked. Each input row is `[match, epoch, after, last, offset of its bytes in $2,
 /// their length]`. A late repeat of a match's first piece leaves a newer base alone.

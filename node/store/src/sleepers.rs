@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::images::{self, ImageSave};
-use super::journals::{DROP_IMAGES, DROP_JOURNALS, MARK_LOGGED};
+use super::journals::{DROP_IMAGES, DROP_JOURNALS};
 use super::matches::row::{PARKED_GENERATION, SLEEPING_OWNER};
 use super::matches::{Configuration, MatchRow, columns, match_row};
 use super::personal::marks::in_list;
@@ -113,6 +113,10 @@ const LEAVE_QUICK_PLAY: Sql = in_list!(
     "update matches set quick_key = null where id",
     "and quick_key || '' is not null"
 );
+
+/// A node of 0.5.0 can wake and restore a sleeper, unless it is `replicated`.
+const MARK_LOGGED: Sql =
+    in_list!("update matches set is_logged = case durability when 'replicated' then 1 else 0 end where id");
 
 const DROP_SAVES: Sql = in_list!("delete from saves where match_id");
 

@@ -40,7 +40,7 @@ async fn place(cluster: &TestCluster, player: &Client, module: &str, index: usiz
 /// Which nodes act as backups of matches.
 #[derive(Clone, Copy)]
 enum Backups {
-    /// Both nodes are backups: a match moves as a replica, and the node that it left becomes its backup.
+    /// Both nodes take copies, so a zone moves as one. Only this version keeps a backup.
     Both,
     /// The released node is no backup: a match moves by its saved state, and has no backup.
     Ours,
@@ -51,12 +51,10 @@ enum Backups {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn presence_shows_no_private_match_between_this_version_and_the_released_one() {
-    let cluster = both(&Released::find(), TestCluster::builder(2), &["ledger"]).await;
+    let cluster = both(&Released::find(), TestCluster::builder(2), &["echo"]).await;
     // Returns the match that the watcher is shown after the player has joined one on this node.
     let shown = async |player: &Client, watcher: &Client, private: bool, owner: usize| {
-        let made = player
-            .create_with(json!({"module": "ledger", "private": private}))
-            .await;
+        let made = player.create_with(json!({"module": "echo", "private": private})).await;
         let made = made.unwrap();
         move_to(&cluster, &made, owner).await;
         player.join(&made).await.unwrap();
@@ -95,7 +93,7 @@ async fn presence_shows_no_private_match_between_this_version_and_the_released_o
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_match_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
+async fn a_zone_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
     move_between_versions("ledger", Backups::Both).await;
 }
 
@@ -107,33 +105,46 @@ async fn a_script_moves_to_the_other_version_and_back_and_its_players_miss_nothi
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_match_moves_by_its_saved_state_to_and_from_a_released_node_without_backups() {
+async fn a_saved_match_moves_by_its_state_only_from_a_released_node_without_backups() {
     move_between_versions("ledger", Backups::Ours).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_match_gives_up_its_backup_on_a_released_node_without_backups_and_has_one_again_on_this_version() {
+async fn a_match_that_comes_from_a_released_node_without_backups_gets_one_on_this_version() {
     move_between_versions("ledger", Backups::OursAndAThird).await;
 }
 
 async fn move_between_versions(module: &str, backups: Backups) {
     const INPUTS: u64 = 25;
     // In two rounds from each first owner, each version is asked for a move in each direction.
-    let rounds: u64 = if full_scale() { 8 } else { 2 };
+    let is_zone = matches!(backups, Backups::Both);
+    let (firsts, rounds): (&[usize], u64) = match is_zone {
+        true => (&[THEN, NOW], if full_scale() { 8 } else { 2 }),
+        false => (&[THEN], 1),
+    };
     let released = Released::find();
     let builder = match backups {
-        Backups::Both => TestCluster::builder(2),
+        Backups::Both => {
+            (TestCluster::builder(2).set("worlds.bank.zones.0", module)).set("worlds.bank.zones.1", module)
+        }
         Backups::Ours => TestCluster::builder(2).set_on(THEN, "node.without", "backups"),
         Backups::OursAndAThird => TestCluster::builder(3).set_on(THEN, "node.without", "backups"),
     };
     let cluster = both(&released, builder, &["counter", module]).await;
-    for first in [THEN, NOW] {
+    for &first in firsts {
         let players = [
             cluster.node(THEN).guest(Encoding::Json).await,
             cluster.node(NOW).guest(Encoding::MsgPack).await,
         ];
-        let game_match = place(&cluster, &players[first], module, first).await;
+        let game_match = if is_zone {
+            let zone = format!("bank/{first}");
+            let joined = until("the zone runs", async || players[0].join(&zone).await.ok()).await;
+            move_to(&cluster, &zone, first).await;
+            joined["match"].as_str().expect("an id").to_owned()
+        } else {
+            place(&cluster, &players[first], module, first).await
+        };
         let mut seats = Vec::new();
         for player in &players {
             seats.push(player.join(&game_match).await.unwrap()["seat"].clone());
@@ -160,7 +171,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
             let (moved, ()) = tokio::join!(moving, playing);
             assert_eq!(moved["owner"], to, "round {round}");
             let backup = match backups {
-                Backups::Both => Some(1 - cluster.index_of(to)),
+                Backups::Both => (cluster.index_of(to) == THEN).then_some(NOW),
                 Backups::Ours => None,
                 Backups::OursAndAThird => (cluster.index_of(to) == NOW).then_some(2),
             };
@@ -169,6 +180,14 @@ async fn move_between_versions(module: &str, backups: Backups) {
                 cluster.ops(NOW).match_view(&game_match).await["backup"].as_str() == backup
             })
             .await;
+        }
+        if !is_zone {
+            let (path, back) = (
+                format!("/v1/matches/{game_match}/move"),
+                json!({"to": cluster.node(THEN).name()}),
+            );
+            let (_, refused) = cluster.ops(NOW).post(&path, back).await;
+            assert!(refused.to_string().contains("previous release"), "{refused}");
         }
         for player in &players {
             let (mut heard, mut seq) = (0, 0);
@@ -316,24 +335,6 @@ async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
     }
 }
 
-/// Moves a match, and waits until the node that it left has received a complete replica from the new owner.
-async fn move_and_back_up(cluster: &TestCluster, game_match: &str, to: usize) {
-    let (path, body) = (
-        format!("/v1/matches/{game_match}/move"),
-        json!({"to": cluster.node(to).name()}),
-    );
-    eventually("the match moves", async || {
-        cluster.ops(to).post(&path, body.clone()).await.0 == 200
-    })
-    .await;
-    eventually("the other version is its backup", async || {
-        let ops = cluster.ops(to);
-        ops.match_view(game_match).await["backup"] == cluster.node(1 - to).name()
-            && ops.metric("rookery_matches_without_backup").await == Some(0.0)
-    })
-    .await;
-}
-
 /// The next output of a match, with no reset before it.
 async fn next_output(player: &Client) -> Value {
     let fits = |push: &Value| push["type"] == "match.data" || push["type"] == "match.reset";
@@ -342,48 +343,50 @@ async fn next_output(player: &Client) -> Value {
     push
 }
 
-/// The outputs from before the move reach the last owner only in two snapshots, one written by each version.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_replicated_match_continues_on_its_backup_of_the_other_version_with_its_recent_outputs() {
+async fn a_replicated_match_of_the_released_version_continues_on_its_backup_of_this_one_with_its_recent_outputs() {
     const INPUTS: u64 = 20;
     let released = Released::find();
-    for (dies, stays) in [(THEN, NOW), (NOW, THEN)] {
-        // The third node confirms the death.
-        let builder = TestCluster::builder(3).program_on(THEN, &released.program());
-        let mut cluster = builder.set_on(2, "node.without", "backups").start().await;
-        cluster.ops(THEN).publish(&released.component("mirror")).await;
-        let address = cluster.node(stays).client_address();
-        let account = Account::guest(address).await;
-        let ana = Client::open(address, Encoding::Json, &account).await;
-        let game_match = place(&cluster, &ana, "mirror", stays).await;
-        let joined = ana.join(&game_match).await.unwrap();
+    let (dies, stays) = (THEN, NOW);
+    // The third node confirms the death.
+    let builder = TestCluster::builder(3).program_on(THEN, &released.program());
+    let mut cluster = builder.set_on(2, "node.without", "backups").start().await;
+    cluster.ops(THEN).publish(&released.component("mirror")).await;
+    let address = cluster.node(stays).client_address();
+    let account = Account::guest(address).await;
+    let ana = Client::open(address, Encoding::Json, &account).await;
+    let game_match = place(&cluster, &ana, "mirror", dies).await;
+    let joined = ana.join(&game_match).await.unwrap();
 
-        let mut heard = Vec::new();
-        for n in 1..=3 * INPUTS {
-            if n == INPUTS + 1 {
-                move_and_back_up(&cluster, &game_match, dies).await;
-            } else if n == 2 * INPUTS + 1 {
-                cluster.node_mut(dies).kill();
-            }
-            // `mirror` answers with the number of inputs before this one.
-            ana.send(&game_match, n, json!("count")).await;
-            let output = next_output(&ana).await;
-            assert_eq!(output["data"], n - 1, "an input was lost or applied twice");
-            heard.push(output);
+    let mut heard = Vec::new();
+    for n in 1..=3 * INPUTS {
+        if n == INPUTS + 1 {
+            eventually("this version is its backup", async || {
+                cluster.ops(dies).metric("rookery_matches_without_backup").await == Some(0.0)
+                    && cluster.ops(dies).match_view(&game_match).await["backup"] == cluster.node(stays).name()
+            })
+            .await;
+        } else if n == 2 * INPUTS + 1 {
+            cluster.node_mut(dies).kill();
         }
-        let view = cluster.ops(stays).match_view(&game_match).await;
-        assert_eq!(view["owner"], cluster.node(stays).name());
+        // `mirror` answers with the number of inputs before this one.
+        ana.send(&game_match, n, json!("count")).await;
+        let output = next_output(&ana).await;
+        assert_eq!(output["data"], n - 1, "an input was lost or applied twice");
+        heard.push(output);
+    }
+    let view = cluster.ops(stays).match_view(&game_match).await;
+    assert_eq!(view["owner"], cluster.node(stays).name());
 
-        drop(ana);
-        let late = Client::open(address, Encoding::Json, &account).await;
-        let since = json!({"match": game_match, "since": joined["seq"]});
-        late.ask("match.join", since).await.unwrap();
-        for output in heard {
-            let mut comparison = Comparison::of_the_same(&[]);
-            comparison.compare("a recent output", &output, &next_output(&late).await);
-            comparison.assert_nothing_is_lost();
-        }
+    drop(ana);
+    let late = Client::open(address, Encoding::Json, &account).await;
+    let since = json!({"match": game_match, "since": joined["seq"]});
+    late.ask("match.join", since).await.unwrap();
+    for output in heard {
+        let mut comparison = Comparison::of_the_same(&[]);
+        comparison.compare("a recent output", &output, &next_output(&late).await);
+        comparison.assert_nothing_is_lost();
     }
 }
 

@@ -65,6 +65,7 @@ const OF_THE_MOMENT: &[&str] = &[
     "epoch",
     "state_hash",
     "usage",
+    "stored_bytes",
     "compiled",
     "matches",
     "message",

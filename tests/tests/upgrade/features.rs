@@ -1,23 +1,23 @@
 //! Passwords of rooms, audiences, marks and game releases work in both directions between the released version and this one.
 
-use rookery_tests::harness::placed::{move_to, output, pair};
+use rookery_tests::harness::placed::{move_to, output};
 use rookery_tests::harness::{Encoding, TestCluster, eventually};
 use serde_json::json;
 
-use super::released::Released;
+use super::released::{Released, beside};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn passwords_audiences_marks_and_releases_work_between_both_versions() {
     let released = Released::find();
     let cluster = TestCluster::builder(2).program_on(0, &released.program()).start().await;
-    cluster.ops(0).publish(&released.component("tally")).await;
+    let unsaved = beside("tally.ts").replace(r#"durability: "stored""#, r#"durability: "memory""#);
+    cluster.ops(0).publish(&released.build(&unsaved)).await;
     let guest = async |node: usize| cluster.node(node).guest(Encoding::Json).await;
     for (here, there) in [(0, 1), (1, 0)] {
         let room = json!({"module": "tally", "password": "right"});
         let id = guest(here).await.create_with(room).await.unwrap();
         move_to(&cluster, &id, here).await;
-        assert_eq!(pair(&cluster, here, &id).await, (here, there));
         let (ana, eve) = (guest(there).await, guest(there).await);
         let knowing = json!({"match": id, "password": "right"});
         ana.ask("match.join", knowing.clone()).await.unwrap();

@@ -1,6 +1,6 @@
 //! The gate `join`, `accepts`, replaced rows and the draws after a failed call work between the released version and this one.
 
-use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
+use rookery_tests::harness::placed::{create_on, move_to, output, seated};
 use rookery_tests::harness::{Encoding, TestCluster};
 use serde_json::json;
 
@@ -14,7 +14,7 @@ export const gates = {
   },
 };
 export default class {
-  static manifest = { name: "club", durability: "replicated", accepts: "namespace" };
+  static manifest = { name: "club", durability: "memory", accepts: "namespace" };
   static schema = State;
   state = State.create();
   join(ctx, { transferredFromModule }) {
@@ -39,7 +39,6 @@ async fn each_version_asks_the_gate_of_the_other_names_its_senders_and_replays_i
     cluster.ops(0).publish(&released.build(SCRIPT)).await;
     for (owner, other) in [(0, 1), (1, 0)] {
         let club = create_on(&cluster, "club", owner).await;
-        assert_eq!(pair(&cluster, owner, &club).await, (owner, other));
         let member = seated(&cluster, other, &club).await;
         let stranger = cluster.node(other).guest(Encoding::Json).await;
         let answer = stranger.ask("match.join", json!({"match": club, "ctx": "stranger"}));
@@ -57,7 +56,7 @@ async fn each_version_asks_the_gate_of_the_other_names_its_senders_and_replays_i
         draw(1).await;
         member.send(&club, 2, json!({"fail": true})).await;
         let last = draw(3).await;
-        // The next owner replays the records that it has got as the backup.
+        // The next owner replays the records of its copy.
         move_to(&cluster, &club, other).await;
         assert_eq!(draw(4).await["before"], last["drawn"]);
     }

@@ -12,7 +12,9 @@ use super::released::Released;
 const FREE_LABELS: [&str; 2] = ["version", "le"];
 
 /// Parts of the names and labels that the steps of the upgrade list as removed.
-const REMOVED: [&str; 5] = [
+const REMOVED: [&str; 7] = [
+    "operation=\"save_images\"",
+    "operation=\"write_zone\"",
     "rookery_matches_saved_as_images",
     "rookery_zone_journal_bytes",
     "rookery_group_",

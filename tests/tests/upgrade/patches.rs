@@ -1,6 +1,6 @@
 //! A script of this version that puts patches of synced state and takes inputs as records moves to the released version and back.
 
-use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
+use rookery_tests::harness::placed::{create_on, move_to, output, seated};
 use rookery_tests::harness::{TestCluster, publish_script, rookery_binary};
 use serde_json::json;
 
@@ -10,7 +10,7 @@ use super::released::{Released, printed};
 const SCRIPT: &str = r#"import { t } from "rookery";
 const State = t.struct({ trees: t.map(t.int(), t.struct({ x: t.int().smooth() })).history(2000) });
 export default class {
-  static manifest = { name: "trees", durability: "replicated" };
+  static manifest = { name: "trees", durability: "memory" };
   static schema = State;
   static inputs = t.tagged({ move: t.struct({ by: t.int() }) });
   state = State.create({ trees: new Map(Array.from({ length: 100 }, (_, key) => [key, { x: 0 }])) });
@@ -36,12 +36,10 @@ async fn a_match_that_puts_patches_moves_between_both_versions() {
     std::fs::write(&script, SCRIPT).expect("it is written");
     publish_script(&cluster, &script).await;
     let id = create_on(&cluster, "trees", NOW).await;
-    assert_eq!(pair(&cluster, NOW, &id).await, (NOW, THEN));
     let player = seated(&cluster, THEN, &id).await;
     let file = dir.path().join("trees.recording").display().to_string();
     for (round, owner) in [NOW, THEN, NOW].into_iter().enumerate() {
         move_to(&cluster, &id, owner).await;
-        assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
         for sum in round * 5..round * 5 + 5 {
             player.send(&id, sum as u64 + 1, json!({"type": "move", "by": 1})).await;
             let answer = output(&player, &id, |data| data.get("sum").is_some()).await;

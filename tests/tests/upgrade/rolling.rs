@@ -303,10 +303,11 @@ async fn use_both_versions(cluster: &TestCluster, released: &Released, token: &s
 
     let ana = device(now).await;
     let id = ana.create("farm").await;
-    for (n, owner, gateway) in [(1, now, then), (2, then, now)] {
+    // Each version wakes what has fallen asleep on this one.
+    for (n, gateway) in [(1, now), (2, then), (3, now)] {
         let ana = device(gateway).await;
         ana.join(&id).await.unwrap();
-        move_to(cluster, &id, owner).await;
+        move_to(cluster, &id, now).await;
         ana.send(&id, n, json!({"reap": 1})).await;
         output(&ana, &id, |data| data["bag"] == n).await;
         ana.ask("match.detach", json!({"match": id})).await.unwrap();

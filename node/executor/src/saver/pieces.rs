@@ -1,6 +1,7 @@
 //! The stored form of a journal's pieces: a `Snapshot` for the base and `Changes` for each later piece, encoded as between nodes.
 //!
 //! A piece without an image is one zstd frame around that, if it is long enough to gain by it. No encoded map begins as such a frame does.
+//! A zone's pieces are never compressed, since a node of 0.5.0 may restore it.
 
 use std::io;
 
@@ -44,7 +45,7 @@ pub(super) fn bytes_of(write: &LogWrite) -> usize {
 /// Encodes a match's write for the database.
 pub fn encode(id: MatchId, epoch: u64, write: &LogWrite) -> MatchWrite {
     let piece = |after, last, mut bytes: Bytes| {
-        if bytes.len() >= COMPRESSED_FROM && !has_image(write) {
+        if bytes.len() >= COMPRESSED_FROM && !has_image(write) && write.world.is_empty() {
             bytes = zstd::bulk::compress(&bytes, LEVEL).expect("the level is valid").into();
         }
         Some(JournalPiece { after, last, bytes })

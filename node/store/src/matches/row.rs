@@ -99,7 +99,7 @@ pub struct MatchRow {
     pub private: bool,
     pub configuration: Configuration,
     pub incarnation: u64,
-    /// Whether nothing has left the match that its write log lacks. False for a match that 0.5.0 has run, until its first write.
+    /// Whether nothing has left the match that its write log lacks. False for a match that 0.5.0 may run, until its first write.
     #[serde(default)]
     pub is_logged: bool,
     pub status: MatchStatus,
