@@ -81,7 +81,7 @@ pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
 pub use self::drowsiness::Awake;
 use self::drowsiness::Drowsiness;
-pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedState};
+pub use self::effect::{HandedRoom, ImageNeed, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_MISFIT, INPUT_SLOWED};

@@ -16,7 +16,7 @@ use rookery_executor::executor::{Callbacks, EffectOf, RecordedPiece};
 use rookery_executor::lanes::Lanes;
 use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
-use rookery_executor::room::{LogWrite, MatchEnd};
+use rookery_executor::room::{ImageNeed, LogWrite, MatchEnd};
 use rookery_executor::saver::Saver;
 use rookery_protocol::client::LastCommits;
 use rookery_protocol::mods::is_mod;
@@ -200,9 +200,14 @@ impl Callbacks for ExecutorHost {
         self.parts.saver.write(match_id, epoch, write);
     }
 
-    fn image_turn(&self, bytes: usize) -> Duration {
+    fn image_turn(&self, need: ImageNeed) -> Duration {
         let rate = self.parts.context.config().matches.image_rate;
-        self.parts.saver.image_turn(bytes, rate.bytes())
+        match need {
+            ImageNeed::Rate(bytes) => self.parts.saver.image_turn(bytes, rate.bytes()),
+            // The database's driver copies it about as often again as the network does.
+            ImageNeed::Memory(bytes) if self.parts.replicator.admit_snapshot(2 * bytes as u64) => Duration::ZERO,
+            ImageNeed::Memory(_) => Duration::from_secs(1),
+        }
     }
 
     fn send_mail(&self, message: MailMessage) -> bool {

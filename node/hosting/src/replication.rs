@@ -274,6 +274,11 @@ impl Replicator {
         true
     }
 
+    /// Whether the node has the memory to encode a snapshot of this size now.
+    pub(crate) fn admit_snapshot(&self, bytes: u64) -> bool {
+        self.parts.capacity.admit_snapshot(bytes)
+    }
+
     /// Handles a piece of a large message. Returns whether it could be decoded.
     pub fn piece(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
         let Ok(piece) = peer::decode::<Piece>(bytes) else {

@@ -112,7 +112,7 @@ async fn nodes_take_no_more_matches_than_their_memory_holds_when_one_of_them_die
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    // The last matches can come when no other node has the memory for a copy. They are lost with their node, as the docs say.
+    // The last matches can come when no other node has the memory for a copy. They may lose their last inputs.
     let mut kept = Vec::new();
     for id in &ids {
         let view = cluster.ops(0).match_view(id).await;

@@ -126,6 +126,10 @@ async fn a_whole_copy_is_no_loss_and_of_two_copies_an_operator_chooses() {
     }
 
     let other = cluster.snapshot().await;
+    // The copy has closed their connections, and a node without its database admits any newcomer.
+    for node in 0..2 {
+        eventually("it writes", async || signs_in(&cluster, node).await).await;
+    }
     let mut third = cluster.newcomer("node-3");
     let mut third = third.set("store.url", other.url()).set("store.wait", "5m").spawn();
     let (status, why) = third.ready().await.ops().get_text("/readyz").await.unwrap();

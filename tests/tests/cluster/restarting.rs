@@ -72,7 +72,6 @@ async fn every_match_plays_on_after_three_nodes_were_stopped_together() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_reported_as_lost() {
-    // Those that are not saved go first, and are more than one batch.
     let small = Size {
         matches: 102,
         players_per_match: 2,
@@ -111,7 +110,7 @@ async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_report
         }
     }
     assert_eq!(continued, parked);
-    assert!(lost > 0);
+    assert!(continued < size.matches);
     own(&tables.cluster, size.matches - lost).await;
 }
 

@@ -74,6 +74,17 @@ const OF_THE_MOMENT: &[&str] = &[
     "adds",
 ];
 
+/// Parts of the lines of `seen.txt` about saved matches that are awake and no zones. These wait while the released version runs.
+const WAITING: [&str; 7] = [
+    "the-ledger",
+    "the-tally",
+    "the-den",
+    "the-wait",
+    "pia.ledger.book",
+    "match.data \"by\"",
+    "match.data \"share\"",
+];
+
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
 /// The settings, tokens and answers that are kept beside the dump of a database.
@@ -229,28 +240,28 @@ async fn check(builder: Builder, folder: &str) {
         .await;
     stop(&mut cluster).await;
     keep(&cluster, conversation.told.clone(), left.clone(), folder).await;
-    let mut play = async |script, cluster: &TestCluster| {
-        conversation
-            .play(released::beside(script), cluster.node(0), Encoding::Json)
-            .await
-    };
+    let mut play =
+        async |script, cluster: &TestCluster| conversation.play(script, cluster.node(0), Encoding::Json).await;
 
     cluster.node_mut(0).next_life().program(rookery_binary());
     cluster.restart(0).await;
-    let seen = play(SEEN, &cluster).await;
+    let seen = play(released::beside(SEEN), &cluster).await;
     assert_all_is_there("this version", &left, &seen);
 
     restart(&mut cluster, &released.program()).await;
-    let seen_by_then = play(SEEN, &cluster).await;
+    let goes_back = |line: &str| !WAITING.iter().any(|part| line.contains(part));
+    let script = Vec::from_iter(released::beside(SEEN).lines().filter(|line| goes_back(line))).join("\n");
+    let seen_by_then = play(script.leak(), &cluster).await;
+    let gone_back = Vec::from_iter(left.iter().filter(|said| goes_back(&said.line)).cloned());
     // Against its own answers: it does not know the fields that this version adds.
-    assert_all_is_there("the released version after this one", &left, &seen_by_then);
+    assert_all_is_there("the released version after this one", &gone_back, &seen_by_then);
     assert!(
         count(&seen_by_then) > count(&seen),
         "the zone went back with the version"
     );
 
     restart(&mut cluster, rookery_binary()).await;
-    assert_nothing_is_refused(&play(PLAYED_ON, &cluster).await);
+    assert_nothing_is_refused(&play(released::beside(PLAYED_ON), &cluster).await);
 }
 
 /// Writes the database of a stopped cluster into this folder, with the scripts that fit it.

@@ -15,7 +15,7 @@ use rookery_runtime::wasm::Module;
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
-use crate::room::{LogWrite, MatchEnd};
+use crate::room::{ImageNeed, LogWrite, MatchEnd};
 
 /// The calls that executor threads make to the rest of the node. No method may block.
 pub trait Callbacks: Send + Sync + 'static {
@@ -39,8 +39,8 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Performs one write of a match's write log, which has only one in flight. The result arrives through
     /// [`Executor::log_written`](super::Executor::log_written).
     fn write_log(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>);
-    /// Reserves so many bytes of the node's rate for images, and returns how long they must wait.
-    fn image_turn(&self, bytes: usize) -> Duration;
+    /// Returns how long an image must wait for what it needs.
+    fn image_turn(&self, need: ImageNeed) -> Duration;
     /// Reports that a match that is being saved may have no event until a timer that is due at this time. The database's record of match
     /// time must be kept current until then.
     fn keep_time_until(&self, unix_ms: u64);

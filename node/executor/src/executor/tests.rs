@@ -21,7 +21,7 @@ use rookery_test_guest::Guest;
 use super::*;
 use crate::primary::{BackupChoice, KnownPages, PrimaryIo};
 use crate::room::tests::terms;
-use crate::room::{CapturedRoom, LogWrite, MatchEnd, RoomConfig};
+use crate::room::{CapturedRoom, ImageNeed, LogWrite, MatchEnd, RoomConfig};
 
 /// The number of matches whose calls all loop until their CPU budget runs out, at the same time.
 const LOOPERS: u64 = 30;
@@ -115,7 +115,7 @@ impl Callbacks for Recorder {
         self.writes.lock().push(write);
     }
 
-    fn image_turn(&self, _: usize) -> Duration {
+    fn image_turn(&self, _: ImageNeed) -> Duration {
         Duration::ZERO
     }
 

@@ -90,6 +90,15 @@ impl LogWrite {
     }
 }
 
+/// What an image of so many bytes needs before it is written, unless something waits for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ImageNeed {
+    /// A share of the node's rate for images, which the question reserves.
+    Rate(usize),
+    /// The memory to encode it now.
+    Memory(usize),
+}
+
 /// The events that a write carries, up to event `last`.
 #[derive(Debug, Clone)]
 pub enum JournalWrite {

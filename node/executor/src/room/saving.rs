@@ -16,7 +16,7 @@ use rookery_runtime::matches::machine::{Applied, IncludeRing};
 use rookery_runtime::wasm::Durability;
 
 use super::write_log::{Places, Scene, WriteLog};
-use super::{LogWrite, Room, RoomEffect, SavedState};
+use super::{ImageNeed, LogWrite, Room, RoomEffect, SavedState};
 
 /// A guest's `save` that takes longer than this is followed by a pause `TIME_PER_SAVE_TIME` times as long, unless something waits.
 const SLOW_SAVE: Duration = Duration::from_millis(25);
@@ -94,12 +94,12 @@ impl Room {
     }
 
     /// Takes the next database write, if one is due and needs no call of the guest. Its result goes to [`Room::written`]. `image_turn`
-    /// reserves so many bytes of the node's rate for images, and returns how long they must wait.
+    /// returns how long an image must wait for what it needs.
     pub(crate) fn take_write(
         &mut self,
         now_ms: u64,
         writing: Writing,
-        image_turn: &dyn Fn(usize) -> Duration,
+        image_turn: &dyn Fn(ImageNeed) -> Duration,
     ) -> Option<Arc<LogWrite>> {
         if self.log_with_due_write(now_ms, writing)?.needs_state(&self.game) {
             return None;
@@ -127,7 +127,7 @@ impl Room {
         now_ms: u64,
         writing: Writing,
         state: Option<SavedState>,
-        image_turn: &dyn Fn(usize) -> Duration,
+        image_turn: &dyn Fn(ImageNeed) -> Duration,
     ) -> Option<Arc<LogWrite>> {
         if self.zone.is_some() {
             self.waiting.watch(now_ms);

@@ -22,7 +22,7 @@ use rookery_store::op;
 use self::journal::{Cut, Journal};
 pub(super) use self::places::{Claimed, Places, Waiter, waits_for_writes};
 use super::config::RoomConfig;
-use super::effect::{JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedState};
+use super::effect::{ImageNeed, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedState};
 use super::lifecycle::is_commit;
 use super::mail::receipt_for;
 
@@ -263,8 +263,8 @@ impl WriteLog {
         self.under_way.is_none() && game.history().is_none() && self.journal.lacks_events(game)
     }
 
-    /// Takes the next database write, new or a retry, once it [is due](Self::due_ms). `image_turn` reserves so many bytes of the node's rate
-    /// for images, and returns how long they must wait.
+    /// Takes the next database write, new or a retry, once it [is due](Self::due_ms). `image_turn` returns how long an image must wait
+    /// for what it needs.
     pub(super) fn take_write(
         &mut self,
         now_ms: u64,
@@ -276,7 +276,7 @@ impl WriteLog {
             places,
         }: Scene<'_>,
         state: Option<SavedState>,
-        image_turn: &dyn Fn(usize) -> Duration,
+        image_turn: &dyn Fn(ImageNeed) -> Duration,
     ) -> Option<Arc<LogWrite>> {
         if let Some(under_way) = &mut self.under_way {
             under_way.retry_at_ms = None;
@@ -358,7 +358,7 @@ impl WriteLog {
                 Some("the database does not keep up: a save has waited over 10 s")
             }
             None if self.delayed_since_ms.is_some_and(is_late) => {
-                Some("a save has waited over 10 s for `matches.image_rate`")
+                Some("a save has waited over 10 s for `matches.image_rate` or for memory")
             }
             _ if self.is_stateless => Some("its module has no images, and its `save` returns nothing"),
             Some(_) | None => None,

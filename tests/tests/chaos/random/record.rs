@@ -211,11 +211,12 @@ impl Row {
         matches!(self.status, Status::Starting | Status::Running)
     }
 
-    pub(super) fn is_saved(&self) -> bool {
-        self.is_zone || self.durability == "stored"
+    pub(super) fn is_leased(&self) -> bool {
+        self.is_zone || self.durability == "stored" || self.name.is_some()
     }
 
-    pub(super) fn wants_backup(&self) -> bool {
+    /// Whether the match is saved, and should have a backup.
+    pub(super) fn is_saved(&self) -> bool {
         self.is_zone || self.durability != "memory"
     }
 

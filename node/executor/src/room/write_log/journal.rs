@@ -17,7 +17,7 @@ use rookery_runtime::matches::part::HostPart;
 
 use crate::room::copy::CapturedRoom;
 use crate::room::copying::renew_base;
-use crate::room::effect::{JournalWrite, MatchEnd};
+use crate::room::effect::{ImageNeed, JournalWrite, MatchEnd};
 
 /// An image replaces the stored records once they have this many times its size, so images add a quarter to what is written.
 const STORED_PER_IMAGE: usize = 4;
@@ -47,7 +47,7 @@ pub(super) struct Cut<'a> {
     /// Whether this owner has written nothing, and the match's row already says that it is logged.
     pub(super) may_be_first: bool,
     pub(super) image_bytes_per_s: u64,
-    pub(super) image_turn: &'a dyn Fn(usize) -> Duration,
+    pub(super) image_turn: &'a dyn Fn(ImageNeed) -> Duration,
 }
 
 /// Tracks the records since a match's last base: their size, their replay time, and whose they are.
@@ -173,8 +173,14 @@ impl Journal {
     }
 
     fn turn_ms(&mut self, game: &Match, cut: &Cut<'_>) -> u64 {
-        let reserve = || cut.now_ms + (cut.image_turn)(game.base_bytes()).as_millis() as u64;
-        *self.turn_ms.get_or_insert_with(reserve)
+        let ask = |need| cut.now_ms + (cut.image_turn)(need).as_millis() as u64;
+        match *self
+            .turn_ms
+            .get_or_insert_with(|| ask(ImageNeed::Rate(game.base_bytes())))
+        {
+            turn_ms if cut.now_ms < turn_ms => turn_ms,
+            _ => ask(ImageNeed::Memory(game.base_bytes())),
+        }
     }
 
     fn cut_image(&mut self, game: &mut Match, cut: &Cut<'_>, state: Arc<RoomState>) -> Option<JournalWrite> {

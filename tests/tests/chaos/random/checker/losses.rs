@@ -56,7 +56,7 @@ pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
 fn survivor<'a>(record: &Record, earlier: &'a [Row], row: &Row) -> Option<&'a Holder> {
     let healthy = |held: &'a Row, at| held.holders().find(|holder| !has_failed(record, holder, at));
     let before = earlier.last()?;
-    let is_leased = before.backup.is_none() && (before.is_saved() || before.name.is_some());
+    let is_leased = before.backup.is_none() && before.is_leased();
     if is_leased && lease_ran_out(record, &before.owner, row.at) {
         return None;
     }

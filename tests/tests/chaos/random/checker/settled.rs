@@ -38,7 +38,7 @@ pub(super) fn check_match(record: &Record, history: &History, verdict: &mut Verd
                 format!("its row names a life of {} that is over", gone.name),
             );
         }
-        if row.wants_backup() && row.backup.is_none() && record.views.len() > 1 {
+        if row.is_saved() && row.backup.is_none() && record.views.len() > 1 {
             verdict.not_yet(Kind::Waits, "it has no backup".into());
         }
     }

@@ -297,12 +297,12 @@ fn a_verdict_needs_a_missed_renewal_and_ends_with_the_next_one() {
 }
 
 #[test]
-fn a_replicated_match_is_lost_only_with_both_of_its_nodes() {
+fn a_replicated_match_is_reset_only_with_both_of_its_nodes() {
     let run = || Run::of("replicated").kill(0, 20_000);
-    run().lost(30_000).finds(&[Kind::Lost]);
-    run().cut(1, &[2]).lost(30_000).finds(&[Kind::Lost]);
-    run().kill(1, 21_000).lost(30_000).finds(&[]);
-    run().fault(20_000, 40_000, Fault::Stop(1)).lost(30_000).finds(&[]);
+    run().restored(30_000).finds(&[Kind::Reset]);
+    run().cut(1, &[2]).restored(30_000).finds(&[Kind::Reset]);
+    run().kill(1, 21_000).restored(30_000).finds(&[]);
+    run().fault(20_000, 40_000, Fault::Stop(1)).restored(30_000).finds(&[]);
 }
 
 #[test]
@@ -311,9 +311,9 @@ fn a_new_copy_ends_the_excuse() {
         let run = Run::of("replicated").kill(0, 20_000).kill(1, 28_000);
         run.then(25_000, |row| (row.owner, row.backup) = (holder(1), None))
     };
-    taken().lost(35_000).finds(&[]);
+    taken().restored(35_000).finds(&[]);
     let copied = taken().then(26_000, |row| row.backup = Some(holder(2)));
-    copied.lost(35_000).finds(&[Kind::Lost]);
+    copied.restored(35_000).finds(&[Kind::Reset]);
 }
 
 #[test]
@@ -324,8 +324,9 @@ fn a_stored_match_is_reset_only_with_both_of_its_nodes_and_never_lost() {
     let slow = Run::of("stored").kill(0, 20_000).kill(1, 50_000);
     let slow = slow.then(22_000, |row| (row.owner, row.backup) = (holder(1), None));
     slow.restored(30_000).finds(&[Kind::Reset]);
-    let unsaved = Run::of("replicated").kill(0, 20_000).kill(1, 21_000);
-    unsaved.restored(40_000).finds(&[Kind::Reset]);
+    let replicated = Run::of("replicated").kill(0, 20_000).kill(1, 21_000);
+    replicated.lost(40_000).finds(&[Kind::Lost]);
+    Run::of("memory").kill(0, 20_000).restored(40_000).finds(&[Kind::Reset]);
 }
 
 #[test]

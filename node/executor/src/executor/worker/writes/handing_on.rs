@@ -45,7 +45,7 @@ impl Worker {
             owned.writing(&self.fence),
         );
         owned.room.set_backup(owned.backup().is_some());
-        if let Some(write) = (owned.room).take_write(now_ms, writing, &|bytes| self.callbacks.image_turn(bytes)) {
+        if let Some(write) = (owned.room).take_write(now_ms, writing, &|need| self.callbacks.image_turn(need)) {
             let mut effects = vec![RoomEffect::WriteLog(write)];
             owned.hold(now_ms, &mut effects);
             self.perform(slot, &mut effects);
