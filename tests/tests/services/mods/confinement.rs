@@ -530,11 +530,13 @@ async fn a_modders_token_is_refused_on_every_route_that_is_not_its_own() {
         )
         .join("/");
         for (method, operation) in methods.as_object().unwrap() {
+            // A node may close a connection on which it has left a body unread.
+            let ops = ana.ops.with_token(&ana.token);
             let (status, answer) = match method.as_str() {
-                "get" => ana.ops.get(&path).await,
-                "post" => ana.ops.post(&path, json!({})).await,
-                "put" => ana.ops.put(&path, "{}").await,
-                _ => ana.ops.delete(&path).await,
+                "get" => ops.get(&path).await,
+                "post" => ops.post(&path, json!({})).await,
+                "put" => ops.put(&path, "{}").await,
+                _ => ops.delete(&path).await,
             };
             if operation["x-class"] == "mod" {
                 assert!(route == "/v1/mod" || route.starts_with("/v1/mod/"), "{route}");

@@ -299,10 +299,11 @@ fn a_verdict_needs_a_missed_renewal_and_ends_with_the_next_one() {
 #[test]
 fn a_replicated_match_is_reset_only_with_both_of_its_nodes() {
     let run = || Run::of("replicated").kill(0, 20_000);
-    run().restored(30_000).finds(&[Kind::Reset]);
-    run().cut(1, &[2]).restored(30_000).finds(&[Kind::Reset]);
+    let reset = |run: Run| run.restored(30_000).then(31_000, |row| row.backup = Some(holder(1)));
+    reset(run()).finds(&[Kind::Reset]);
+    reset(run().cut(1, &[2])).finds(&[Kind::Reset]);
     run().kill(1, 21_000).restored(30_000).finds(&[]);
-    run().fault(20_000, 40_000, Fault::Stop(1)).restored(30_000).finds(&[]);
+    reset(run().fault(20_000, 40_000, Fault::Stop(1))).finds(&[]);
 }
 
 #[test]
@@ -470,8 +471,8 @@ fn nothing_waits_after_the_faults() {
             .kill(1, 95_000)
             .with(|record| record.now = HEALED + 50_000)
     };
-    gone().lost(HEALED + 44_000).finds(&[]);
-    gone().lost(HEALED + 46_000).finds(&[Kind::Waits]);
+    gone().restored(HEALED + 44_000).finds(&[]);
+    gone().restored(HEALED + 46_000).finds(&[Kind::Waits]);
 }
 
 #[test]
