@@ -12,7 +12,7 @@ pub enum Codec {
     Binary,
 }
 
-/// What a crash may cost a match. With any but `Memory`, nothing that has left the match is undone or repeated.
+/// How much of a match survives a crash of its nodes. With any durability but `Memory`, no commit, write or mail is undone or repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Durability {
     /// The match is lost when its node dies. It still moves when its node is drained.
@@ -183,7 +183,7 @@ impl Manifest {
         self.extra("start-timer", &id.to_string())
     }
 
-    /// Sets what a crash may cost a match.
+    /// Sets how much of a match survives a crash of its nodes.
     pub fn durability(mut self, durability: Durability) -> Self {
         self.durability = durability;
         self

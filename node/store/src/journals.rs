@@ -27,7 +27,7 @@ pub struct JournalPiece {
     pub bytes: Bytes,
 }
 
-/// What a match writes to the database in one transaction.
+/// One write of a match's write log, applied atomically: a journal piece or a saved state and, of a zone, places and receipts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MatchWrite {
     pub id: MatchId,

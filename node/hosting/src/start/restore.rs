@@ -19,7 +19,7 @@ use rookery_store::{MatchKind, MatchRow, Pin, Saved};
 use crate::matches::Matches;
 use crate::modules::{Purpose, unavailable};
 
-/// What is known of a match that is on its thread and not open yet.
+/// The result of starting or restoring a match, which is needed to open it: the time of its save, and any upgrade that it is owed.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Resumed {
     /// The Unix time of what the match continues from.

@@ -218,7 +218,7 @@ impl Owned {
         self.room.config().save_every_ms.is_some()
     }
 
-    /// What the match's next database write may carry.
+    /// Returns whether the match's next database write may change places, or carries only events because the lease is over for good.
     pub(super) fn writing(&self, fence: &Fence) -> Writing {
         match self.room.config().leased && fence.is_sealed() {
             true => Writing::OnlyEvents,

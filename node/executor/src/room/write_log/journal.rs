@@ -62,7 +62,7 @@ pub(super) struct Journal {
     cut_event: u64,
     /// The players who have been in the match since the last image.
     players: BTreeSet<PlayerId>,
-    /// Those of them who were erased.
+    /// The erased players whose events the journal still has. An image replaces it when one of them has left.
     erased: Vec<PlayerId>,
 }
 
